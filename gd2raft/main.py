@@ -58,7 +58,9 @@ def main(arguments: list[str] | None = None) -> int:
     set_up(config.logdir, config.logfile, config.loglevel)
     log = structlog.get_logger("gd2raft")
     for warning in warnings:
-        log.warning("a configuration setting needs attention", warning=warning)
+        log.warning(
+            "a configuration setting needs attention; see the `warning` field", warning=warning
+        )
     sys.setswitchinterval(SWITCH_S)
     try:
         event_loop.run(Daemon(config).run())

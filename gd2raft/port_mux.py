@@ -104,7 +104,8 @@ class PortMux:
                 raise  # The listener was closed, which is a bug.
             if error.errno in _OUT_OF_RESOURCES:
                 self._log.warning(
-                    "cannot accept a connection, trying again",
+                    "cannot accept a connection because the daemon is out of file descriptors or "
+                    "memory, trying again; check its limits",
                     cause=str(error),
                     pause_s=_ACCEPT_PAUSE_S,
                 )
@@ -140,7 +141,11 @@ class PortMux:
             await handoff(sock)
         except Exception as error:
             self._log.error(
-                "connection could not be handed over", kind=kind, cause=repr(error), exc_info=True
+                "internal error while setting up a new connection on the client port; please "
+                "report this bug",
+                kind=kind,
+                cause=repr(error),
+                exc_info=True,
             )
             return False
         return True
@@ -176,7 +181,11 @@ class PortMux:
     def _verdict(self, sock: socket.socket, kind: str, first: bytes) -> str:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
         if self._handoffs.get(kind) is None:
-            self._log.warning("connection closed: unsupported protocol", first_bytes=first.hex())
+            self._log.warning(
+                "connection closed: unsupported protocol; the client port accepts only HTTP, "
+                "TLS and GlusterFS RPC",
+                first_bytes=first.hex(),
+            )
         return kind
 
 

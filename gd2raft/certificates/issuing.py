@@ -44,7 +44,7 @@ class Issuer:
                 answer = self._exchange(json.dumps(order._asdict()).encode())
             except OSError as error:
                 raise CannotIssue(
-                    f"no certificate could be issued: {self.end() or error}"
+                    f"no certificate could be issued: {self.end() or error}; see the daemon's log"
                 ) from error
             self._timer = threading.Timer(self._stays_s, self.end)
             self._timer.daemon = True
@@ -71,9 +71,13 @@ class Issuer:
         poll = select.poll()
         poll.register(self.process.stdout, select.POLLIN)
         if not poll.poll(TIMEOUT_S * 1000):
-            raise TimeoutError(f"the issuing process did not respond within {TIMEOUT_S:.0f} s")
+            raise TimeoutError(
+                f"the process that issues certificates did not respond within {TIMEOUT_S:.0f} s"
+            )
         if not (answer := self.process.stdout.readline()).endswith(b"\n"):
-            raise ChildProcessError("the issuing process exited without a response")
+            raise ChildProcessError(
+                "the process that issues certificates exited without a response"
+            )
         return answer
 
 

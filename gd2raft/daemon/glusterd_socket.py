@@ -63,7 +63,12 @@ async def serve(
 def listen(path: Path) -> socket.socket | None:
     """Listen on the socket. If that fails, log the reason and return None."""
     if (why := in_the_way(path)) is not None:
-        log.warning("the `gluster` command cannot reach this daemon", path=str(path), why=why)
+        log.warning(
+            "the `gluster` command cannot reach this daemon; see the `why` field and the "
+            "glusterdsocket setting",
+            path=str(path),
+            why=why,
+        )
         return None
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
@@ -75,7 +80,10 @@ def listen(path: Path) -> socket.socket | None:
     except OSError as error:
         listener.close()
         log.warning(
-            "the `gluster` command cannot reach this daemon", path=str(path), why=str(error)
+            "the `gluster` command cannot reach this daemon; see the `why` field and the "
+            "glusterdsocket setting",
+            path=str(path),
+            why=str(error),
         )
         return None
     return listener
@@ -86,7 +94,9 @@ def in_the_way(path: Path) -> str | None:
     if not os.path.lexists(path):
         return None
     if not path.is_socket():
-        return "the path exists and is not a socket"
+        return (
+            "the path exists and is not a socket; remove it, or set glusterdsocket to another path"
+        )
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.setblocking(False)
         try:

@@ -52,7 +52,9 @@ class HistoryRpc:
 
     def _require_trust(self, connection: Connection, proof: bytes) -> None:
         if not self._trusts(connection, proof):
-            raise RpcRefusal("no-member", "this method is only for members of the pool")
+            raise RpcRefusal(
+                "no-member", "the history of configuration changes is only for members of the pool"
+            )
 
     def _trusts(self, connection: Connection, proof: bytes) -> bool:
         """Return whether the caller is a member, or may have joined after this peer's backup.

@@ -206,7 +206,7 @@ class DaemonApi:
         log = self._pool.member.log
         if isinstance(log, NoLog):
             raise Refused(
-                "this pool keeps its state in etcd",
+                "this pool keeps its state in etcd, so gd2raft cannot export it",
                 hint=snapshot_command(self._config),
                 code="in-etcd",
             )

@@ -33,8 +33,16 @@ def make_folders(config: Config) -> int:
             directory.mkdir(parents=True, exist_ok=True)
         except OSError as error:
             if directory == config.state:
-                raise CantStart(f"cannot create directory {directory}: {error.strerror}") from error
-            log.warning("cannot create a directory", folder=str(directory), error=error.strerror)
+                raise CantStart(
+                    f"cannot create directory {directory}: {error.strerror}; check "
+                    "localstatedir and the permissions of its parent directory"
+                ) from error
+            log.warning(
+                "cannot create a directory for logs or sockets; check logdir, rundir and "
+                "their disks",
+                folder=str(directory),
+                error=error.strerror,
+            )
     if stat.S_IMODE(config.state.stat().st_mode) != 0o700:  # The disk may be read-only.
         config.state.chmod(0o700)
     if config.state.stat().st_uid != os.geteuid():

@@ -100,7 +100,9 @@ class VolumeQueries:
         asked = [p for p in job.peers if p not in known and p in online]
         replies = await asyncio.gather(*(self._ask_job(p, job) for p in asked))
         found = {p: reply for p, reply in zip(asked, replies, strict=True) if reply is not None}
-        lost = jobs.Progress(status=jobs.Status.UNKNOWN, note="the peer cannot be queried")
+        lost = jobs.Progress(
+            status=jobs.Status.UNKNOWN, note="the peer cannot be queried for its progress"
+        )
         return {p: known.get(p) or found.get(p) or lost for p in job.peers}
 
     async def _ask_job(self, peer_id: str, job: jobs.Job) -> jobs.Progress | None:
@@ -140,7 +142,12 @@ class VolumeQueries:
         try:
             decoded = msgspec.convert(arguments, query.arguments)
         except msgspec.ValidationError as error:
-            return Answered(error=f"the arguments of the query {ask!r} are malformed: {error}")
+            return Answered(
+                error=(
+                    f"the arguments of the query {ask!r} are malformed: {error}; check that all "
+                    "peers run the same version"
+                )
+            )
         try:
             if isinstance(query, DiskQuery):
                 reply = await query.answer(decoded)
@@ -154,13 +161,18 @@ class VolumeQueries:
     async def _volume(self, name: str) -> model.Volume:
         """Return the volume once this peer is ready to use it. Raises QueryFailed."""
         if (volume := self._pool.view().volume(name)) is None:
-            raise QueryFailed(f"this peer does not know volume {name}")
+            raise QueryFailed(
+                f"this peer does not know volume {name}; check the name with `gd2 volume list`"
+            )
         # glfsheal needs the certificates, even on a peer without a brick of the volume.
         if volume.tls:
             try:
                 await self._gluster.certificates.ready(volume.tls)
             except (CannotIssue, OSError) as error:
-                text = f"this peer has no certificate for volume {name}: {error}"
+                text = (
+                    f"this peer has no certificate for volume {name}: {error}; run `gd2 "
+                    "health` for advice"
+                )
                 raise QueryFailed(text) from error
         return volume
 

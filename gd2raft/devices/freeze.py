@@ -66,7 +66,8 @@ class Hold:
                 await self._process.wait()
         except TimeoutError:
             raise ProvisionFailed(
-                f"{self.mount} is not thawed yet", hint="check dmesg for errors of its disk"
+                f"file system {self.mount} is not thawed yet after being frozen for a copy",
+                hint="check dmesg for errors of its disk",
             ) from None
 
 
@@ -159,7 +160,7 @@ async def _flush(descriptor: int, mount: str) -> None:
     except TimeoutError:
         raise ProvisionFailed(
             f"pending writes to {mount} could not be flushed to disk within {FLUSH_S:g} s",
-            hint="try again later",
+            hint="try again when the disk is less busy",
         ) from None
     except OSError as error:
         raise ProvisionFailed(f"{mount} can't be flushed to its disk: {error.strerror}") from error

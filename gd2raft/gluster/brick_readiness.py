@@ -65,7 +65,8 @@ class BrickReadiness:
         while missing := await self._not_found(bricks):
             if loop.time() > until:
                 log.warning(
-                    "starting a rebalance although some bricks are unreachable",
+                    "starting a rebalance although some bricks are unreachable; check `gd2 "
+                    "volume status`",
                     volume=volume,
                     bricks=missing,
                 )

@@ -128,7 +128,7 @@ class DesiredProcesses:
         if bricks and self._misplaced():
             log.warning(
                 "bricks are not started because the pool has this address recorded for another "
-                "peer, or was recovered without this peer",
+                "peer, or was recovered without this peer; run `gd2 health` for advice",
                 bricks=len(bricks),
             )
             bricks = []

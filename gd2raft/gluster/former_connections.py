@@ -131,8 +131,8 @@ class FormerConnections:
             await asyncio.to_thread(write_durably, self._file, msgspec.json.encode(self._done))
         except OSError as error:
             log.warning(
-                "cannot save progress; connections of former peers and revoked clients will be "
-                "checked again at the next start",
+                "cannot save which connections were checked, so connections of former peers and "
+                "revoked clients will be checked again at the next start; check the state disk",
                 why=str(error),
             )
 

@@ -90,7 +90,7 @@ def read(workdir: Path) -> GlusterdFolder:
             f"{error.filename} is missing: has glusterd ever run on this machine?"
         ) from error
     except (OSError, ValueError) as error:
-        raise FolderError(f"{workdir} can't be read: {error}") from error
+        raise FolderError(f"glusterd's directory {workdir} can't be read: {error}") from error
 
 
 def _volume(folder: Path) -> GlusterdVolume:

@@ -189,7 +189,8 @@ class Hooks:
             self._queue.put_nowait(hook)
         except asyncio.QueueFull:
             log.warning(
-                "hook scripts were skipped because the queue is full",
+                "hook scripts were skipped because the queue is full; check for a hook script "
+                "that hangs",
                 hook=hook.name("post"),
                 volume=hook.volume,
                 waiting=QUEUE_MAX,
@@ -202,7 +203,7 @@ class Hooks:
                 await self._run(hook, "post", AFTER_SCRIPT_S, AFTER_ALL_S)
             except Exception:
                 log.exception(
-                    "running hook scripts raised an error",
+                    "internal error while running hook scripts; please report this bug",
                     hook=hook.name("post"),
                     volume=hook.volume,
                 )
@@ -220,7 +221,8 @@ class Hooks:
                 )
         except OSError as error:
             log.warning(
-                "cannot write the files that hook scripts read",
+                "cannot write the files that hook scripts read; check the permissions and free "
+                "space of that directory",
                 folder=str(self._state / VOLS),
                 cause=str(error),
             )

@@ -198,7 +198,12 @@ class Rebalances:
             return
         told = progress_of(info)
         if told is None or told.status not in jobs.ENDED:
-            log.warning("rebalance reported an unknown status", volume=name, info=dict(info))
+            log.warning(
+                "a rebalance process reported an unknown status, which is ignored; check "
+                "`gd2 volume rebalance VOLUME status`",
+                volume=name,
+                info=dict(info),
+            )
             return
         note = self._notes.of(job)
         result = told.plus(note.earlier)
@@ -378,7 +383,7 @@ class Rebalances:
             else msgspec.structs.replace(
                 noted,
                 status=Status.RUNNING,
-                note="the process has finished, and its result is being recorded",
+                note="the rebalance process has finished, and its result is being recorded",
             )
         )
 

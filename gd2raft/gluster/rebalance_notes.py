@@ -50,7 +50,11 @@ class Notes:
             draft.write_bytes(msgspec.json.encode(note))
             os.replace(draft, path)
         except OSError as error:
-            log.warning("cannot save the progress of a rebalance", path=str(path), cause=str(error))
+            log.warning(
+                "cannot save the progress of a rebalance; check the disk that holds this path",
+                path=str(path),
+                cause=str(error),
+            )
 
     def _read(self, job: Job) -> Note | None:
         try:

@@ -77,7 +77,11 @@ async def command(socket: str, volume: str, what: str) -> Mapping[str, str]:
     client = BrickOpClient(socket, timeout_s=ASK_S)
     reply = await client.call(BrickOp.XLATOR_DEFRAG, f"{volume}-dht", {"rebalance-command": what})
     if reply.op_ret:
-        raise BrickOpFailed(socket, BrickOp.XLATOR_DEFRAG, reply.error or f"error {reply.op_errno}")
+        raise BrickOpFailed(
+            socket,
+            BrickOp.XLATOR_DEFRAG,
+            reply.error or f"the rebalance process returned error number {reply.op_errno}",
+        )
     return reply.output
 
 

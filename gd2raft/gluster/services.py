@@ -70,10 +70,14 @@ class FeatureServices:
             try:
                 specs, own = list(service.processes(self._context)), service.key.partition("{")[0]
                 if not own or not all(spec.name.startswith(own) for spec in specs):
-                    raise ValueError(f"the names of its processes must start with {own!r}")
+                    raise ValueError(f"the names of a service's processes must start with {own!r}")
                 self._specs[service.key] = specs
             except Exception:  # the bricks must start regardless
-                log.exception("cannot compute the processes of a service", service=service.name)
+                log.exception(
+                    "internal error while determining which processes a service needs; "
+                    "please report this bug",
+                    service=service.name,
+                )
         return list({spec.name: spec for specs in self._specs.values() for spec in specs}.values())
 
     def keys_of(self, volume: model.Volume) -> list[str]:

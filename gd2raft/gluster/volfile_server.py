@@ -90,7 +90,12 @@ class VolfileServer:
             try:
                 await self._certificates.ready(found[1])
             except (CannotIssue, OSError) as error:
-                log.error("no certificate for a volume", volfile=request.key, why=str(error))
+                log.error(
+                    "no certificate for a volume could be issued on this peer; see the `why` "
+                    "field and run `gd2 health`",
+                    volfile=request.key,
+                    why=str(error),
+                )
                 # Otherwise clients keep using the old ones.
                 if not self._certificates.has(found[1]):
                     return None
@@ -258,7 +263,9 @@ class VolfileServer:
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None:
         log.info(
-            "event notification from a GlusterFS process", op=op, volume=info.get("volname", "")
+            "received an event notification from a GlusterFS process",
+            op=op,
+            volume=info.get("volname", ""),
         )
         self._rebalances.event(op, info)
 

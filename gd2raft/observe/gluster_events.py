@@ -80,7 +80,8 @@ class GlusterEvents(Worker, asyncio.DatagramProtocol):
             )
         except OSError as error:
             log.warning(
-                "cannot receive events from GlusterFS processes",
+                "cannot receive events from GlusterFS processes, so they are missing from `gd2 "
+                "events` and webhooks",
                 port=self._place[1],
                 why=error.strerror or str(error),
                 hint="if glustereventsd is running, stop it and restart gd2raft, which replaces it",

@@ -92,14 +92,22 @@ class Movers:
         """
         peer = self._pool.view().peer(peer_id)
         if peer is None:
-            raise RpcRefusal("unknown-peer", f"peer {peer_id} is not in the pool")
+            raise RpcRefusal(
+                "unknown-peer",
+                f"peer {peer_id} is not in the pool; `gd2 peer list` shows the members",
+            )
         known = await self._reached(peer)
         if known is not None and known.instance == instance:
             if port_of(known.found.client_address) == port_of(peer.client_addresses[0]):
                 return  # The peer has not moved.
             address = peer.addresses[0]
         request = await self.placed(peer, PeerEdit(peer=peer_id, address=address), instance)
-        log.info("a peer has moved", peer=peer_id, address=address, was=peer.addresses[0])
+        log.info(
+            "a peer has moved to a new address",
+            peer=peer_id,
+            address=address,
+            was=peer.addresses[0],
+        )
         await self._pool.run("peer-edit", request, timeout_s=RUN_S)
 
     async def placed(self, peer: model.Peer, request: PeerEdit, instance: str = "") -> PeerEdit:
@@ -145,8 +153,8 @@ class Movers:
                 return (await self._at(other.id, peer.addresses[0])).found
             except (RpcError, OSError, TimeoutError) as error:
                 log.info(
-                    "the new address belongs to another peer, which does not answer at the old "
-                    "address",
+                    "cannot confirm that two peers swapped addresses: the new address belongs to "
+                    "another peer, which does not answer at the old address",
                     peer=other.id,
                     error=str(error),
                 )

@@ -87,7 +87,7 @@ class Autopilot(Worker):
                 async with self._busy:
                     await self._step()
             except StoreError as error:
-                log.info("changing the raft voters failed, trying again", why=str(error))
+                log.info("changing the set of voting peers failed, trying again", why=str(error))
 
     def _is_alone(self) -> bool:
         return self._lead.voters() == {self._peer_id} and [
@@ -101,7 +101,10 @@ class Autopilot(Worker):
         candidates = [c for c in self._lead.candidates_for_vote() if c.id not in self._leaving]
         resigning = any(c.id == self._peer_id and c.in_maintenance for c in candidates)
         if resigning and (successor := await self._successor()):
-            log.info("handing over the leadership for maintenance", to=successor)
+            log.info(
+                "handing over the leadership to another peer because this peer is in maintenance",
+                to=successor,
+            )
             await self._lead.hand_over(successor)
             return
         wished = self._lead.wished()

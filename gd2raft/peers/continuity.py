@@ -210,7 +210,11 @@ class Continuity(Worker):
         """Compare histories with a peer that replication has found to contradict this one."""
         address = self._member.address_of(peer_id)
         if address and peer_id not in self._checking:
-            log.info("comparing histories", peer=peer_id, why=why)
+            log.info(
+                "comparing histories of configuration changes with another peer",
+                peer=peer_id,
+                why=why,
+            )
             self._check_soon(Other(peer_id, address), pause_s=AGAIN_S)
 
     def _check_soon(self, other: Other, pause_s: float = 0.0) -> None:
@@ -281,7 +285,10 @@ class Continuity(Worker):
         try:
             theirs = history.decode(query.history)
         except msgspec.DecodeError as error:
-            raise RpcRefusal("bad-history", f"the history cannot be read: {error}") from error
+            raise RpcRefusal(
+                "bad-history",
+                f"this peer cannot read its history of configuration changes: {error}",
+            ) from error
         other = Other(asker, member.address_of(asker) or query.address)
         if trusted:
             self._react(other, theirs, leads=query.leads and asker in member.members())
@@ -347,7 +354,12 @@ class Continuity(Worker):
             await self._store.stage_adoption(state.data, founder=founder)
             self._leaving = True
         except (*UNREACHABLE, StorageError, DiskFull) as error:
-            log.warning("cannot adopt another peer's state", peer=other.id, error=str(error))
+            log.warning(
+                "cannot replace this peer's outdated state with another peer's state; check "
+                "that the other peer is online and that the state disk has space",
+                peer=other.id,
+                error=str(error),
+            )
             return False
         finally:
             self._resume_if_safe()
@@ -371,7 +383,7 @@ class Continuity(Worker):
         last = theirs.timelines[-1] if theirs.timelines else timelines.Timeline(0, 0)
         same = not timelines.contradict(meta.timelines, theirs.index, last.term, last.mark)
         if meta.pool != self._store.pool or meta.index < theirs.index or not same:
-            raise StorageError("its history changed while its state was fetched")
+            raise StorageError("the other peer's history changed while its state was being copied")
 
     async def keep(self, kept: Other) -> None:
         """Continue with the history of `kept`, as an administrator chose. Raises RpcRefusal."""
@@ -380,13 +392,20 @@ class Continuity(Worker):
             if self._leaving:
                 return
             if kept.id != self._member.peer_id and report is None:
-                raise RpcRefusal("unreachable", f"peer {self.name_of(kept)} does not answer")
+                raise RpcRefusal(
+                    "unreachable",
+                    f"peer {self.name_of(kept)} does not answer; start its daemon and try again",
+                )
             if report is None or history.find_fork(self._store.history(), report.history) is None:
                 self._forget(*self.divergence.peers)
             elif not report.knows_us:
                 self._leave(f"this peer is not a member in the history of {self.name_of(kept)}")
             elif not await self._adopt(kept, report.history, discard=True):
-                raise RpcRefusal("failed", "the state could not be replaced; see the daemon's log")
+                raise RpcRefusal(
+                    "failed",
+                    "this peer's state could not be replaced with the chosen one; see the "
+                    "daemon's log",
+                )
 
     async def snapshot_for_learner(self) -> tuple[bytes, AsyncIterator[bytes]]:
         """Serve the current state to a member. The secret may have changed on only one side."""

@@ -69,7 +69,10 @@ class Divergence:
             else:
                 self._path.unlink(missing_ok=True)
         except OSError as error:
-            log.warning("cannot store the list of diverged peers", error=str(error))
+            log.warning(
+                "cannot store the list of diverged peers; check the state disk (localstatedir)",
+                error=str(error),
+            )
 
     def describe(self, own_name: str) -> str:
         others = some(sorted(peer.name for peer in self.peers.values()), 5)

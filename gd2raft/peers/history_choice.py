@@ -97,7 +97,7 @@ async def _sides(member: Member, continuity: Continuity, kept: Other) -> Sides:
     if not losers and not continuity.divergence.peers:
         raise Conflict(
             "there is no history to choose, because no peer has diverged",
-            hint="nothing was changed",
+            hint="nothing was changed; run `gd2 health` to check the pool",
             code="not-diverged",
         )
     silent = [o for o in reports if o not in histories and o.id in continuity.divergence.peers]

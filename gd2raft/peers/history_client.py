@@ -53,7 +53,9 @@ class PeerState:
         async for chunk in chunks:
             data += chunk
             if len(data) > size_max:
-                raise BadMessage(f"the state is larger than {size_max} bytes")
+                raise BadMessage(
+                    f"the other peer's state is larger than the limit of {size_max} bytes"
+                )
         self.data, self.secret = bytes(data), meta.decode(errors="replace")
 
 

@@ -91,7 +91,9 @@ def load(directory: Path) -> Identity | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise IdentityError(f"cannot read {path}: {error.strerror}") from error
+        raise IdentityError(
+            f"cannot read {path}: {error.strerror}; check the file's permissions and its disk"
+        ) from error
     try:
         identity = msgspec.json.decode(data, type=Identity)
         uuid.UUID(identity.peer_id)
@@ -136,7 +138,9 @@ def load_secret(directory: Path, *, first_start: bool) -> str:
             f"rand -hex 32). If {FILE} is lost too: {BEGIN_ANEW}"
         ) from None
     except OSError as error:
-        raise IdentityError(f"cannot read {path}: {error.strerror}") from error
+        raise IdentityError(
+            f"cannot read {path}: {error.strerror}; check the file's permissions and its disk"
+        ) from error
     if len(text) != SECRET_DIGITS or not all(c in "0123456789abcdef" for c in text):
         raise IdentityError(
             f"{path} is damaged: it should hold a secret of {SECRET_DIGITS} hexadecimal digits. "
@@ -205,5 +209,5 @@ def forget_other_pools(directory: Path, pool_id: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         for entry in os.scandir(directory / "raft"):
             if entry.is_dir(follow_symlinks=False) and entry.name != pool_id:
-                log.info("removing the log of a pool that this peer left", pool=entry.name)
+                log.info("removing the stored log of a pool that this peer left", pool=entry.name)
                 shutil.rmtree(entry.path, ignore_errors=True)

@@ -55,7 +55,10 @@ class LastSurvivor:
             if info.refusal:
                 raise Conflict(info.refusal, hint="nothing was changed", code="not-recoverable")
             if info.needed:
-                log.warning("recovering the pool on this peer", missing=info.explanation)
+                log.warning(
+                    "recovering the pool from a loss of quorum, using the state of this peer",
+                    missing=info.explanation,
+                )
                 await _take_over(member, [o.id for o, report in reports.items() if report is None])
             return info
 
@@ -79,7 +82,11 @@ async def _take_over(member: Member, unreachable: list[str]) -> None:
             await member.log.become_sole_voter()
             await member.store.linearizable(timeout_s=LEAD_S)
     except TimeoutError as error:
-        raise unavailable(StoreError("the log could not be written in time")) from error
+        raise unavailable(
+            StoreError(
+                "the Raft log could not be written in time; check the state disk (localstatedir)"
+            )
+        ) from error
     except StoreError as error:
         raise unavailable(error) from error
     # A new leader assumes that the peers it last heard of are still online.
@@ -118,7 +125,10 @@ def _refusal(member: Member, continuity: Continuity, ours: History, reports: Rep
     if notices := continuity.divergence.peers and continuity.notices():
         return notices[0].what
     if view.peer(member.peer_id) is None:
-        return "this peer has not received the pool's state yet, so it cannot continue the pool"
+        return (
+            "this peer has not received the pool's state yet, so it cannot continue the "
+            "pool. Run the recovery on another peer"
+        )
     if not feature_levels.enabled(view, "online-recovery"):
         return (
             "the pool has not finished its upgrade, so it cannot be recovered while the daemon "

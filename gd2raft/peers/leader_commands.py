@@ -63,7 +63,9 @@ class LeaderCommands:
         check_removable(view, peer, request.force)
         if peer.id == self._membership.peer_id:
             await self._hand_over()
-            raise NotLeader("the leader is being detached and has handed over leadership")
+            raise NotLeader(
+                "the leader is being detached and has handed over leadership; try again"
+            )
         return await self._without_vote(peer, call)
 
     async def _replace(self, call: CommandCall) -> Done:

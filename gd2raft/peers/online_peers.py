@@ -107,4 +107,4 @@ def _log_transitions(came: list[str], went: list[str], online: int, *, leads: bo
     for peer_id in came:
         log.info("peer is up", peer=peer_id)
     for peer_id in went:
-        log.warning("peer is down", peer=peer_id)
+        log.warning("peer is down", peer=peer_id, hint="check its daemon and the network")

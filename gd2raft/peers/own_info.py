@@ -74,5 +74,9 @@ class OwnInfo:
         try:
             return read_secret(self._config.joinsecretfile)
         except ConfigError as error:
-            log.error("no peer can join because the join secret cannot be read", cause=str(error))
+            log.error(
+                "no peer can join because the join secret cannot be read; check the file "
+                "named by joinsecretfile",
+                cause=str(error),
+            )
             return os.urandom(32)

@@ -304,7 +304,7 @@ class PeerClient:
     ) -> Rep:
         address = self._membership.address_of(peer_id)
         if not address:
-            raise DialFailed(f"the address of peer {peer_id} is not known")
+            raise DialFailed(f"the address of peer {peer_id} is not known; check `gd2 peer list`")
         try:
             return await self._connections.call(
                 address, method, request, timeout_s, expect_peer_id=peer_id, patience_s=patience_s

@@ -330,7 +330,10 @@ class PoolSwitch:
         try:
             await self._reopen(left)
         except Exception as error:  # The identity is saved, so the next start completes the switch.
-            log.exception("switching to another pool failed")
+            log.exception(
+                "switching to another pool failed, so the daemon stops; fix the cause shown "
+                "and start it again"
+            )
             self._stop(f"this peer could not open the state of its new pool: {error}")
         finally:
             self.pool.switching.release()
@@ -351,7 +354,7 @@ class PoolSwitch:
         await self.start()
         identities.forget_other_pools(self._state, identity.pool_id)
         self._switched()
-        log.info("switched to another pool", pool=identity.pool_id, role=identity.role)
+        log.info("this peer switched to another pool", pool=identity.pool_id, role=identity.role)
 
     async def _adopt(self, member: Member, secret: str) -> None:
         """Reopen the store, which then holds the state that was adopted from another peer."""
@@ -367,8 +370,13 @@ class PoolSwitch:
                 await self.pool.member.start()
                 self._switched()
             except Exception as error:  # The next start completes the adoption.
-                log.exception("opening the adopted state failed")
-                self._stop(f"this peer could not open the state that it adopted: {error}")
+                log.exception(
+                    "opening the state copied from another peer failed, so the daemon stops; "
+                    "fix the cause shown and start it again"
+                )
+                self._stop(
+                    f"this peer could not open the state that it copied from another peer: {error}"
+                )
 
     def found_detached(self, why: str) -> None:
         """Leave a pool that detached this peer while it was offline, and keep a note for health."""

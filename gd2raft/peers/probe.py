@@ -304,7 +304,11 @@ def parse_address(text: str, default: int = PEER_PORT) -> tuple[str, int]:
             f"{text[:80]!r} is not an address", hint="use HOST or HOST:PORT", code="bad-address"
         )
     if wrong := misspelt(host):
-        raise Refused(f"{text[:80]!r} is not an address", hint=wrong, code="bad-address")
+        raise Refused(
+            f"{text[:80]!r} is not an address; use HOST or HOST:PORT",
+            hint=wrong,
+            code="bad-address",
+        )
     return host, port
 
 

@@ -67,7 +67,7 @@ class Probed:
         await self._pool.switched()
         shown = hashlib.sha256(self._pool.tls.listener.certificate).digest()
         if connection.join_mode and connection.link.tls and connection.link.binding != shown:
-            raise RpcRefusal(NEW_KEY, "it has just left or joined a pool; try again")
+            raise RpcRefusal(NEW_KEY, "the probed peer has just left or joined a pool; try again")
         return self._own_info.about(self._refusal(connection))
 
     async def on_invite(
@@ -77,7 +77,9 @@ class Probed:
             identity = self._pool.identity
             if invitation.peer_id != identity.peer_id:
                 raise RpcRefusal(
-                    "other-peer", f"this is peer {identity.peer_id}, not {invitation.peer_id}"
+                    "other-peer",
+                    f"this is peer {identity.peer_id}, not {invitation.peer_id}; check "
+                    "the address and probe again",
                 )
             if refusal := self._refusal(connection, invitation.pool_id):
                 raise RpcRefusal("refuses", refusal)
@@ -88,7 +90,11 @@ class Probed:
                 or len(invitation.secret) < 32
                 or not invitation.seeds
             ):
-                raise RpcRefusal("bad-invitation", "the invitation is not complete")
+                raise RpcRefusal(
+                    "bad-invitation",
+                    "the join request lacks required fields; check that both peers run the "
+                    "same gd2raft version and try again",
+                )
             if refusal := await store_backend.unfit(self._config, invitation):
                 raise RpcRefusal("refuses", refusal)
             if connection.token:
@@ -96,7 +102,8 @@ class Probed:
                 if not self._is_of_token(tls.authority):
                     raise RpcRefusal(
                         "refuses",
-                        "the invitation does not come from the pool that issued the token",
+                        "the invitation does not come from the pool that issued the token; get a "
+                        "new token with `gd2 peer invite`",
                     )
             if why := await why_no_seed(invitation.seeds):
                 hint = (
@@ -104,7 +111,7 @@ class Probed:
                     "again"
                 )
                 raise RpcRefusal("refuses", f"it cannot reach the pool: {why}", {"hint": hint})
-            log.info("joining a pool", pool=invitation.pool_id, seeds=invitation.seeds)
+            log.info("this peer is joining a pool", pool=invitation.pool_id, seeds=invitation.seeds)
             joined = Identity(
                 peer_id=identity.peer_id,
                 pool_id=invitation.pool_id,
@@ -154,7 +161,9 @@ class Probed:
                 and identity.peer_id == revocation.peer_id
                 and identity.role == "invited"
             ):
-                log.info("the invitation was revoked", pool=identity.pool_id)
+                log.info(
+                    "the invitation for this peer to join a pool was revoked", pool=identity.pool_id
+                )
                 await self._switch.leave()
         return methods.Empty()
 
@@ -164,7 +173,7 @@ class Probed:
         async with self._lock:
             identity = self._pool.identity
             if identity.pool_id == revocation.pool_id and identity.peer_id == revocation.peer_id:
-                log.info("detached from the pool", pool=identity.pool_id)
+                log.info("this peer was detached from the pool", pool=identity.pool_id)
                 await self._switch.begin_leaving()
         return methods.Empty()
 

@@ -194,7 +194,11 @@ async def _connect(ip: str, port: int, timeout_s: float = CONNECT_S) -> str:
 
 
 async def _unless_one_works(tries: Iterable[Awaitable[str]]) -> str:
-    """Return "" as soon as one attempt succeeds, or else the first few problems."""
+    """Run connection attempts concurrently and report why they failed, if all of them did.
+
+    Each attempt returns an error text, or "" on success. Return "" as soon as one attempt
+    succeeds. Otherwise, return up to NAMED_MAX distinct error texts, joined into one.
+    """
     running = [asyncio.ensure_future(one) for one in tries]
     try:
         for ended in asyncio.as_completed(running):

@@ -61,23 +61,36 @@ class RecoveryListener:
     async def _rejoin_unless_diverged(self, news: methods.Recovered) -> None:
         continuity = self._pool.member.continuity
         if continuity is None:
-            raise RpcRefusal("in-etcd", "this peer keeps no log")
+            raise RpcRefusal(
+                "in-etcd", "this peer keeps no log because its pool's state is in etcd"
+            )
         try:
             theirs = history.decode(news.history)
         except msgspec.DecodeError as error:
-            raise RpcRefusal("bad-history", f"the history cannot be read: {error}") from error
+            raise RpcRefusal(
+                "bad-history",
+                f"this peer cannot read its history of configuration changes: {error}",
+            ) from error
         self._invitation = news
         if await continuity.yield_to(Other(news.by, news.address), theirs, news.pool_id):
             await self.rejoin()
             return
         await self._remember(news)
-        raise RpcRefusal("diverged", "this peer has changes that the recovered pool lacks")
+        raise RpcRefusal(
+            "diverged",
+            "this peer has changes that the recovered pool lacks; run `gd2 health` on this "
+            "peer for the next step",
+        )
 
     async def _remember(self, news: methods.Recovered) -> None:
         try:
             await asyncio.to_thread(remember, self._state, news)
         except OSError as error:  # The leader will send the notice again.
-            log.warning("cannot save the notice that the pool was recovered", why=str(error))
+            log.warning(
+                "cannot save the notice that the pool was recovered; check the state disk "
+                "(localstatedir)",
+                why=str(error),
+            )
 
     def preview(self, kept: Other) -> ChoiceInfo:
         """Describe what rejoining discards. This peer cannot read the recovered pool's state."""
@@ -106,7 +119,9 @@ class RecoveryListener:
     async def rejoin(self) -> None:
         """Join the recovered pool under the same peer id, and archive the old log."""
         news, old = self._current_invitation(), self._pool.identity
-        log.warning("joining the pool that continues this peer's pool", pool=news.pool_id)
+        log.warning(
+            "joining the recovered pool, which replaces this peer's old pool", pool=news.pool_id
+        )
         joined = Identity(
             peer_id=old.peer_id,
             pool_id=news.pool_id,

@@ -105,7 +105,11 @@ class RecoveryNotifier:
                     return  # The peer is down, has diverged, or has already left the old pool.
                 if news.detached:
                     self._dismissed.add(peer_id)
-                log.warning("notified a peer of the old pool", peer=peer_id, pool=former.pool_id)
+                log.warning(
+                    "notified a peer of the old pool that the pool was recovered",
+                    peer=peer_id,
+                    pool=former.pool_id,
+                )
 
         try:
             await asyncio.gather(*(tell(peer_id, address) for peer_id, address in missing.items()))

@@ -97,7 +97,7 @@ class SecondCopy(Worker):
         if partner is Partner.NONE or not self._member.leads() or self._store.mirror.is_waiting:
             return []
         view, other = self._member.view(), self.other()
-        why = "is offline" if partner is Partner.OFFLINE else "does not confirm them"
+        why = "is offline" if partner is Partner.OFFLINE else "does not confirm that it stored them"
         text = (
             f"changes to the configuration are stored only on peer {view.host(self._member.peer_id)}, "
             f"because peer {view.host(other)} {why}"

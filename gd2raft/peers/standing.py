@@ -65,7 +65,8 @@ class Standing:
             return None
         return Refusal(
             OTHER_KEY,
-            "a joining peer only accepts connections with the peers named in its invitation",
+            "this peer is still joining a pool and accepts connections only with the peers named "
+            "in its invitation; try again later",
         )
 
     def admits_guest(self, connection: Connection, method: Method[Any, Any], key: bytes) -> bool:

@@ -107,11 +107,15 @@ class Arrivals:
         going, peer = takeover.of(view.reader), view.peer(peer_id)
         if going is None or peer is None:
             raise RpcRefusal(
-                "no-peer", f"{peer_id} is not a peer of the cluster that is being taken over"
+                "no-peer",
+                f"{peer_id} is not a peer of the cluster that is being taken over; check "
+                "`gluster pool list` on that cluster",
             )
         # A peer that returned to glusterd while there was no quorum is not listed in `glusterds`.
         if peer_id not in going.glusterds and peer_id in self._pool.online():
-            raise RpcRefusal("token-used", f"peer {peer.name} already runs gd2raft")
+            raise RpcRefusal(
+                "token-used", f"peer {peer.name} already runs gd2raft, so it needs no takeover"
+            )
         if not hmac.compare_digest(digest.encode(), takeover.digest(view).encode()):
             raise RpcRefusal(
                 "differs",

@@ -86,7 +86,7 @@ class PoolUpgrade:
         """Raise the feature level if it is due. Raises StoreError."""
         view = self._membership.view()
         cluster, peers = view.cluster(), view.peers()
-        assert cluster is not None, "a pool without a cluster record"
+        assert cluster is not None, "internal error: the pool has no cluster record"
         level = min(feature_levels.possible_level(peers), feature_levels.FEATURE_LEVEL)
         if level <= cluster.feature_level or not self._is_time(
             cluster, peers, self._membership.online()
@@ -108,7 +108,9 @@ class PoolUpgrade:
         """Commit the new level, unless a peer or the setting changed or an old daemon is joining."""
         store = self._membership.store
         item, guard = store.get(model.CLUSTER), store.get(PEERS_GUARD)
-        assert item is not None and guard is not None, "a pool without its records"
+        assert item is not None and guard is not None, (
+            "internal error: the pool's records are missing"
+        )
         raised = msgspec.structs.replace(cluster, feature_level=level, upgrade="auto")
         expect = (
             Expect(model.CLUSTER, item.modified),
@@ -118,4 +120,9 @@ class PoolUpgrade:
         put = Put(model.CLUSTER, model.dump(raised, item.value))
         result = await store.commit(Commit(expect, (put,)), timeout_s=COMMIT_TIMEOUT_S)
         if result.outcome == "done":
-            log.info("the feature level was raised", level=level, was=cluster.feature_level)
+            log.info(
+                "the pool's feature level was raised, which enables the features of the "
+                "newer version",
+                level=level,
+                was=cluster.feature_level,
+            )

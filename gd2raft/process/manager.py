@@ -129,12 +129,16 @@ class ProcessManager:
         Processes that already match are left alone. If the caller does not know the full set yet,
         it passes `stop_others=False`, and only the keys in `stop` are stopped.
         """
-        assert self._executor is not None, "start() comes first"
+        assert self._executor is not None, (
+            "internal error: the process manager was used before start()"
+        )
         specs: list[BrickSpec | ServiceSpec | ProgramSpec] = [*bricks, *services]
         launches = {
             launch.key: launch for launch in (launch_of(spec, self._places) for spec in specs)
         }
-        assert len(launches) == len(specs), "two specs with the same brick path or service name"
+        assert len(launches) == len(specs), (
+            "internal error: two processes have the same brick path or service name"
+        )
         self._told = True
         self._unknown -= launches.keys()
         others = self._supervisors.keys() - launches.keys() - self._unknown
@@ -219,7 +223,8 @@ class ProcessManager:
             else "the process does not belong to this daemon"
         )
         self._log.warning(
-            "a brick's portmap sign-in was refused",
+            "refused to register a brick's port because this daemon does not expect that "
+            "process; stop it if it is left over",
             brick=brick_path,
             port=port,
             pid=pid,
@@ -319,7 +324,8 @@ class ProcessManager:
                 self._on_change(key)
             except Exception as error:  # A failing callback must not kill a supervisor.
                 self._log.error(
-                    "handling a change of a process's status raised an error",
+                    "internal error while handling a change of a process's status; please report "
+                    "this bug",
                     key=key,
                     cause=repr(error),
                     exc_info=True,

@@ -155,7 +155,10 @@ class MountPlace:
             )
         except OSError as error:
             directory.rmdir()
-            raise MountFailed(f"cannot start glusterfs: {error.strerror}") from error
+            raise MountFailed(
+                f"cannot start glusterfs: {error.strerror}; check that the GlusterFS client "
+                "is installed"
+            ) from error
 
 
 async def _until_mounted(

@@ -60,7 +60,11 @@ class Scripts:
         ]
         if len(scripts) > SCRIPTS_MAX:
             self._log.warning(
-                "too many hook scripts", hook=name, found=len(scripts), run=SCRIPTS_MAX
+                "too many hook scripts in one directory, so only the first ones run; remove or "
+                "combine some",
+                hook=name,
+                found=len(scripts),
+                run=SCRIPTS_MAX,
             )
         return scripts[:SCRIPTS_MAX]
 
@@ -81,7 +85,8 @@ class Scripts:
         for path in self.found(name):
             if (left := deadline - time.monotonic()) <= 0:
                 self._log.warning(
-                    "hook script not run: earlier scripts took too long",
+                    "hook script not run: earlier scripts took too long; make them faster or run "
+                    "them in the background",
                     hook=name,
                     script=path.name,
                     all_s=all_s,
@@ -115,7 +120,7 @@ class Scripts:
         except (OSError, ValueError) as error:
             output.close()
             self._log.warning(
-                "hook script cannot be run",
+                "hook script cannot be run; fix the script as the `cause` field describes",
                 hook=name,
                 script=path.name,
                 cause=str(error),
@@ -158,10 +163,14 @@ def check_saved(path: Path) -> None:
         )
     if line.startswith(codecs.BOM_UTF8):
         raise ValueError(
-            f"{path} begins with a byte order mark: sed -i '1s/^\\xEF\\xBB\\xBF//' {name}"
+            f"{path} begins with a byte order mark; remove it with: sed -i "
+            f"'1s/^\\xEF\\xBB\\xBF//' {name}"
         )
     if b"\r" in line and not line.startswith(ELF):
-        raise ValueError(f"{path} has Windows line endings: sed -i 's/\\r$//; s/\\r/\\n/g' {name}")
+        raise ValueError(
+            f"{path} has Windows line endings; convert them with: sed -i 's/\\r$//; "
+            f"s/\\r/\\n/g' {name}"
+        )
 
 
 def check_interpreter(path: Path) -> None:
@@ -171,7 +180,8 @@ def check_interpreter(path: Path) -> None:
     if words and not os.path.exists(os.path.join(b"/", words[0])):
         program = words[0].decode(errors="replace")
         raise ValueError(
-            f"the interpreter {program}, named in the first line of {path}, is not installed"
+            f"the interpreter {program}, named in the first line of {path}, is not installed; "
+            "install it or correct that line"
         )
 
 
@@ -179,11 +189,18 @@ def trouble(path: Path) -> str:
     """Return why a script is skipped or likely to fail and how to fix it, or ""."""
     name = shlex.quote(str(path))
     if not path.is_file():
-        return "" if path.exists() else f"{path} is a broken symbolic link: rm {name}"
+        return (
+            ""
+            if path.exists()
+            else f"{path} is a broken symbolic link; repair it, or remove it with: rm {name}"
+        )
     if not os.access(path, os.X_OK):
         if os.statvfs(path).f_flag & os.ST_NOEXEC:
-            return f"{path} is on a file system that is mounted with noexec"
-        return f"{path} is not executable: chmod +x {name}"
+            return (
+                f"{path} is on a file system that is mounted with noexec; remount it without "
+                "noexec, or move hooksdir"
+            )
+        return f"{path} is not executable; run: chmod +x {name}"
     try:
         check_saved(path)
         check_interpreter(path)
@@ -195,7 +212,7 @@ def trouble(path: Path) -> str:
     for_shell = not first.startswith(b"#!") or any(word.endswith(b"sh") for word in first.split())
     # This may be intended, so the script is still run.
     if for_shell and b"\0" not in text and b"\r\n" in text:
-        return f"{path} has some Windows line endings: sed -i 's/\\r$//' {name}"
+        return f"{path} has some Windows line endings; convert them with: sed -i 's/\\r$//' {name}"
     return ""
 
 

@@ -141,7 +141,8 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
             )
     except ValueError as error:
         raise Refusal(
-            f"a name contains a NUL byte: {error}", "a path cannot contain NUL bytes"
+            f"a path or argument of the process contains a NUL byte: {error}",
+            "remove the NUL byte from the path or name",
         ) from error
 
 
@@ -150,7 +151,9 @@ def find_program(name: str) -> str:
         return found
     raise Refusal(
         f"{name} was not found in PATH or in {_SYSTEM_PATH}",
-        f"install it (Debian: apt install {_PACKAGE[name]})" if name in _PACKAGE else "install it",
+        f"install it (Debian: apt install {_PACKAGE[name]})"
+        if name in _PACKAGE
+        else "install the package that provides this program",
     )
 
 
@@ -178,7 +181,7 @@ def _make_folders(launch: Launch, places: Places) -> None:
     if len(launch.socket.encode()) > SOCKET_PATH_BYTES_MAX:
         raise Refusal(
             f"the socket path {launch.socket} is longer than {SOCKET_PATH_BYTES_MAX} bytes",
-            "choose a shorter rundir",
+            "set rundir to a shorter path in the configuration and restart the daemon",
         )
     directory = Path(launch.socket).parent
     if str(directory) == places.short_rundir:
@@ -193,5 +196,5 @@ def _own_folder(directory: Path) -> None:
         raise Refusal(
             f"{directory}, which holds the sockets because the rundir path is too long, belongs to "
             "somebody else",
-            "choose a shorter rundir",
+            "set rundir to a shorter path in the configuration and restart the daemon",
         )

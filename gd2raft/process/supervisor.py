@@ -262,7 +262,8 @@ class Supervisor:
                 await self._next()
             except Exception as error:  # This is a bug, but the process must stay supervised.
                 self._shared.log.error(
-                    "supervising a process raised an error, trying again",
+                    "internal error while supervising a process, trying again; please report "
+                    "this bug",
                     key=self.key,
                     cause=repr(error),
                     exc_info=True,
@@ -311,7 +312,10 @@ class Supervisor:
         if not handle.line.brick_name or await self._listens(handle):
             self._come_online()
         elif self.handle is handle and not self.online:
-            self._fail("did not sign in in time and is not listening", pid=handle.pid)
+            self._fail(
+                "the process did not sign in in time to report its port, and is not listening",
+                pid=handle.pid,
+            )
             await self._stop()
 
     async def _start(self) -> None:
@@ -363,7 +367,7 @@ class Supervisor:
         except TimeoutError:
             future.add_done_callback(_drop)
             raise TimeoutError(
-                f"spawning did not finish within {shared.timing.spawn_s:g} s"
+                f"starting the process did not finish within {shared.timing.spawn_s:g} s"
             ) from None
         except asyncio.CancelledError:
             future.add_done_callback(_drop)
@@ -379,7 +383,10 @@ class Supervisor:
         self._stopping = self._restart_anyway = True
         self._touch()
         self._shared.log.info(
-            "stopping a process", key=self.key, pid=handle.pid, restart=self.wanted is not None
+            "stopping a brick or service process",
+            key=self.key,
+            pid=handle.pid,
+            restart=self.wanted is not None,
         )
         try:
             timing = self._shared.timing
@@ -391,7 +398,7 @@ class Supervisor:
             ):
                 if not handle.ended:
                     self._shared.log.info(
-                        "sending a signal to a process",
+                        "sending a signal to a brick or service process",
                         key=self.key,
                         pid=handle.pid,
                         signal=number.name,
@@ -400,7 +407,11 @@ class Supervisor:
                     await self._until(lambda: handle.ended, patience_s)
             if not handle.ended:
                 self._last_error = f"pid {handle.pid} survived SIGKILL"
-                self._shared.log.error("a process survived SIGKILL", key=self.key, pid=handle.pid)
+                self._shared.log.error(
+                    "a process survived SIGKILL; check dmesg for a hung disk",
+                    key=self.key,
+                    pid=handle.pid,
+                )
         finally:
             self._stopping = False
             self._touch()

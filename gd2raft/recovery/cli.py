@@ -125,8 +125,11 @@ def lines_of(found: Salvaged) -> list[str]:
     peers, volumes = recover.peers_of(found.frozen), recover.volumes_of(found.frozen)
     return [
         f"Pool:      {found.pool}",
-        f"Term:      {found.term}",
-        f"Index:     {found.index}, known to be committed: {found.committed}",
+        f"Term:      {found.term} (the number of the last leader election that this peer knows)",
+        (
+            f"Index:     {found.index} (the last log entry; entries up to {found.committed} are "
+            "known to be committed)"
+        ),
         *(
             [f"DAMAGED:   {lost} committed entries after {found.index} are missing here"]
             if (lost := missing(found))
@@ -171,7 +174,7 @@ def begin(state: Path, options: argparse.Namespace) -> Outcome:
         if not options.yes:
             print("Type RECOVER to continue: ", end="", file=sys.stderr, flush=True)
             if sys.stdin.readline().strip() != "RECOVER":
-                raise RecoveryRefused("nothing was done")
+                raise RecoveryRefused("the recovery was not confirmed, so nothing was done")
         invitation = asyncio.run(recover.begin(state))
     return went_on(state, invitation)
 
@@ -288,12 +291,16 @@ def export_in(file: Path) -> Salvaged:
         )
         raise RecoveryRefused(f"{file} {error.trouble}: {way_out}") from error
     except OSError as error:
-        raise RecoveryRefused(f"cannot read {file}: {error.strerror}") from error
+        raise RecoveryRefused(
+            f"cannot read {file}: {error.strerror}; check the path and its permissions"
+        ) from error
 
 
 def needed(options: argparse.Namespace) -> Path:
     if options.file is None:
-        raise RecoveryRefused("this command needs a FILE argument")
+        raise RecoveryRefused(
+            "this command needs a FILE argument; see `gd2 cluster recover --help`"
+        )
     path: Path = options.file
     return path
 

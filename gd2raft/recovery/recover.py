@@ -98,7 +98,10 @@ def look(state: Path) -> tuple[Identity, Salvaged]:
     """
     identity = identities.load(state)
     if identity is None:
-        raise RecoveryRefused(f"{state} holds no peer: there is no {identities.FILE}")
+        raise RecoveryRefused(
+            f"{state} holds no peer: there is no {identities.FILE}. Specify the daemon's "
+            "configuration with `config FILE`"
+        )
     directory = raft_folder(state, identity.pool_id)
     if (directory / IN_ETCD).exists():
         raise RecoveryRefused(
@@ -319,7 +322,10 @@ def told(trouble: OSError, state: Path) -> str:
             f"{state} has no space left ({trouble.strerror}). Nothing was changed. Free some "
             "space there and repeat the command"
         )
-    return f"cannot write {trouble.filename or state}: {trouble.strerror}. Nothing was changed"
+    return (
+        f"cannot write {trouble.filename or state}: {trouble.strerror}. Nothing was changed. "
+        "Check that disk and repeat the command"
+    )
 
 
 def follow(state: Path, file: Path, text: str = "") -> str:
@@ -384,7 +390,9 @@ def read_invitation(file: Path) -> PoolInvitation:
     try:
         invitation = msgspec.json.decode(file.read_bytes(), type=PoolInvitation)
     except OSError as error:
-        raise RecoveryRefused(f"cannot read {file}: {error.strerror}") from error
+        raise RecoveryRefused(
+            f"cannot read {file}: {error.strerror}; check the path and its permissions"
+        ) from error
     except msgspec.MsgspecError as error:
         raise RecoveryRefused(
             f"{file} is not the invitation of a recovered pool ({error}); copy {INVITATION} from "
@@ -438,7 +446,9 @@ def _renamed(state: KeyValueState, pool_id: str, old: Salvaged | None) -> Operat
     """
     item = state.get(model.CLUSTER)
     if item is None:
-        raise RecoveryRefused("the recovered state contains no pool record")
+        raise RecoveryRefused(
+            "the recovered state contains no pool record; use another peer or another export file"
+        )
     cluster = msgspec.structs.replace(
         model.load(model.CLUSTER, item.value, model.Cluster), id=pool_id
     )

@@ -218,7 +218,12 @@ class Feed(Worker):
             if subscriber.peer_id == peer_id:
                 del self._subscribers[connection]
                 self._liveness.lease(peer_id, None, self._now())
-                self._tasks.spawn(connection.close("too many followers: follow your own upstream"))
+                self._tasks.spawn(
+                    connection.close(
+                        "this peer already sends its log to too many followers: connect to your "
+                        "assigned upstream peer"
+                    )
+                )
 
     # Entries
 
@@ -349,12 +354,17 @@ class Feed(Worker):
             subscriber.index = index
             return True
         log.warning(
-            "disconnecting a follower that reads the feed too slowly",
+            "disconnecting a peer that reads replicated changes too slowly; if this repeats, "
+            "check its load and network",
             peer=subscriber.peer_id,
             pending=subscriber.connection.pending_bytes,
         )
         self.unsubscribe(subscriber.connection)
-        self._tasks.spawn(subscriber.connection.close("too slow for the feed: reconnect to resume"))
+        self._tasks.spawn(
+            subscriber.connection.close(
+                "the receiving peer is too slow for the feed of changes: reconnect to resume"
+            )
+        )
         return False
 
     async def _catch_up_if(
@@ -375,7 +385,9 @@ class Feed(Worker):
             entries = self._source.entries_after(subscriber.index, BATCH_BYTES)
             if entries is None:  # The log was compacted while the follower was catching up.
                 self.unsubscribe(subscriber.connection)
-                await subscriber.connection.close("too far behind: fetch a snapshot")
+                await subscriber.connection.close(
+                    "the receiving peer is too far behind: it must fetch a snapshot of the log"
+                )
                 return
             if not entries:
                 # There was no await since entries_after, so nothing was applied in between.

@@ -210,7 +210,8 @@ class Follower(Worker):
             self._queue.put_nowait(entries)
             if self._queue.qsize() > QUEUE_MESSAGES_MAX:
                 log.warning(
-                    "log entries arrive faster than they can be applied; reconnecting later",
+                    "log entries arrive faster than they can be applied; reconnecting later; if "
+                    "this repeats, check this peer's load and state disk",
                     upstream=self.upstream,
                 )
                 self._spawn_close(connection, "slow follower")
@@ -237,7 +238,8 @@ class Follower(Worker):
             self._answer(connection)
             if state.depth > DEPTH_MAX and not connection.closed:
                 log.warning(
-                    "the chain of upstream peers forms a cycle; looking for another upstream",
+                    "the peers that relay the log to this peer form a cycle; connecting to a "
+                    "different peer",
                     upstream=self.upstream,
                 )
                 self._spawn_close(connection, "the chain of upstream peers forms a cycle")
@@ -317,17 +319,25 @@ class Follower(Worker):
         except (RpcError, TimeoutError, OSError, ValueError) as error:
             # This also covers a full disk and malformed data from the upstream.
             log.info(
-                "connection to the upstream peer lost", upstream=upstream.address, error=str(error)
+                "lost the connection to the upstream peer, which relays configuration changes to "
+                "this peer",
+                upstream=upstream.address,
+                error=str(error),
             )
         except StorageError as error:
             # The upstream's entries contradict the local log. Another upstream may be consistent.
-            log.error("can't follow the upstream peer", upstream=upstream.address, error=str(error))
+            log.error(
+                "cannot receive configuration changes from the upstream peer; run `gd2 "
+                "health` if this repeats",
+                upstream=upstream.address,
+                error=str(error),
+            )
         finally:
             held, self._held = self._held, False
             self._lost = self.upstream if held else self._lost
             self._connection = None
             self.upstream = ""
-            await connection.close("done following")
+            await connection.close("this peer no longer needs changes from the upstream peer")
         return held
 
     async def _follow(self, connection: Connection) -> bool:
@@ -358,7 +368,10 @@ class Follower(Worker):
         self._guide.began()
         votes = not request.frames  # A voter requests no log entries.
         log.info(
-            "following an upstream peer", upstream=self.upstream, entries=not votes, index=index
+            "receiving configuration changes from an upstream peer",
+            upstream=self.upstream,
+            entries=not votes,
+            index=index,
         )
         await self._hold(connection, votes=votes)
         if connection.closed or self._guide.leads() or self._guide.votes() == votes:
@@ -385,8 +398,14 @@ class Follower(Worker):
         while not connection.closed:
             now = loop_time()
             if now - self._heard_at > SILENCE_MAX_S:
-                log.info("the upstream peer does not answer", upstream=self.upstream)
-                connection.abort("the upstream is silent")  # It would not answer a graceful close.
+                log.info(
+                    "the upstream peer, which relays configuration changes to this peer, "
+                    "does not answer",
+                    upstream=self.upstream,
+                )
+                connection.abort(
+                    "the upstream peer is silent"
+                )  # It would not answer a graceful close.
                 return
             if not votes and self._ignored(now):
                 log.info(

@@ -48,7 +48,9 @@ class SnapshotServer:
         number, meta, chunks = self._open.get(connection, (-1, b"", None))
         if chunks is None or number != request.number:
             raise RpcRefusal(
-                "out-of-order", f"requested chunk {request.number}, but the next chunk is {number}"
+                "out-of-order",
+                f"the peer requested chunk {request.number} of the log snapshot, but the "
+                f"next chunk is {number}",
             )
         data = await anext(chunks, b"")
         self._open[connection] = (number + 1, b"", chunks)
@@ -83,5 +85,7 @@ async def fetch_snapshot(
                 method, methods.SnapshotRequest(number, proof), timeout_s=CHUNK_TIMEOUT_S
             )
 
-    log.info("fetching a log snapshot", upstream=connection.peer.peer_id)
+    log.info(
+        "fetching a log snapshot from another peer to catch up", upstream=connection.peer.peer_id
+    )
     await sink.install_snapshot(first.meta, chunks())

@@ -82,9 +82,9 @@ def loads(data: bytes, *, depth_max: int) -> Any:
         MemoryError,
     ) as error:
         cause = error.__cause__ or error
-        raise FrameError(f"not valid CBOR for this protocol: {cause}") from None
+        raise FrameError(f"the peer message is not valid CBOR for this protocol: {cause}") from None
     if (rest := len(data) - stream.tell()) != 0:
-        raise FrameError(f"{rest} bytes follow the CBOR item")
+        raise FrameError(f"the peer message is malformed: {rest} bytes follow the CBOR item")
     return value
 
 

@@ -117,8 +117,8 @@ class Connection(asyncio.BufferedProtocol):
         self._check_open(method)
         if len(self._waiting) >= self._limits.calls_out_max:
             raise Overloaded(
-                f"{len(self._waiting)} calls to {self.describe()} are waiting: "
-                f"{method.name} was not sent"
+                f"{len(self._waiting)} calls to {self.describe()} are waiting: {method.name} was "
+                "not sent; try again later"
             )
         self._last_call_id += 1
         call_id = self._last_call_id
@@ -244,6 +244,7 @@ class Connection(asyncio.BufferedProtocol):
                 peer=self.peer.peer_id,
                 remote=self.remote,
                 error=str(error),
+                hint="check that the other end is a gd2raft peer of a compatible version",
             )
             self.abort(f"the other end sent malformed input: {error}")
 
@@ -287,8 +288,8 @@ class Connection(asyncio.BufferedProtocol):
             return method.decode_reply(body)
         except (ValueError, TypeError) as error:
             raise BadReply(
-                f"{method.name} on {self.describe()}: "
-                f"the reply is not a {method.reply.__name__}: {error}"
+                f"{method.name} on {self.describe()}: the reply is not a {method.reply.__name__}: "
+                f"{error}; check that both peers run the same version"
             ) from None
 
     def _take(self, frame: wire.Frame) -> str:
@@ -312,7 +313,9 @@ class Connection(asyncio.BufferedProtocol):
                 return "ping"
             case wire.Refused():
                 return self._take_refusal(frame)
-        raise FrameError(f"received a {type(frame).__name__} frame after the handshake")
+        raise FrameError(
+            f"protocol error: received a {type(frame).__name__} frame after the handshake"
+        )
 
     def _take_refusal(self, frame: wire.Refused) -> str:
         """Handle a refusal by the dialer, which checks the listener's hello after the handshake."""
@@ -322,6 +325,7 @@ class Connection(asyncio.BufferedProtocol):
             remote=self.remote,
             code=frame.code,
             error=frame.message,
+            hint="see the log of that peer",
         )
         self.abort(f"the other end refuses this peer: {frame.message}")
         return "unknown"
@@ -366,6 +370,7 @@ class Connection(asyncio.BufferedProtocol):
                 "rpc connection closed: the other end does not read",
                 peer=self.peer.peer_id,
                 remote=self.remote,
+                hint="check whether that peer is overloaded or hung",
             )
             self.abort(f"the other end does not read: {pending} bytes are unsent")
             return False
@@ -407,7 +412,8 @@ class Connection(asyncio.BufferedProtocol):
     def _check_usable(self, method: Method[Any, Any], *, one_way: bool) -> None:
         if method.one_way is not one_way:
             raise TypeError(
-                f"{method.name} is {'one-way: use notify' if method.one_way else 'not one-way: use call'}"
+                f"internal error: {method.name} is "
+                f"{'one-way: use notify' if method.one_way else 'not one-way: use call'}"
             )
         if self.join_mode and not method.join:
             raise TypeError(
@@ -428,7 +434,8 @@ class Connection(asyncio.BufferedProtocol):
         silent_s = self._loop.time() - self._heard_at
         if silent_s >= self._limits.dead_after_s:
             log.warning(
-                "rpc connection closed: the other end is silent",
+                "rpc connection closed: the other end is silent; check that peer's daemon and "
+                "the network",
                 peer=self.peer.peer_id,
                 remote=self.remote,
                 silent_s=silent_s,

@@ -151,7 +151,9 @@ class IncomingCalls:
         Raises FrameError if the call id is in use, because the two replies would be ambiguous.
         """
         if frame.call_id in self._calls or frame.call_id in self._deferred:
-            raise FrameError(f"call id {frame.call_id} is used by two calls at once")
+            raise FrameError(
+                f"protocol error: call id {frame.call_id} is used by two calls at once"
+            )
         served = self._served.get(frame.method)
         name = served.method.name if served else "unknown"
         try:
@@ -292,7 +294,7 @@ class IncomingCalls:
     def _answer(self, call_id: int, method: Method[Any, Any], reply: Any) -> None:
         if not isinstance(reply, method.reply):
             raise TypeError(
-                f"the handler of {method.name} returned {type(reply).__name__}, "
+                f"internal error: the handler of {method.name} returned {type(reply).__name__}, "
                 f"but the declared type is {method.reply.__name__}"
             )
         self._connection.send_frame(wire.Reply(call_id, reply), method.name)
@@ -315,7 +317,12 @@ class IncomingCalls:
         if isinstance(error, RpcRefusal):
             return error
         if isinstance(error, FrameTooLarge):
-            log.error("rpc reply too large", method=name, error=str(error))
+            log.error(
+                "rpc reply too large to send, so the other peer's request failed; please "
+                "report this bug",
+                method=name,
+                error=str(error),
+            )
             return RpcRefusal(errors.TOO_LARGE, f"the reply of {name} is too large: {error}")
         explain = self._endpoint.explain
         if explain is not None and (known := explain(error)) is not None:
@@ -326,6 +333,7 @@ class IncomingCalls:
             peer=self._connection.peer.peer_id,
             error=repr(error),
             exc_info=error,
+            hint="this is an internal error; please report this bug",
         )
         return RpcRefusal(
             errors.INTERNAL,
@@ -336,8 +344,18 @@ class IncomingCalls:
         peer = self._connection.peer.peer_id
         if not isinstance(error, RpcRefusal):
             log.error(
-                "rpc notification failed", method=name, peer=peer, error=repr(error), exc_info=error
+                "internal error: rpc notification failed while it was being handled; please "
+                "report this bug",
+                method=name,
+                peer=peer,
+                error=repr(error),
+                exc_info=error,
             )
         elif not self._complained:  # Log only once, so that the other end cannot flood the log.
             self._complained = True
-            log.warning("rpc notification refused", method=name, peer=peer, error=str(error))
+            log.warning(
+                "rpc notification refused: this peer ignored a one-way message from another peer",
+                method=name,
+                peer=peer,
+                error=str(error),
+            )

@@ -51,7 +51,7 @@ _STATUS = {  # status byte -> (code, message for the dialer)
         "the other peer speaks version {version} of the peer protocol, but this one speaks version "
         + str(PROTOCOL_VERSION),
     ),
-    2: (hello.H_OTHER_POOL, "the other peer is not a member of this pool"),
+    2: (hello.H_OTHER_POOL, "the other peer is not a member of this pool; check the address"),
     3: (
         hello.H_WRONG_KEY,
         "the keys differ: the pool key, or the join secret, is not the same on both peers",
@@ -172,8 +172,8 @@ def _dialer_steps(
     if not hmac.compare_digest(verdict[1:], prove(key, b"listener", mine, theirs, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,
-            "the listener could not prove that it holds the key: "
-            "another daemon answers at this address",
+            "the other peer could not prove that it holds the key: another daemon answers at "
+            "this address",
         )
     frame = yield from _frame(wire.encode(wire.Hello(own, dialled)), limits)
     if isinstance(frame, wire.Refused):
@@ -192,7 +192,7 @@ def _dialer_key(policy: HelloPolicy, own: HelloInfo, join: JoinDial | None) -> t
     key_id = hello.key_id_of(own.pool_id)
     key = policy.key_for(key_id)
     if key is None:
-        raise ValueError(f"no key for this peer's own pool {own.pool_id!r}")
+        raise ValueError(f"internal error: no key for this peer's own pool {own.pool_id!r}")
     return key, key_id
 
 
@@ -208,14 +208,22 @@ def _check_answer(theirs: bytes, mode: int, key_id: bytes) -> None:
         _raise_status(_VERSION_DIFFERS, version)
     if their_mode != mode or their_key_id != key_id:
         raise HelloRefused(
-            hello.H_NOT_GD2R, "the listener answered with a different mode or key than requested"
+            hello.H_NOT_GD2R,
+            "the other peer answered the handshake with a different mode or key than requested",
         )
 
 
 def _raise_status(status: int, version: int) -> None:
     if status != OK:
         code, text = _STATUS.get(
-            status, (hello.H_REFUSED, f"the listener refused with the unknown status {status}")
+            status,
+            (
+                hello.H_REFUSED,
+                (
+                    f"the other peer refused the connection with the unknown status {status}; "
+                    "check that both run the same version"
+                ),
+            ),
         )
         raise HelloRefused(code, text.format(version=version))
 
@@ -227,7 +235,9 @@ def _listener_steps(
     magic = yield b"", len(MAGIC)
     if magic != MAGIC:
         raise HelloRefused(
-            hello.H_NOT_GD2R, f"the first bytes {magic!r} are not those of a gd2raft peer"
+            hello.H_NOT_GD2R,
+            f"the first bytes {magic!r} are not those of a gd2raft peer; check which "
+            "program connects to the peer port",
         )
     theirs = magic + (yield b"", PREFACE.size - len(MAGIC))
     join, key, mine = _listener_answer(policy, theirs, nonce)
@@ -239,7 +249,7 @@ def _listener_steps(
     if not hmac.compare_digest(proof, prove(key, b"dialer", theirs, mine, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,
-            "the dialer holds a different key",
+            "the connecting peer holds a different key: its pool key or join secret does not match",
             bytes([_WRONG_KEY]) + bytes(PROOF_BYTES),
         )
     proof = prove(key, b"listener", theirs, mine, link.binding)
@@ -273,7 +283,8 @@ def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[
     if version != PROTOCOL_VERSION or mode not in (MODE_POOL, MODE_JOIN):
         raise HelloRefused(
             hello.H_VERSION,
-            f"the dialer speaks version {version}, mode {mode}",
+            f"the connecting peer speaks version {version}, mode {mode} of the peer protocol, "
+            "which this daemon does not accept",
             preface(_VERSION_DIFFERS),
         )
     if mode == MODE_JOIN and key_id == hello.NO_KEY_ID:
@@ -283,14 +294,14 @@ def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[
         if secret is None:
             raise HelloRefused(
                 hello.H_OTHER_POOL,
-                "the dialer's token belongs to another pool",
+                "the connecting peer's token belongs to another pool",
                 preface(_OTHER_POOL),
             )
         return True, hello.join_key(secret), preface(OK)
     key = policy.key_for(key_id)
     if key is None:
         raise HelloRefused(
-            hello.H_OTHER_POOL, "the dialer belongs to another pool", preface(_OTHER_POOL)
+            hello.H_OTHER_POOL, "the connecting peer belongs to another pool", preface(_OTHER_POOL)
         )
     return False, key, preface(OK)
 
@@ -300,7 +311,8 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
     if not 0 < length <= limits.hello_bytes_max:
         raise HelloRefused(
             hello.H_BAD_HELLO,
-            f"the hello has {length} bytes, but it must have 1 to {limits.hello_bytes_max}",
+            f"the other peer's handshake message has {length} bytes, but it must have 1 to "
+            f"{limits.hello_bytes_max}",
         )
     payload = yield b"", length
     try:
@@ -308,7 +320,7 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
     except FrameError as error:
         raise HelloRefused(
             hello.H_BAD_HELLO,
-            f"the hello cannot be read: {error}",
+            f"the other peer's handshake message cannot be read: {error}",
             _refused(hello.H_BAD_HELLO, str(error)),
         ) from None
 
@@ -316,7 +328,9 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
 def _expect_hello(frame: wire.Frame) -> wire.Hello:
     if not isinstance(frame, wire.Hello):
         raise HelloRefused(
-            hello.H_BAD_HELLO, f"expected a hello, but received a {type(frame).__name__} frame"
+            hello.H_BAD_HELLO,
+            "protocol error: expected a hello message from the other peer, but received "
+            f"a {type(frame).__name__} frame",
         )
     return frame
 

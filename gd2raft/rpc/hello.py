@@ -97,7 +97,9 @@ class HelloPolicy:
     key_for: KeyFor
     accept: Callable[[HelloInfo], Verdict] = lambda _: None
     fits: Callable[[HelloInfo, Link], Verdict] = lambda _hello, _link: None
-    accept_join: Callable[[HelloInfo], Verdict] = lambda _: "this peer does not take part in joins"
+    accept_join: Callable[[HelloInfo], Verdict] = lambda _: (
+        "this peer does not accept requests to join a pool"
+    )
     join_secret: Callable[[], bytes | None] = lambda: None
     token: KeyFor = lambda _: None
     guest_key: Callable[[], bytes | None] = lambda: None

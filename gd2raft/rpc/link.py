@@ -83,7 +83,7 @@ def _first(data: bytes) -> bytes:
     """Return the content of the first DER value in `data`."""
     for _, content in _elements(data):
         return content
-    raise ValueError("a DER value is empty")
+    raise ValueError("the certificate is malformed: a DER value is empty")
 
 
 def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -91,15 +91,15 @@ def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
     at = 0
     while at < len(data):
         if at + 2 > len(data):
-            raise ValueError("a DER value is cut off")
+            raise ValueError("the certificate is malformed: a DER value is cut off")
         size, begin = data[at + 1], at + 2
         if size & 0x80:
             digits = size & 0x7F
             if not 0 < digits <= 4:
-                raise ValueError("a DER value has no definite length")
+                raise ValueError("the certificate is malformed: a DER value has no definite length")
             size, begin = int.from_bytes(data[begin : begin + digits], "big"), begin + digits
         end = begin + size
         if end > len(data):
-            raise ValueError("a DER value is cut off")
+            raise ValueError("the certificate is malformed: a DER value is cut off")
         yield data[at:end], data[begin:end]
         at = end

@@ -158,7 +158,7 @@ async def dial(
         connection = Connection(agreed, endpoint, on_close)
         connection.start(transport)
         if outcome.done():
-            connection.abort("the dial was abandoned")
+            connection.abort("the connection attempt was abandoned")
         else:
             outcome.set_result(connection)
         return connection
@@ -185,7 +185,7 @@ async def dial(
     try:
         check_peer(connection, expect_peer_id, address)
     except HelloRefused:
-        connection.abort("another peer answered")
+        connection.abort("a different peer answered than expected")
         raise
     return connection
 
@@ -203,7 +203,10 @@ def tls_refused(error: Exception) -> HelloRefused:
             f"({alert_of(error)}): {OTHER_AUTHORITY}"
         )
     else:
-        why = f"the other end does not speak TLS the way gd2raft does ({alert_of(error)})"
+        why = (
+            f"the other end does not speak TLS the way gd2raft does ({alert_of(error)}); "
+            "check that the address is the peer port of a gd2raft daemon"
+        )
     return HelloRefused(hello.H_TLS, why)
 
 
@@ -220,7 +223,10 @@ def alert_of(error: Exception) -> str:
 def check_peer(connection: Connection, peer_id: str | None, address: str) -> None:
     """Raise HelloRefused if a peer other than `peer_id` is at the other end."""
     if peer_id is not None and connection.peer.peer_id != peer_id:
-        text = f"peer RPC at {address}: peer {connection.peer.peer_id} answers there, not {peer_id}"
+        text = (
+            f"peer RPC at {address}: peer {connection.peer.peer_id} answers there, not "
+            f"{peer_id}; check the addresses in `gd2 peer list`"
+        )
         raise HelloRefused(hello.H_WRONG_PEER, text)
 
 
@@ -276,9 +282,9 @@ def _why_no_connection(
 def _abandon(opening: Opening, outcome: asyncio.Future[Connection]) -> None:
     """Close the socket of a failed or cancelled dial, and retrieve any pending exception."""
     if outcome.done() and not outcome.cancelled() and outcome.exception() is None:
-        outcome.result().abort("the dial was abandoned")
+        outcome.result().abort("the connection attempt was abandoned")
     outcome.cancel()
-    opening.fail(HelloRefused(hello.H_CLOSED, "the dial was abandoned"), abort=True)
+    opening.fail(HelloRefused(hello.H_CLOSED, "the connection attempt was abandoned"), abort=True)
 
 
 def split_address(address: str) -> tuple[str, int]:

@@ -148,7 +148,8 @@ class ConnectionPool:
             ) from None
         if (left_s := deadline - loop.time()) <= 0:
             raise RpcTimeout(
-                f"{method.name} on {connection.describe()}: no time left after dialling"
+                f"{method.name} on {connection.describe()}: no time left after connecting, so the "
+                "request was not sent"
             )
         try:
             return await connection.call(method, request, timeout_s=left_s)
@@ -264,7 +265,9 @@ class ConnectionPool:
         error = task.exception()
         if given_up:
             if error is None:
-                task.result().abort("it was dialled before this peer changed or stopped")
+                task.result().abort(
+                    "the connection was opened before this peer changed pools or stopped"
+                )
             return
         if isinstance(error, HelloRefused) and error.code == H_WRONG_PEER:
             return  # No backoff, because the next caller may want the peer that did answer.

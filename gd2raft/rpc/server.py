@@ -34,7 +34,7 @@ log = structlog.get_logger("gd2raft.rpc")
 
 BACKLOG = 512
 HUNG_UP = (
-    "the other end hung up during the TLS handshake. Either it abandoned the dial, "
+    "the other end hung up during the TLS handshake. Either it abandoned the connection attempt, "
     "or it does not accept this peer's certificate and its log says why."
 )
 LOG_BURST = 20
@@ -103,7 +103,7 @@ class RpcServer:
     @property
     def address(self) -> str:
         """Return the host:port that the server actually listens on."""
-        assert self._listeners, "not started"
+        assert self._listeners, "internal error: the peer RPC server is not started"
         return address_text(self._listeners[0].getsockname())
 
     def serve(self, handlers: Handlers) -> None:
@@ -171,7 +171,10 @@ class RpcServer:
     def _accept(self, certificate: bytes | None = None, remote: str = "") -> Opening:
         if len(self._openings) >= self._endpoint.limits.handshakes_max:
             oldest = next(iter(self._openings))
-            oldest.fail(HelloRefused(hello.H_TIMEOUT, "too many handshakes at once"), abort=True)
+            oldest.fail(
+                HelloRefused(hello.H_TIMEOUT, "too many handshakes at once; try again later"),
+                abort=True,
+            )
             self._openings.pop(oldest, None)
         opening = Opening(
             self._handshake,
@@ -195,11 +198,12 @@ class RpcServer:
         connection.start(transport)
         if len(self._connections) > self._endpoint.limits.connections_max:
             log.warning(
-                "rpc connection closed: too many connections",
+                "rpc connection closed: too many connections to the peer port; check which "
+                "machines connect to it",
                 peer=connection.peer.peer_id,
                 remote=connection.remote,
             )
-            connection.abort("too many connections")
+            connection.abort("too many connections to the peer port")
         elif self._on_connection is not None:
             self._on_connection(connection)
         return connection
@@ -210,7 +214,13 @@ class RpcServer:
             address_text(opening.transport.get_extra_info("peername")) if opening.transport else "?"
         )
         if not isinstance(error, HelloRefused):
-            log.error("rpc handshake failed", remote=remote, error=repr(error), exc_info=error)
+            log.error(
+                "rpc handshake failed",
+                remote=remote,
+                error=repr(error),
+                exc_info=error,
+                hint="this is an internal error; please report this bug",
+            )
         elif self._log_budget.take(loop_time()):
             log.info(
                 "rpc handshake refused",
@@ -218,6 +228,7 @@ class RpcServer:
                 code=error.code,
                 error=str(error),
                 unlogged=self._log_budget.unlogged(),
+                hint="if the remote address is a peer, check its version, pool and join secret",
             )
 
     def _closed(self, connection: Connection) -> None:
@@ -293,4 +304,4 @@ def _listen_text(host: str, port: int, error: OSError) -> str:
         )
     if error.errno == errno.EADDRNOTAVAIL:
         return f"peer RPC: {where} is not an address of this machine: correct peeraddress"
-    return f"peer RPC: cannot listen on {where}: {error.strerror or error}"
+    return f"peer RPC: cannot listen on {where}: {error.strerror or error}; check peeraddress"

@@ -146,11 +146,14 @@ def decode(payload: bytes, depth_max: int = _DEFAULT.depth_max) -> Frame:
     tag = value[0] if isinstance(value, list) and value else None
     kind = KINDS.get(tag) if type(tag) is int else None
     if kind is None:
-        raise FrameError(f"not a frame: an array that begins with 1 to {len(KINDS)} was expected")
+        raise FrameError(
+            f"the peer message is not a frame: an array that begins with 1 to {len(KINDS)} "
+            "was expected"
+        )
     try:
         frame: Frame = msgspec.convert(value, kind, builtin_types=cbor.SUPPORTED)
     except (msgspec.ValidationError, TypeError, ValueError) as error:
-        raise FrameError(f"not a frame: {error}") from None
+        raise FrameError(f"the peer message is not a frame: {error}") from None
     return frame
 
 
@@ -166,7 +169,9 @@ def encode_notify(
 ) -> Notice:
     """Encode a notification once, to be passed to notify_encoded on many connections."""
     if not method.one_way:
-        raise TypeError(f"{method.name} expects an answer: use call")
+        raise TypeError(
+            f"internal error: {method.name} expects an answer: use call instead of notify"
+        )
     if method.only_payload and method.number < 24:
         payload: bytes = message.payload  # type: ignore[attr-defined]
         if 24 <= len(payload) < 0x10000 and len(payload) + 7 <= frame_bytes_max:

@@ -61,7 +61,8 @@ class StateWatch:
                     self._changed(Changes(events))
                 except Exception:
                     log.exception(
-                        "the handler for a state change raised an exception",
+                        "internal error: the handler for a state change raised an exception; "
+                        "please report this bug",
                         keys=[event.key for event in events[:5]],
                     )
             if len(events) < BATCH_MAX:  # No changes remain. Later ones trigger _note again.

@@ -32,7 +32,8 @@ async def call(
     reply = decode_reply(record)
     if reply.xid != _XID or reply.stat != AcceptStat.SUCCESS:
         raise XdrError(
-            f"refused by the RPC layer of the process (xid {reply.xid}, status {reply.stat})"
+            f"the request was refused by the RPC layer of the GlusterFS process (xid {reply.xid}, "
+            f"status {reply.stat})"
         )
     return reply.results
 
@@ -41,6 +42,6 @@ async def _one_record(reader: asyncio.StreamReader) -> bytes:
     assembler = RecordAssembler(BRICK_OUTPUT_BYTES_MAX)
     while (record := assembler.pop()) is None:
         if not (data := await reader.read(65536)):
-            raise XdrError("the process closed the connection without an answer")
+            raise XdrError("the process closed the connection without an answer; see its log")
         assembler.feed(data)
     return record

@@ -41,7 +41,9 @@ def decode_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, bytes]
     reader = Reader(data)
     count = reader.u32()
     if count > entries_max:
-        raise XdrError(f"a dict of {count} entries, at most {entries_max} allowed")
+        raise XdrError(
+            f"a GlusterFS RPC dictionary has {count} entries, at most {entries_max} allowed"
+        )
     return dict(_entry(reader) for _ in range(count))
 
 
@@ -53,10 +55,13 @@ def decode_text_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, s
 def _entry(reader: Reader) -> tuple[str, bytes]:
     key_size, value_size = reader.u32(), reader.u32()
     if key_size > KEY_BYTES_MAX:
-        raise XdrError(f"a key of {key_size} bytes, at most {KEY_BYTES_MAX} allowed")
+        raise XdrError(
+            f"a GlusterFS RPC dictionary has a key of {key_size} bytes, at most "
+            f"{KEY_BYTES_MAX} allowed"
+        )
     key, nul = reader.take(key_size), reader.take(1)
     if nul != b"\0":
-        raise XdrError("a key without its closing NUL")
+        raise XdrError("a GlusterFS RPC dictionary has a key without its closing NUL byte")
     return key.decode("utf-8", "surrogateescape"), reader.take(value_size)
 
 

@@ -61,7 +61,7 @@ def message_type(record: bytes) -> int:
     reader.u32()
     kind = reader.u32()
     if kind not in (CALL, REPLY):
-        raise XdrError(f"message type {kind} is neither call nor reply")
+        raise XdrError(f"GlusterFS RPC message type {kind} is neither call nor reply")
     return kind
 
 
@@ -118,9 +118,9 @@ def decode_reply(record: bytes) -> Reply:
     reader = Reader(record)
     xid, kind, denied = reader.u32(), reader.u32(), reader.u32()
     if kind != REPLY:
-        raise XdrError("a call came where a reply was expected")
+        raise XdrError("a call came where a GlusterFS RPC reply was expected")
     if denied:
-        raise XdrError("the call was denied")
+        raise XdrError("the GlusterFS process denied the RPC call")
     reader.u32()
     reader.opaque(CREDENTIAL_BYTES_MAX)
     stat = reader.u32()

@@ -81,7 +81,8 @@ class Procedures:
             args = found.decode(Reader(call.args))
         except XdrError as error:
             self._log.warning(
-                "can't decode the arguments of a GlusterFS RPC",
+                "can't decode the arguments of a GlusterFS RPC request; check the client's "
+                "GlusterFS version",
                 procedure=found.name,
                 cause=str(error),
                 **connection.log_fields,
@@ -98,7 +99,8 @@ class Procedures:
             results = await program.answer(caller, call.procedure, call.args)
         except XdrError as error:
             self._log.warning(
-                "can't decode the arguments of a GlusterFS RPC",
+                "can't decode the arguments of a GlusterFS RPC request; check the client's "
+                "GlusterFS version",
                 procedure=f"{program.name} {call.procedure}",
                 cause=str(error),
                 **connection.log_fields,
@@ -123,7 +125,7 @@ class Procedures:
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # The connection survives any backend error.
             self._log.error(
-                "a GlusterFS RPC request failed",
+                "internal error: a GlusterFS RPC request failed; please report this bug",
                 procedure=procedure.name,
                 cause=repr(error),
                 exc_info=True,
@@ -151,7 +153,7 @@ class Procedures:
         watch.answered = True
         if reply is None:
             self._log.info(
-                "a client requested an unknown volfile",
+                "a client requested an unknown volfile; check the volume name in its mount command",
                 key=printable(args.key),
                 **connection.log_fields,
             )
@@ -189,7 +191,8 @@ class Procedures:
             return m.portmap_result(-1, errno.EINVAL)
         if not self.backend.sign_in(connection.info, args.brick, args.port, args.pid):
             self._log.warning(
-                "a brick's portmap sign-in was refused",
+                "refused to register a brick's port because this daemon does not expect that "
+                "process; stop it if it is left over",
                 brick=printable(args.brick),
                 port=args.port,
                 pid=args.pid,
@@ -209,7 +212,8 @@ class Procedures:
     def _is_welcome(self, connection: Connection, what: str, brick: str) -> bool:
         if not connection.info.is_local:
             self._log.warning(
-                f"{what} from another machine refused",
+                f"{what} from another machine refused: only bricks on this machine may register "
+                "their ports here",
                 brick=printable(brick),
                 **connection.log_fields,
             )

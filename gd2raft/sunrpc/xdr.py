@@ -42,7 +42,10 @@ class Reader:
         return self._data[start : self._offset]
 
     def _too_short(self, size: int) -> XdrError:
-        return XdrError(f"{size} bytes wanted at offset {self._offset}, {self.remaining} left")
+        return XdrError(
+            f"the GlusterFS RPC message is cut off: {size} bytes wanted at offset "
+            f"{self._offset}, {self.remaining} left"
+        )
 
     def rest(self) -> bytes:
         return self.take(self.remaining)
@@ -68,7 +71,10 @@ class Reader:
         """
         size = self.u32()
         if size > bytes_max:
-            raise XdrError(f"{size} bytes announced, at most {bytes_max} allowed")
+            raise XdrError(
+                f"a GlusterFS RPC field is too long: {size} bytes announced, at most "
+                f"{bytes_max} allowed"
+            )
         value = self.take(size)
         self._offset = min(self._offset + (-size) % 4, len(self._data))
         return value
@@ -77,7 +83,7 @@ class Reader:
         """Read a string. Invalid UTF-8, which a brick path may contain, is kept as surrogates."""
         value = self.opaque(bytes_max)
         if b"\0" in value:
-            raise XdrError("NUL inside a string")
+            raise XdrError("the GlusterFS RPC message has a NUL inside a string")
         return value.decode("utf-8", "surrogateescape")
 
 

@@ -213,7 +213,8 @@ class Initiator:
                 await self._store.wait_revision(revision, timeout_s=min(left, DISK_CHECK_S))
         if self._store.revision < revision:
             log.warning(
-                "this peer's state does not have the result of a finished command yet",
+                "this peer's state does not have the result of a finished command yet, so reads "
+                "from this peer may briefly be out of date",
                 revision=revision,
                 have=self._store.revision,
             )

@@ -125,7 +125,9 @@ class LeaderEngine:
                 and not isinstance(error, CommandError)
             ):
                 log.error(
-                    "internal error in a transaction", transaction=transaction_id, exc_info=error
+                    "internal error in a transaction; please report this bug",
+                    transaction=transaction_id,
+                    exc_info=error,
                 )
 
         task.add_done_callback(ended)
@@ -195,14 +197,17 @@ class LeaderEngine:
             if finish.outcome == "stuck":
                 raise stuck(machine.record, finish.revision)
             if finish.outcome != "conflict":
-                assert machine.remembered is not None, f"{finish.outcome} without an answer"
+                assert machine.remembered is not None, (
+                    f"internal error: a transaction ended as {finish.outcome} without an answer"
+                )
                 return answer_of(machine.remembered, finish.revision, call.id)
             if (ended := remembered(self._store, call)) is not None:
                 return ended
             await self._wait_for_locks(machine.plan, deadline)
             if time.monotonic() >= deadline:
                 raise Conflict(
-                    "the state kept changing while the command was planned",
+                    "the state kept changing while the command was planned, because other "
+                    "commands ran at the same time",
                     hint="try again",
                     code="too-busy",
                 )
@@ -261,7 +266,9 @@ class LeaderEngine:
             ):
                 raise stuck(record, item.modified)
             await self._changed(model.RESULTS + call.id, deadline)
-        raise OutcomeUnknown(f"transaction {call.id} has not finished yet")
+        raise OutcomeUnknown(
+            f"transaction {call.id} has not finished yet; check it with `gd2 transaction list`"
+        )
 
     async def _wait_for_locks(self, plan: Plan, deadline: float) -> None:
         """Wait for locks held outside the queue, by an inherited transaction or a stuck one."""

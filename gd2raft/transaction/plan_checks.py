@@ -36,7 +36,9 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
         raise
     except (Exception, SystemExit, KeyboardInterrupt) as error:
         log.exception(
-            "internal error while planning a command", command=command.name, request_id=request_id
+            "internal error while planning a command; please report this bug",
+            command=command.name,
+            request_id=request_id,
         )
         what = (
             f"internal error while planning {command.name}, nothing was done: "
@@ -53,7 +55,8 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
 def check_result(command: Command[Any], plan: Plan) -> None:
     name = command.route.reply
     assert name not in NAMED_REPLIES or name in plan.result, (
-        f"its result has to name the {name} that the route replies with"
+        f"internal error in the command: its result has to name the {name} that the route replies "
+        "with"
     )
 
 

@@ -69,7 +69,9 @@ class Planner:
             return Asked(call, command, msgspec.json.decode(call.request, type=command.request))
         except msgspec.MsgspecError as error:
             raise Refused(
-                f"the request of {command.name} is malformed: {error}", code="bad-request"
+                f"the request of {command.name} is malformed: {error}; check that all peers run "
+                "the same version",
+                code="bad-request",
             ) from error
 
     def machine(self, asked: Asked, ids: Ids) -> TransactionMachine:

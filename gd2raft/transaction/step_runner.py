@@ -68,7 +68,9 @@ class StepRunner:
         Failures are returned in the outcome and are not raised.
         """
         if len(self._tasks) >= RUNNING_MAX:
-            return self._not_now(call, f"{RUNNING_MAX} steps are running on this peer already")
+            return self._not_now(
+                call, f"{RUNNING_MAX} steps are running on this peer already; try again later"
+            )
         task = asyncio.create_task(self._logged(call), name=f"step {call.kind}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -102,7 +104,11 @@ class StepRunner:
         try:
             arguments = msgspec.convert(msgspec.json.decode(call.arguments), kind.arguments)
         except msgspec.MsgspecError as error:
-            return self._problem(call, f"the arguments of {call.kind} are malformed: {error}")
+            return self._problem(
+                call,
+                f"the arguments of {call.kind} are malformed: {error}; check that all peers "
+                "run the same version",
+            )
         store = self._membership.store
         try:
             await expected(store, call.revision, self._expedite)
@@ -134,7 +140,8 @@ class StepRunner:
             )
         except Exception as error:
             log.exception(
-                "a step raised an unexpected error",
+                "internal error: a step of a command raised an unexpected error; please report "
+                "this bug",
                 step=call.kind,
                 transaction=call.transaction,
                 request_id=call.request_id,

@@ -98,7 +98,11 @@ class UndoWorker(Worker):
                 await asyncio.sleep(SWEEP_AFTER_S)
                 await self._sweep_notes()
         except StoreError as error:
-            log.info("the undo of an interrupted command is waiting for the store", why=str(error))
+            log.info(
+                "the undo of an interrupted command is waiting until the pool's state can be "
+                "changed again",
+                why=str(error),
+            )
             await asyncio.sleep(RETRY_S)
             self._wake.set()
 
@@ -160,7 +164,8 @@ class UndoWorker(Worker):
         if self._told.get(transaction) != (kind, why):
             self._told[transaction] = (kind, why)
             log.warning(
-                "can't undo the steps of a failed command yet",
+                "can't undo the steps of a failed command yet; fix the cause shown, and the undo "
+                "is retried automatically",
                 transaction=transaction,
                 step=kind,
                 why=why,

@@ -53,7 +53,7 @@ class Connectivity:
         of_pool = request.tls == "on" and not has_own_certificates(volume)
         if of_pool and (outdated := tls_files.secure_access_outdated(view)):
             raise Refused(
-                f"this peer: {outdated}",
+                f"TLS cannot be used on this peer: {outdated}",
                 hint="fix that, then repeat the command",
                 code="not-possible",
             )

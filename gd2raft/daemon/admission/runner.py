@@ -84,5 +84,8 @@ async def _after_command(hook: Awaitable[Iterable[str] | None]) -> list[str]:
     try:
         return list(filter(None, await hook or ()))
     except Exception:
-        log.exception("a check after a command failed")
+        log.exception(
+            "internal error in a check that runs after a command; the command succeeded; "
+            "please report this bug"
+        )
         return ["the command succeeded, but a check after it failed: see the daemon's log"]

@@ -79,7 +79,11 @@ class _Loop(Worker):
             return is_relevant is None or any(is_relevant(self._context, e) for e in events)
         except Exception:
             # The listeners after this one must still be notified.
-            log.exception("the filter of a controller failed", controller=self.task_name)
+            log.exception(
+                "internal error in the change filter of a background controller; please "
+                "report this bug",
+                controller=self.task_name,
+            )
             return True
 
     def _may_run(self) -> bool:
@@ -111,7 +115,9 @@ class _Loop(Worker):
             delay_s = await self._controller.reconcile(self._context)
         except (StoreError, Unavailable, OutcomeUnknown) as error:
             log.info(
-                "a controller is waiting for the store", controller=self.task_name, why=str(error)
+                "a background controller is waiting until the pool's state can be changed again",
+                controller=self.task_name,
+                why=str(error),
             )
             return UNAVAILABLE_RETRY_S
         # A wrong return value must fail here, where the failure is reported.

@@ -41,4 +41,7 @@ async def through_mount(
     except MountFailed as error:
         raise QueryFailed(str(error), error.hint) from error
     except OSError as error:
-        raise QueryFailed(f"volume {volume.name} does not answer: {error.strerror}") from error
+        raise QueryFailed(
+            f"volume {volume.name} does not answer: {error.strerror}; check its bricks with "
+            "`gd2 volume status`"
+        ) from error

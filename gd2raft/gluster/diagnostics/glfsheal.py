@@ -83,7 +83,10 @@ async def pending(graph: str, volume: model.Volume) -> int:
     code, text = await run(graph, volume, [])
     counts = [brick["total-entries"] for brick in report_of(text)]
     if code != 0 or not counts or None in counts:
-        raise QueryFailed(f"glfsheal could not examine all bricks of volume {volume.name}")
+        raise QueryFailed(
+            f"glfsheal could not examine all bricks of volume {volume.name}; check that they "
+            "are online with `gd2 volume status`"
+        )
     return int(max(counts))
 
 

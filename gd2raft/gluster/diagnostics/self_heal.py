@@ -101,7 +101,9 @@ async def launch(
     # op_ret is also -1 if just one brick is offline.
     if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
         why = reply.error or ", ".join(said) or "it gave no reason"
-        raise QueryFailed(f"the self-heal daemon did not start healing: {why}")
+        raise QueryFailed(
+            f"the self-heal daemon did not start healing: {why}; see its log, glustershd.log"
+        )
     return {"output": {k: str(v) for k, v in reply.output.items()}}
 
 

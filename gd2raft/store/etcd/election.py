@@ -90,7 +90,7 @@ class Election(Worker):
                 if self._stands():
                     await self._campaign()
             except EtcdError as error:
-                log.info("the leader election in etcd failed", why=str(error))
+                log.info("the leader election in etcd failed, trying again", why=str(error))
                 await asyncio.sleep(random.uniform(0.1, LOOK_EVERY_S))
             await self._wait(LOOK_EVERY_S)
 
@@ -132,7 +132,8 @@ class Election(Worker):
             await self._wait(min(LOOK_EVERY_S, lease.left_s))
         if self._lease is lease:
             log.warning(
-                "lost the leadership in etcd",
+                "this peer lost the leadership in etcd; if this repeats, check etcd's health and "
+                "the network",
                 why="its lease was not renewed" if not lease.valid else "its key is gone from etcd",
             )
             await self._resign()

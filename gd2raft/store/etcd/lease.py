@@ -65,7 +65,7 @@ class Lease:
                 )
             except EtcdError as error:
                 self._gone = isinstance(error, Rejected) and error.code == 5  # 5 is "not found".
-                log.info("could not renew a lease in etcd", why=str(error))
+                log.info("could not renew this peer's lease in etcd", why=str(error))
                 pause = min(0.5, self._ttl_s / 8)
                 continue
             self._gone = answer.result.TTL <= 0

@@ -53,7 +53,11 @@ class CopyFile:
             await self._disk.replace(NAME, await self._disk.compute(lambda: encode(copy)))
             self.revision = copy.revision
         except (OSError, StorageError, DiskFull) as error:
-            log.warning("the copy of the pool's state could not be written", why=str(error))
+            log.warning(
+                "cannot write the local copy of the etcd state; check the state disk "
+                "(localstatedir)",
+                why=str(error),
+            )
 
     def close(self) -> None:
         self._disk.close()

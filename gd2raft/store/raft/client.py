@@ -95,7 +95,8 @@ class Client:
         check_limits(commit)
         if self._sequence - self._acked >= self._commits_max:
             raise StoreError(
-                f"this peer already has {self._commits_max} commits in flight: try again later"
+                f"this peer already has {self._commits_max} commits in flight (unfinished "
+                "configuration changes): try again later"
             )
         deadline = self._router.now() + timeout_s
         for _ in range(3):
@@ -106,7 +107,8 @@ class Client:
             if self._session == session:
                 self._session = ""
         raise StoreError(
-            "this peer's store session was discarded repeatedly because too many sessions are open"
+            "this peer's store session was discarded repeatedly because too many sessions are "
+            "open; try again later"
         )
 
     async def _open(self, deadline: float) -> str:
@@ -117,7 +119,8 @@ class Client:
                         await self._open_new(deadline)
             except (TimeoutError, OutcomeUnknown) as error:
                 raise NoLeader(
-                    "no store session could be opened in time; the commit was not proposed"
+                    "no store session could be opened in time, so the change was not submitted; "
+                    "try again"
                 ) from error
         return self._session
 
@@ -147,13 +150,16 @@ class Client:
     async def _settle(self, result: Result, deadline: float) -> Result:
         """Return the result once this peer's own state includes it."""
         if result.outcome == "forgotten":
-            raise OutcomeUnknown("the commit was sent before, and its result is no longer stored")
+            raise OutcomeUnknown(
+                "the change was sent before, and its result is no longer stored; check "
+                "whether it was applied"
+            )
         try:
             await _until(self._router, deadline, self._router.wait_revision(result.revision))
         except TimeoutError:
             raise OutcomeUnknown(
-                f"the change was committed at revision {result.revision}, "
-                "but that revision has not reached this peer in time"
+                f"the change was committed at revision {result.revision}, but that revision has "
+                "not reached this peer in time; the change is saved, so do not repeat it"
             ) from None
         return result
 
@@ -174,7 +180,7 @@ class Client:
                         raise OutcomeUnknown(f"{unknown}; its session has since been discarded")
                     return result
             except Lost as error:
-                unknown = str(error) or "the leader was lost"
+                unknown = str(error) or "contact with the leader was lost"
             except NotProposed as error:
                 await self._pause(
                     error, unknown, min(give_up, deadline) if not unknown else deadline
@@ -186,8 +192,8 @@ class Client:
                 raise
             if self._router.now() >= deadline:
                 raise OutcomeUnknown(
-                    f"the deadline passed ({unknown or 'no answer'}): "
-                    "the commit may or may not happen"
+                    f"the deadline passed ({unknown or 'no answer'}): the change may or may not "
+                    "be applied"
                 )
             await self._router.wait_change(RETRY_S)
 
@@ -196,7 +202,8 @@ class Client:
             if unknown:
                 raise OutcomeUnknown(f"{unknown}; the retry failed: {error}")
             raise NoLeader(
-                f"no leader accepted the commit in time ({error})", "nothing was proposed"
+                f"no leader accepted the change in time ({error})",
+                "nothing was changed; try again, and run `gd2 health` if the problem persists",
             )
         await self._router.wait_change(RETRY_S)
 
@@ -206,18 +213,22 @@ class Client:
             if self._router.is_full():
                 raise StoreFull(
                     "the disk that holds the cluster's configuration is full on this peer",
-                    "free some space; nothing was changed",
+                    "free some space on the disk of localstatedir; nothing was changed",
                 )
             if not self._router.has_quorum():
                 raise NoQuorum(
                     "no quorum: no majority of the voters can be reached from this peer",
-                    "nothing was changed, reading still works",
+                    "nothing was changed, reading still works; bring the offline voters back "
+                    "(see `gd2 health`)",
                 )
             if self._router.leads() or self._router.leader():
                 return True
             left = give_up - self._router.now()
             if left <= 0:
-                raise NoLeader("no leader was elected in time", "nothing was proposed")
+                raise NoLeader(
+                    "no leader was elected in time",
+                    "nothing was changed; try again, and run `gd2 health` if the problem persists",
+                )
             await self._router.wait_change(max(SHORTEST_WAIT_S, min(left, LEADER_CHECK_S)))
 
     async def _attempt(self, operation: bytes, deadline: float) -> Result:
@@ -226,7 +237,10 @@ class Client:
             try:
                 return await _until(self._router, deadline, answer)
             except TimeoutError:
-                raise Lost("the commit was proposed but not decided in time") from None
+                raise Lost(
+                    "the change was submitted, but a majority of the voters did not confirm "
+                    "it in time"
+                ) from None
         return await self._forward(operation, deadline)
 
     async def _forward(self, operation: bytes, deadline: float) -> Result:
@@ -241,7 +255,10 @@ class Client:
         if reply.status == "lost":
             raise Lost(reply.message)
         if reply.status == "no-quorum":
-            raise NoQuorum(reply.message, "nothing was changed")
+            raise NoQuorum(
+                reply.message,
+                "nothing was changed; bring the offline voters back (see `gd2 health`)",
+            )
         if reply.status == "full":
             raise StoreFull(reply.message)
         raise NotProposed(reply.message or reply.status)

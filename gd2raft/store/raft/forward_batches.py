@@ -76,7 +76,15 @@ class ForwardBatches:
         except OSError as error:
             _fail(bunch, ConnectionError, str(error))
         except (StoreError, asyncio.CancelledError) as error:
-            _fail(bunch, StoreError, str(error) or "the store is closed")
+            _fail(
+                bunch,
+                StoreError,
+                str(error)
+                or (
+                    "the configuration store is closed because this peer is stopping or changing "
+                    "pools"
+                ),
+            )
         else:
             self._clock.note(leader, answers[0], self._now())
             for (_, _, waiter), answer in zip(bunch, answers, strict=True):

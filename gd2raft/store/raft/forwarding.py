@@ -115,7 +115,16 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
     try:
         requests = _requests.decode(data)
     except msgspec.DecodeError as error:
-        reply(encode_answers([Answer("bad", f"cannot decode the operations: {error}")]))
+        reply(
+            encode_answers(
+                [
+                    Answer(
+                        "bad",
+                        f"the leader cannot decode the operations that a peer forwarded: {error}",
+                    )
+                ]
+            )
+        )
         return
     if not 0 < len(requests) <= BUNCH_MAX:
         reply(
@@ -123,7 +132,8 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
                 [
                     Answer(
                         "bad",
-                        f"the request has {len(requests)} operations, not 1 to {BUNCH_MAX}",
+                        f"the forwarded request has {len(requests)} operations, but the leader "
+                        f"accepts 1 to {BUNCH_MAX}",
                     )
                 ]
             )
@@ -149,12 +159,23 @@ def _offer(store: Answering, requests: list[Request], timeout_s: float, answers:
         try:
             batch.decode_operation(request.operation)
         except msgspec.DecodeError as error:
-            answers.put(number, Answer("bad", f"cannot decode the operation: {error}"))
+            answers.put(
+                number,
+                Answer(
+                    "bad", f"the leader cannot decode the operation that a peer forwarded: {error}"
+                ),
+            )
             continue
         deadline = now + min(timeout_s, request.timeout_s)
         if request.latest is not None:
             if request.term != term:
-                answers.put(number, Answer("not-leader", "the leader's term has changed"))
+                answers.put(
+                    number,
+                    Answer(
+                        "not-leader",
+                        "a new leader election took place while the change was forwarded",
+                    ),
+                )
                 continue
             deadline = min(deadline, request.latest)  # This accounts for the travel time.
         taken.append(Waiting(request.operation, deadline, _Sink(answers, number)))
@@ -234,12 +255,16 @@ def decode_answers(data: bytes, count: int) -> list[Answer]:
     try:
         answers = _answers.decode(data)
     except msgspec.DecodeError as error:
-        raise StoreError(f"the leader's answer can't be read: {error}") from error
+        raise StoreError(
+            f"the leader's answer can't be read: {error}; check that all peers run the same version"
+        ) from error
     if len(answers) == count:
         return answers
     if len(answers) == 1 and answers[0].status == "bad":
         return answers * count
-    raise StoreError(f"the leader gave {len(answers)} answers to {count} operations")
+    raise StoreError(
+        f"internal error: the leader gave {len(answers)} answers to {count} operations"
+    )
 
 
 def encode_answer(answer: Answer) -> bytes:
@@ -251,4 +276,6 @@ def decode_answer(data: bytes) -> Answer:
     try:
         return _answer.decode(data)
     except msgspec.DecodeError as error:
-        raise StoreError(f"the leader's answer can't be read: {error}") from error
+        raise StoreError(
+            f"the leader's answer can't be read: {error}; check that all peers run the same version"
+        ) from error

@@ -118,8 +118,8 @@ class LocalLog:
         except msgspec.DecodeError as error:
             self._owner.fail(
                 StorageError(
-                    f"entry {self.state_machine.applied[0] + 1} of the log can't be read "
-                    f"({error}). A newer daemon may have written it."
+                    f"entry {self.state_machine.applied[0] + 1} of the Raft log can't be read "
+                    f"({error}). A newer daemon may have written it. If so, upgrade this daemon."
                 )
             )
             return
@@ -235,9 +235,11 @@ class LocalLog:
         async for chunk in chunks:
             data += chunk
             if len(data) > size:
-                raise BadMessage("a log snapshot is longer than announced")
+                raise BadMessage(
+                    "a log snapshot received from another peer is longer than announced"
+                )
         if len(data) != size:
-            raise BadMessage("a log snapshot is shorter than announced")
+            raise BadMessage("a log snapshot received from another peer is shorter than announced")
         async with self.lock:
             if self._learns_into() is not None and index > self.state_machine.applied[0]:
                 await self._install_or_fail(index, term, bytes(data))
@@ -246,9 +248,14 @@ class LocalLog:
         try:
             await self.install(index, term, data)
         except DiskFull as error:
-            raise OSError(errno.ENOSPC, f"no space for the log snapshot: {error}") from error
+            raise OSError(
+                errno.ENOSPC,
+                f"no space for the log snapshot: {error}; free some space on the state disk",
+            ) from error
         except OSError as error:
-            failed = StorageError(f"installing a log snapshot failed: {error}")
+            failed = StorageError(
+                f"installing a log snapshot failed: {error}; check the state disk (localstatedir)"
+            )
             self._owner.fail(failed)
             raise failed from error
 
@@ -265,8 +272,8 @@ class LocalLog:
             raise BadMessage(str(error)) from error
         if (meta.pool, meta.index, meta.term) != (self.pool, index, term):
             raise BadMessage(
-                f"a log snapshot of ({meta.pool}, {meta.index}, {meta.term}) was announced as "
-                f"({self.pool}, {index}, {term})"
+                f"a received log snapshot has (pool, index, term) ({meta.pool}, {meta.index}, "
+                f"{meta.term}), but was announced as ({self.pool}, {index}, {term})"
             )
         async with self._snapshotting:
             # A voter keeps applying entries during the awaits above. Its state, and perhaps its own
@@ -275,7 +282,8 @@ class LocalLog:
                 return
             if timelines.contradict(meta.timelines, *self.position[:3]):
                 raise OtherHistory(
-                    f"the log snapshot replaces the applied entry {self.position[0]}"
+                    f"the received log snapshot conflicts with log entry {self.position[0]}, "
+                    "which this peer has already applied"
                 )
             await self.storage.save_snapshot_bytes(data)
             self.snapshot_meta = meta
@@ -336,10 +344,14 @@ class LocalLog:
         log, applied = storage.log, self.state_machine.applied[0]
         # A former voter that was partitioned may have extra entries that were never committed.
         if entries and entries[0].index > applied + 1:
-            raise ValueError(f"the feed skips from entry {applied} to {entries[0].index}")
+            raise ValueError(
+                f"the log received from another peer skips from entry {applied} to "
+                f"{entries[0].index}"
+            )
         if {entry[0][:1] for entry in entries} - {KERNEL_PREFIX}:
             raise ValueError(
-                "the feed has an entry of an unknown type, perhaps from a newer daemon"
+                "the log received from another peer has an entry of an unknown type, perhaps "
+                "from a newer daemon; check the versions"
             )
         if (
             entries
@@ -385,14 +397,15 @@ class LocalLog:
         ):
             if log.term_at(entry.index) not in (None, entry.term):
                 raise Diverged(
-                    f"entry {entry.index} of the feed has term {entry.term}, but the local one has "
-                    f"term {log.term_at(entry.index)}: the feed is not our pool's history"
+                    f"entry {entry.index} received from another peer has term {entry.term}, but "
+                    f"the local one has term {log.term_at(entry.index)}: the received log is not "
+                    "our pool's history"
                 )
             return
         if entry.index > log.last_index + 1 or entry.term < (log.term_at(entry.index - 1) or 0):
             raise ValueError(
-                f"the feed skips from entry {log.last_index} of term {log.last_term} "
-                f"to entry {entry.index} of term {entry.term}"
+                f"the log received from another peer skips from entry {log.last_index} of term "
+                f"{log.last_term} to entry {entry.index} of term {entry.term}"
             )
         log.truncate(entry.index)
         if entry.term > log.hard.term:
@@ -426,10 +439,16 @@ class LocalLog:
         error = task.exception()
         if isinstance(error, DiskFull):
             logger.error(
-                "no space for a log snapshot: the log is not compacted", extra={"error": str(error)}
+                "no space for a log snapshot: the log is not compacted; free some space on the "
+                "state disk",
+                extra={"error": str(error)},
             )
         elif isinstance(error, AssertionError | StorageError | OSError):
-            self._owner.fail(StorageError(f"compacting the log failed: {error}"))
+            self._owner.fail(
+                StorageError(
+                    f"compacting the log failed: {error}; check the state disk (localstatedir)"
+                )
+            )
 
     async def compact(self) -> None:
         """Write a log snapshot and compact the log now."""
@@ -479,8 +498,8 @@ def _require_no_gap(entries: Sequence[Entry]) -> None:
     for entry in entries[1:]:
         if entry.index != before.index + 1 or entry.term != before.term:
             raise ValueError(
-                f"the feed skips from entry {before.index} of term {before.term} "
-                f"to entry {entry.index} of term {entry.term}"
+                f"the log received from another peer skips from entry {before.index} of term "
+                f"{before.term} to entry {entry.index} of term {entry.term}"
             )
         before = entry
 

@@ -200,7 +200,9 @@ class Log:
     def between(self, index: int, last: int) -> list[Entry]:
         """Return the entries after `index`, up to and including `last`."""
         position = index + 1 - self.base_index
-        assert position >= 1, "asked for compacted entries"
+        assert position >= 1, (
+            "internal error: the requested Raft log entries were already compacted"
+        )
         return self.entries[position : last + 1 - self.base_index]
 
     def after(self, index: int, bytes_max: int, last: int | None = None) -> list[Entry]:
@@ -224,7 +226,7 @@ class Log:
 
     def append(self, entry: Entry) -> None:
         assert entry.index == self.last_index + 1 and entry.term >= self.last_term, (
-            f"{entry[1:]} after {self.entries[-1][1:]}"
+            f"log entry {entry[1:]} cannot come after {self.entries[-1][1:]}"
         )
         command, index, term = entry
         if term != self.last_term:
@@ -245,7 +247,9 @@ class Log:
         for entry in entries:
             command, number, of_term = entry
             index += 1
-            assert number == index and of_term >= term, f"{entry[1:]} after {index - 1, term}"
+            assert number == index and of_term >= term, (
+                f"log entry {entry[1:]} cannot come after {(index - 1, term)}"
+            )
             if of_term != term:
                 self.timelines.append(_timeline_of(entry))
                 term = of_term
@@ -267,7 +271,7 @@ class Log:
 
     def truncate(self, index: int) -> None:
         """Remove the entries from `index` on."""
-        assert index > self.base_index, "truncating what was compacted"
+        assert index > self.base_index, "cannot truncate log entries that were already compacted"
         if index > self.last_index:
             return
         position = index - self.base_index
@@ -285,9 +289,9 @@ class Log:
         self._note(Truncate(index))
 
     def set_hard(self, hard: HardState) -> None:
-        assert hard.term >= self.hard.term, "the term went back"
+        assert hard.term >= self.hard.term, "the Raft term went back to an earlier value"
         if hard.term == self.hard.term:
-            assert self.hard.vote in ("", hard.vote), "voted twice in a term"
+            assert self.hard.vote in ("", hard.vote), "this peer voted twice in one Raft term"
         if hard != self.hard:
             self.hard = hard
             self._note(hard)
@@ -361,13 +365,17 @@ class Log:
         assert (self.base_index, self.last_index) == (
             self.entries[0].index,
             self.entries[-1].index,
-        ), "the log is longer or shorter than it says"
-        assert self.config is self._configs[-1], "the configuration in force is not the last one"
+        ), "internal error: the length of the Raft log differs from its recorded length"
+        assert self.config is self._configs[-1], (
+            "internal error: the active set of voters is not the last one in the Raft log"
+        )
         for before, entry in zip(self.entries, self.entries[1:], strict=False):
             assert entry.index == before.index + 1 and entry.term >= before.term, (
-                "the log has a gap or its terms fall"
+                "internal error: the Raft log has a gap, or its terms decrease"
             )
-        assert self.hard.term >= self.last_term, "the term is behind the log"
+        assert self.hard.term >= self.last_term, (
+            "internal error: the current Raft term is older than the last log entry"
+        )
         assert [c.index for c in self._configs[1:]] == [
             e.index for e in self.entries[1:] if e.kind == CONFIG
-        ], "configurations differ"
+        ], "internal error: the cached sets of voters differ from those in the Raft log"

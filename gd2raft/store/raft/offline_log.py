@@ -52,7 +52,9 @@ def read_folder(directory: Path, peer: str) -> Salvaged:
     Raises StorageError if the files are damaged, a daemon is using them, or there is no log.
     """
     if not (directory / WAL).exists():
-        raise StorageError(f"{directory} holds no log of a pool")
+        raise StorageError(
+            f"{directory} holds no log of a pool; check localstatedir in the configuration"
+        )
     disk = RealDisk(directory)
     try:
         loaded = load(disk, peer)
@@ -105,7 +107,10 @@ async def plant(
     The caller removes the marker. Raises OSError, DiskFull or StorageError.
     """
     if directory.exists() and any(directory.iterdir()):
-        raise StorageError(f"cannot create a log in {directory}: the directory is not empty")
+        raise StorageError(
+            f"cannot create a log in {directory}: the directory is not empty; move its "
+            "contents away first"
+        )
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     (directory / UNFINISHED).touch(mode=0o600)
     disk = RealDisk(directory)

@@ -100,7 +100,9 @@ class Progress:
         return self.match > had and not self.flying
 
     def check(self) -> None:
-        assert self.match < self.next, "the next entry to send has been acknowledged"
+        assert self.match < self.next, (
+            "internal error: the next Raft log entry to send was already acknowledged"
+        )
 
 
 class Transfer:
@@ -189,7 +191,7 @@ class Sender:
         key = (self.term, prev, last, self.commit, self.round, self.quorum)
         if self._made is None or self._made[0] != key:
             prev_term = self._log.term_at(prev)
-            assert prev_term is not None, f"entry {prev} is not in the log"
+            assert prev_term is not None, f"internal error: entry {prev} is not in the Raft log"
             entries = (
                 tuple(self._log.after(prev, self._settings.message_bytes_max, last))
                 if last > prev

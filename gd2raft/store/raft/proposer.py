@@ -62,7 +62,9 @@ class Proposer:
         """
         for waiting in operations:
             if len(self._queue) >= QUEUE_MAX or self._queue_bytes >= QUEUE_BYTES_MAX:
-                waiting.answer.set_exception(NotProposed("too many commits are waiting"))
+                waiting.answer.set_exception(
+                    NotProposed("too many configuration changes are waiting; try again later")
+                )
             else:
                 self._queue.append(waiting)
                 self._queue_bytes += len(waiting.operation)
@@ -94,7 +96,9 @@ class Proposer:
             if waiting.answer.done():
                 continue  # The caller has stopped waiting.
             if now >= waiting.deadline:
-                waiting.answer.set_exception(NotProposed("the commit timed out in the queue"))
+                waiting.answer.set_exception(
+                    NotProposed("the change timed out in the leader's queue; try again later")
+                )
                 continue
             bunch.append(waiting)
             size += len(waiting.operation)
@@ -115,7 +119,7 @@ class Proposer:
             if proposed[0] == term:
                 answer.set_result(results[number])
             else:
-                answer.set_exception(Lost("a new leader replaced the commit's log entry"))
+                answer.set_exception(Lost("a new leader replaced the log entry of this change"))
 
     def fail(self, why: str) -> None:
         """Fail every operation after the loss of leadership.

@@ -69,7 +69,7 @@ _clock = [0.0]
 
 
 def _no_journal(_name: object) -> Any:
-    raise AssertionError("a SyncObj was made outside of Kernel")
+    raise AssertionError("internal error: a SyncObj was created outside of the Kernel class")
 
 
 # The module uses global functions to read the time and to create its journal. It has no hook for
@@ -89,7 +89,9 @@ class _Journal:
         self._commit_index = commit_index
 
     def add(self, command: bytes, index: int, term: int) -> None:
-        assert command[:1] == KERNEL_PREFIX, "an entry that the kernel would interpret"
+        assert command[:1] == KERNEL_PREFIX, (
+            "internal error: a log entry has a type that is reserved for the pysyncobj library"
+        )
         if term != self._log.last_term:
             command = self._first_command() or command
         self._log.append(Entry(command, index, term))
@@ -309,7 +311,9 @@ class Kernel:
 
     def propose(self, command: bytes, now: float) -> None:
         """Append an entry. Call this only on the leader."""
-        assert self.state == LEADER, "proposed without leading"
+        assert self.state == LEADER, (
+            "internal error: a change was proposed on a peer that is not the leader"
+        )
         _clock[0] = now
         self._raft._applyCommand(command, None)
         self._raft._checkCommandsToApply()

@@ -340,7 +340,7 @@ class RaftCore:
         replies = self.kernel.append(peer, term, (prev, prev_term), entries, commit, now)
         assert [r["success"] for _, r in replies] == [True] and self.log.last_index == entries[
             -1
-        ].index, "the kernel refused entries"
+        ].index, "internal error: pysyncobj refused entries"
 
     def _has_agreed(self, peer: str, round_: int, match: int) -> bool:
         """Return whether `match` was acknowledged in this round, or will be after the fsync."""
@@ -773,15 +773,15 @@ class RaftCore:
     def check(self) -> None:
         """Assert the invariants."""
         self.log.check()
-        assert self.commit_index <= self.log.last_index, "committed what is not in the log"
+        assert self.commit_index <= self.log.last_index, "a committed entry is not in the log"
         assert self.commit_index <= max(self.log.durable_index, self.log.base_index), (
-            "committed what is not on the disk"
+            "a committed entry is not on disk"
         )
         for peer, progress in self.progress.items():
             progress.check()
             if peer in self.log.config.voters:
                 assert self.kernel.match_index(peer) <= progress.match, (
-                    "the kernel counts what was not acknowledged"
+                    "pysyncobj counts an unacknowledged entry"
                 )
 
     _handlers: dict[type[Message], Callable[[RaftCore, str, Any, float], None]] = {

@@ -161,7 +161,9 @@ class RaftStore:
         if loaded.torn:
             where = {"file": self._disk.path(WAL), "bytes": loaded.torn}
             logger.warning(
-                "cut off a torn tail of the log; its entries had not been acknowledged", extra=where
+                "removed an incompletely written end of the Raft log; its entries had not been "
+                "acknowledged, so no action is needed",
+                extra=where,
             )
         storage = Storage(self._disk, loaded.identity, loaded.log, self._local.new_nonce)
         self._local.attach(storage)
@@ -456,7 +458,7 @@ class RaftStore:
 
     async def bootstrap(self, pool: str) -> None:
         """Create a new pool with this peer as its only voter."""
-        assert self._local.storage is None, "this peer has a store already"
+        assert self._local.storage is None, "internal error: this peer has a store already"
         await self._create(pool, Log(0, 0, Config(0, (self.peer,))))
 
     async def reset_to_learner(self, pool: str) -> None:
@@ -672,7 +674,7 @@ class RaftStore:
     def fail(self, error: StorageError) -> None:
         if self._local.failed is None:
             self._local.failed = error
-            logger.critical("stopping the store: %s", error)
+            logger.critical("stopping the configuration store because of an error: %s", error)
             if self._voter is not None:
                 self._voter.stop()
             self._fail_proposals(str(error))
@@ -683,7 +685,9 @@ class RaftStore:
         if self._voter is not None:
             self._voter.stop()
             self._voter = None
-        self._fail_proposals("the store is closed")
+        self._fail_proposals(
+            "the configuration store is closed because this peer is stopping or changing pools"
+        )
         await self._local.stop_compacting()
         if self._local.storage is not None:
             await self._local.storage.close()

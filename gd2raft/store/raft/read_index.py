@@ -49,7 +49,10 @@ async def wait_linearizable(store: Reading, timeout_s: float, leader_wait_s: flo
             await _wait_applied(store, index, deadline)
             return
         if store.now() >= give_up:
-            raise NoLeader("no leader confirmed the read in time")
+            raise NoLeader(
+                "no leader confirmed the read in time; try again, and run `gd2 health` if "
+                "the problem persists"
+            )
         await store.wait_change(RETRY_S if store.leads() or store.leader() else LEADERLESS_RETRY_S)
 
 
@@ -58,7 +61,10 @@ async def _wait_applied(store: Reading, index: int, deadline: float) -> None:
         async with asyncio.timeout(max(0.0, deadline - store.now())):
             await store.wait_applied(index)
     except TimeoutError:
-        raise NoLeader(f"this peer did not catch up to entry {index} in time") from None
+        raise NoLeader(
+            f"this peer did not catch up to log entry {index} in time; try again, or use "
+            "another peer"
+        ) from None
 
 
 async def _read_index(store: Reading, deadline: float) -> int | None:

@@ -48,7 +48,9 @@ class StateMachine:
         size = 0
         try:
             for command, index, term in entries:
-                assert index == last + 1, f"entry {index} after {last}"
+                assert index == last + 1, (
+                    f"internal error: log entry {index} was applied directly after entry {last}"
+                )
                 results: list[Result] = []
                 if command[1:2] == OPERATIONS_KIND:
                     seen = len(events)

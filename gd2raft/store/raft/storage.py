@@ -404,7 +404,9 @@ class Storage:
 
     def abandon(self) -> None:
         """Stop all writes and callbacks, as if the process had exited."""
-        self.failed = self.failed or StorageError("the log is closed")
+        self.failed = self.failed or StorageError(
+            "the Raft log is closed because this peer is stopping or changing pools"
+        )
         self.on_synced = lambda _number: None
         self.on_kept = lambda: None
         self.on_full = lambda _full: None

@@ -145,11 +145,14 @@ class Voter:
             event(*arguments, self.now())
             self._pump()
         except AssertionError as error:
-            logger.critical("raft invariant violated", exc_info=True)
+            logger.critical(
+                "internal error: raft invariant violated; please report this bug", exc_info=True
+            )
             self.stop()
             self._on_fatal(
                 StorageError(
-                    f"this peer stops because its Raft state contradicts an invariant: {error}"
+                    "internal error: this peer stops because its Raft state contradicts an "
+                    f"invariant: {error}"
                 )
             )
 
@@ -262,7 +265,9 @@ class Voter:
             self._on_fatal(
                 error
                 if isinstance(error, StorageError)
-                else StorageError(f"the log snapshot can't be read: {error}")
+                else StorageError(
+                    f"the log snapshot can't be read: {error}; check the state disk (localstatedir)"
+                )
             )
             return
         self.do(lambda core, now: core.snapshot_ready(peer, index, term, data, now))
@@ -273,17 +278,25 @@ class Voter:
             try:
                 return await work()
             except DiskFull:
-                logger.warning("no space for a log snapshot: retrying until space is available")
+                logger.warning(
+                    "no space for a log snapshot: retrying until space is available; free "
+                    "some space on the state disk"
+                )
                 await asyncio.sleep(FULL_RETRY_S)
 
     async def _take_snapshot(self, install: Install) -> None:
         try:
             installed = await self._when_space(lambda: self._install(install))
         except BadMessage as error:
-            logger.warning("refused a log snapshot: %s", error)
+            logger.warning("refused a log snapshot that the leader sent: %s", error)
             installed = False
         except OSError as error:
             self.stop()
-            self._on_fatal(StorageError(f"installing a log snapshot failed: {error}"))
+            self._on_fatal(
+                StorageError(
+                    f"installing a log snapshot failed: {error}; check the state disk "
+                    "(localstatedir)"
+                )
+            )
             return
         self.do(lambda core, now: core.installed(installed, now))

@@ -48,7 +48,8 @@ class VoterChanges:
             await self._until(
                 lambda: self._caught_up(peer),
                 deadline,
-                f"the peer {peer} did not catch up in time, so it was not made a voter",
+                f"the peer {peer} did not catch up in time, so it was not made a voter; check its "
+                "connection to the leader",
             )
             await self._change_voters(lambda voters: tuple(sorted({*voters, peer})), deadline)
         finally:
@@ -97,7 +98,9 @@ class VoterChanges:
             return proposed is not None
 
         await self._until(
-            try_to_propose, deadline, "an earlier change of the voters is not committed yet"
+            try_to_propose,
+            deadline,
+            "an earlier change of the voters is not committed yet; try again later",
         )
         assert proposed is not None
         index, term = proposed
@@ -106,10 +109,11 @@ class VoterChanges:
                 await self._store.wait_applied(index)
         except TimeoutError:
             raise OutcomeUnknown(
-                "the change of the voters was proposed but not decided in time"
+                "the change of the voters was proposed but not decided in time; check the result "
+                "with `gd2 cluster status`"
             ) from None
         if self._store.require_leader().core.log.term_at(index) not in (term, None):
-            raise StoreError("the change of the voters was superseded by a new leader")
+            raise StoreError("the change of the voters was superseded by a new leader; try again")
 
     async def transfer_leadership(self, to: str, timeout_s: float = 5.0) -> None:
         """Transfer the leadership to another voter. Raises StoreError if it takes too long."""
@@ -124,13 +128,14 @@ class VoterChanges:
         voter.do(ask)
         if not accepted:
             raise StoreError(
-                f"{to} can't take over the leadership: it is not a voter, "
-                "or another transfer is in progress"
+                f"peer {to} can't take over the leadership: it is not a voter, or another "
+                "transfer is in progress; check `gd2 cluster status`"
             )
         await self._until(
             lambda: not voter.core.is_leader,
             deadline,
-            f"{to} did not take over the leadership in time",
+            f"peer {to} did not take over the leadership in time; check that it is online and try "
+            "again",
         )
 
     async def _until(self, condition: Callable[[], bool], deadline: float, error: str) -> None:

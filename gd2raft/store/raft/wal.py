@@ -104,7 +104,7 @@ class Identity(NamedTuple):
 def encode_header(identity: Identity, nonce: bytes, log: Log, index: int) -> bytes:
     """Encode the header of a file that begins after the entry `index`."""
     term = log.term_at(index)
-    assert term is not None, f"entry {index} is not in the log"
+    assert term is not None, f"internal error: entry {index} is not in the Raft log"
     base = Header(
         identity.format,
         identity.pool,
@@ -189,7 +189,7 @@ def unpack(packed: bytes) -> Run:
         index, term = _ENTRY.unpack_from(packed)
         commands = _decoder.decode(memoryview(packed)[_ENTRY.size :])
     except (struct.error, msgspec.DecodeError) as error:
-        raise ValueError(f"cannot decode the packed entries: {error}") from None
+        raise ValueError(f"cannot decode the packed entries of the Raft log: {error}") from None
     return Run(
         [
             tuple.__new__(Entry, (command, number, term))
@@ -371,9 +371,9 @@ def _replay(path: str, offset: int, log: Log, kind: int, payload: bytes) -> None
         if kind in (ENTRY, ENTRIES):
             index, term = _ENTRY.unpack_from(payload)
             commands = _commands(kind, payload[_ENTRY.size :])
-            assert commands, "entries that can't be read"
+            assert commands, "it has log entries that can't be read"
             for number, command in enumerate(commands):
-                assert command[:1] == KERNEL_PREFIX, "an entry of an unknown type"
+                assert command[:1] == KERNEL_PREFIX, "it has a log entry of an unknown type"
                 log.append(Entry(command, index + number, term))
         elif kind == HARD:
             log.set_hard(
