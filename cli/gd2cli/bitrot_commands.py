@@ -38,7 +38,7 @@ def switch(session: Session, name: str, word: str) -> None:
 
 
 def setting(session: Session, name: str, word: str, value: str) -> None:
-    given: str | int = number(value, "a number from 1") if word.startswith("sign") else value
+    given: str | int = number(value, "a number of 1 or more") if word.startswith("sign") else value
     answer = session.write("POST", "volumes", name, "bitrot", "settings", body={word: given})
     session.show(answer, lambda _: f"volume bitrot: {name}: {word} is {clean(value)}")
 

@@ -66,7 +66,8 @@ def add_brick(session: Session, words: Parsed) -> None:
 def add_size(session: Session, name: str, words: Parsed) -> None:
     if words.rest or words.count("replica"):
         raise WordError(
-            "size adds new sets, so it cannot be combined with bricks or a replica count"
+            "size adds new replica or disperse sets, so it cannot be combined with bricks or a "
+            "replica count"
         )
     body = {"size": parse_size("size", words.text("size"))}
     if words.count("distribute"):
@@ -149,7 +150,10 @@ def rebalance(session: Session, words: Parsed) -> None:
     body = {}
     if action == "start":
         if words.flag("fix-layout") and words.flag("force"):
-            raise WordError("fix-layout cannot be combined with force, because it moves no files")
+            raise WordError(
+                "fix-layout cannot be combined with force, because it moves no files; omit one "
+                "of them"
+            )
         body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
     hint = (
@@ -255,8 +259,9 @@ COMMANDS = {
             rest_check=brick_problem,
         ),
         "Add bricks to a volume.\n\n"
-        "By default the bricks form new sets, which adds capacity. With a higher replica count, "
-        "they become additional copies in every set, and self-heal fills them.\n\n"
+        "By default the bricks form new replica or disperse sets, which adds capacity. With a "
+        "higher replica count, they become additional copies in every set, and self-heal fills "
+        "them.\n\n"
         "With size instead of bricks, new sets are placed automatically on devices (see `gd2 "
         "device`).",
         add_brick,

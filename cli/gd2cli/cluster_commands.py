@@ -205,7 +205,7 @@ def voters_text(
     found: dict[str, Any], peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
 ) -> str:
     if not found["wanted"]:
-        return "This pool keeps its state in etcd, so no peer votes."
+        return "This pool keeps its state in etcd, so it has no voters to show or set."
     by_id = {p["id"]: p for p in peers}
     short = len(found["voters"]) != found["wanted"]
 
@@ -246,10 +246,11 @@ COMMANDS = {
             optional=("N",),
             words=(Word("replace-after", "count"),),
         ),
-        "Show the voters, or set their number.\n\n"
+        "Show the voters (the peers that elect the leader and confirm changes), or set their "
+        "number.\n\n"
         "The number can be 1, 3, 5 or 7, and is limited by the number of peers. With auto, it "
         "depends on the size of the pool. With replace-after, a voter that is offline for that "
-        "many seconds is replaced by a learner.",
+        "many seconds is replaced by a learner (a non-voting peer).",
         voters,
     ),
     "status": Spec(

@@ -37,7 +37,7 @@ def health(session: Session, words: Parsed) -> None:
         print_notices(answer.data["findings"])
     if not answer.data["healthy"] and words.flag("check"):
         raise Problem(
-            "not healthy",
+            "the pool is not healthy",
             hint="fix the findings listed above; without --check, the exit code only shows "
             "whether the pool could be queried",
         )
@@ -70,7 +70,8 @@ def change(session: Session, words: Parsed) -> None:
     body = {"seconds": parse_duration("for", time_given)} if time_given else {}
     if body.get("seconds") == 0:  # The daemon would treat 0 as "until unmuted".
         raise WordError(
-            f"for needs 1s or more, not {time_given!r}", f"to end a mute: gd2 health unmute {code}"
+            f"the duration after `for` must be 1s or more, not {time_given!r}",
+            f"to end a mute: gd2 health unmute {code}",
         )
     answer = session.write("POST", "health", "mutes", code, body=body)
     until = f" for {time_given}" if time_given else " until it is unmuted"

@@ -282,8 +282,9 @@ COMMANDS = {
     ),
     "barrier": Spec(
         Grammar("VOLUME enable|disable", names=("VOLUME", "WORD")),
-        "Make the bricks hold back acknowledgements, as they do during a volume snapshot, or "
-        "release them.",
+        "Enable or disable a volume's barrier.\n\n"
+        "While the barrier is enabled, the bricks delay their replies to operations such as fsync "
+        "and unlink, as they do during a volume snapshot.",
         barrier,
     ),
 }

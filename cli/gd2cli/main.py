@@ -110,7 +110,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
     if given["secret"] is not None and given["secret_file"] is not None:
         raise click.UsageError("give --secret or --secret-file, not both")
     if given["timeout"] != given["timeout"]:
-        raise click.UsageError("--timeout is not a number")
+        raise click.UsageError("--timeout is not a number; give the time in seconds")
     tls = Tls(given["cacert"] or "", given["insecure"], settings.pool_ca())
     try:
         endpoints = settings.read_endpoints(

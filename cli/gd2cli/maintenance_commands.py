@@ -48,7 +48,11 @@ def verdict_text(peers: str, verdict: dict[str, Any], paint: Paint) -> str:
     answer = paint("good", "yes") if verdict["ok"] else paint("bad", "no")
     lines = [f"ok to stop {peers}: {answer}"]
     for obstacle in verdict["obstacles"]:
-        prospect = "Waiting will help." if obstacle["waiting-helps"] else "Waiting will not help."
+        prospect = (
+            "This is temporary, so try again later."
+            if obstacle["waiting-helps"]
+            else "Waiting will not help."
+        )
         label = "warning: " if obstacle["acceptable"] else ""
         lines += [f"  {label}{clean(obstacle['what'])}", f"    {prospect} {clean(obstacle['do'])}"]
     for warning in verdict["warnings"]:
@@ -216,9 +220,9 @@ COMMANDS = {
         ),
         "Check whether the peers can be stopped together without an outage. The exit code is 0 "
         "for yes and 1 for no.\n\n"
-        "A volume without redundancy counts as no, unless you name it after accept. With "
-        "keep-bricks, the check assumes that only the daemons stop. With --wait, it is repeated "
-        "for as long as waiting helps.",
+        "The answer is no if a volume without redundancy would go offline, unless you name that "
+        "volume after accept. With keep-bricks, the check assumes that only the daemons stop. "
+        "With --wait, the check is repeated for as long as the obstacles are temporary.",
         ok_to_stop,
     ),
     "maintenance": Spec(
@@ -230,11 +234,11 @@ COMMANDS = {
             words=(*CHECK, Word("force"), *WAIT),
         ),
         "Take a peer out of service for a reboot or a repair, and bring it back.\n\n"
-        "The action enter runs the checks of ok-to-stop, hands over leadership and stops the "
-        "peer's bricks. When it returns, the peer can be switched off. With force, it ignores the "
+        "`enter` runs the checks of ok-to-stop, hands over leadership and stops the peer's "
+        "bricks. When it returns, the peer can be switched off. With force, it ignores the "
         "checks.\n\n"
-        "The action exit starts the bricks again. With --wait, it shows the progress of self-heal "
-        "and returns when the peer is fully healed.",
+        "`exit` starts the bricks again. With --wait, it shows the progress of self-heal and "
+        "returns when the peer is fully healed.",
         maintenance,
     ),
 }

@@ -44,7 +44,9 @@ def set_pool(session: Session, words: Parsed) -> None:
 
 def set_group(session: Session, name: str, rest: Sequence[str]) -> None:
     if len(rest) != 1 or name == POOL:
-        raise WordError("a volume and one group are needed", "gd2 volume set VOLUME group NAME")
+        raise WordError(
+            "a volume name and one option group name are needed", "gd2 volume set VOLUME group NAME"
+        )
     answer = session.write("POST", "volumes", name, "options", body={"group": rest[0]})
     session.show(answer, lambda _: f"volume set: group {rest[0]} was applied to {name}")
 
@@ -60,7 +62,7 @@ def pairs(words: Sequence[str]) -> dict[str, str]:
         )
     options = dict(zip(words[::2], words[1::2], strict=True))
     if len(options) != len(words) // 2:
-        raise WordError("an option is given twice")
+        raise WordError("an option is given twice; specify each option once")
     return options
 
 

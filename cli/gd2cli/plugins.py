@@ -100,17 +100,21 @@ def _package(entry: EntryPoint) -> str:
 def _wrong(spec: Any) -> str:
     """Describe a common mistake in a Spec that would cause a traceback, or return ""."""
     if not isinstance(spec, Spec):
-        return f"it is {type(spec).__name__}, not a gd2cli.spec.Spec"
+        return f"the entry point must be a gd2cli.spec.Spec, not {type(spec).__name__}"
     if not isinstance(spec.grammar, Grammar):
-        return f"its grammar is {type(spec.grammar).__name__}, not Grammar"
+        return f"Spec.grammar must be a Grammar, not {type(spec.grammar).__name__}"
     for name in ("names", "optional", "words"):
         if not isinstance(value := getattr(spec.grammar, name), tuple):
-            return f"its grammar's {name} are {type(value).__name__}, not tuple"
+            return f"Grammar.{name} must be a tuple, not {type(value).__name__}"
     if not isinstance(spec.help, str):
-        return f"its help is {type(spec.help).__name__}, not str"
+        return f"Spec.help must be a str, not {type(spec.help).__name__}"
     if not callable(spec.run):
-        return f"its run is {type(spec.run).__name__}, not a function"
-    return "its run is async" if iscoroutinefunction(spec.run) else ""
+        return f"Spec.run must be a function, not {type(spec.run).__name__}"
+    return (
+        "Spec.run must be a plain function, not an async one"
+        if iscoroutinefunction(spec.run)
+        else ""
+    )
 
 
 def _guarded(

@@ -87,7 +87,8 @@ def of_answer(
         return _unauthorized(items, trail, secret_source)
     if not items:
         return Problem(
-            f"the answer was HTTP {status}, without a reason",
+            f"the server answered HTTP {status} without a reason; check that the endpoint is a "
+            "gd2raft daemon, and see its log",
             exit_code=exit_code(status, "", write),
             trail=trail,
         )

@@ -46,7 +46,7 @@ def limit(session: Session, name: str, word: str, rest: list[str]) -> None:
     if word == "limit-usage":
         body["size"] = rest[1]
     else:
-        body["objects"] = number(rest[1], "a number of files and directories, from 1")
+        body["objects"] = number(rest[1], "a number of files and directories (1 or more)")
     if len(rest) == 3:
         body["soft-percent"] = number(rest[2].removesuffix("%"), "a percentage, 0 to 100")
     session.show(
@@ -188,7 +188,8 @@ COMMANDS = {
     ),
     "inode-quota": Spec(
         Grammar("VOLUME enable", names=("VOLUME", "WORD")),
-        "Enable counting of files and directories, which `quota enable` normally includes.",
+        "Enable inode quota, which counts files and directories. `quota enable` normally enables "
+        "it too.",
         inode_quota,
     ),
 }

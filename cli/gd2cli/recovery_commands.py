@@ -155,9 +155,9 @@ def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
 COMMANDS = {
     "export": Spec(
         Grammar("FILE [local]", names=("FILE",), words=(Word("local"),)),
-        "Write the pool's complete state, at a single revision, to a new file.\n\n"
+        "Write the pool's complete configuration, as of a single point in time, to a new file.\n\n"
         "The file contains the passwords of the volumes, so keep it secret. With local, the "
-        "state is exported as the contacted peer has it, which also works without a quorum.",
+        "contacted peer exports its own copy, which also works without a quorum.",
         export,
     ),
     "verify": Spec(

@@ -111,7 +111,7 @@ class Session:
         if not answer:
             print(file=sys.stderr)
             raise Problem(
-                "nothing was done: the question was not answered",
+                "nothing was done: the confirmation prompt was not answered",
                 hint="use -y (or --mode=script) to skip the confirmation",
             )
         if answer.strip().lower() not in ("y", "yes"):

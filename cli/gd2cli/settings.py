@@ -70,7 +70,7 @@ def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpo
     """Parse a comma-separated list, or raise BadEndpoint. `tried` is the result of `schemes`."""
     parts = [p for p in (part.strip() for part in text.split(",")) if p]
     if not parts:
-        raise BadEndpoint("no endpoint is given")
+        raise BadEndpoint("no endpoint is given; name a peer with --endpoints or GD2_ENDPOINTS")
     if len(parts) > ENDPOINTS_MAX:
         raise BadEndpoint(f"too many endpoints: {len(parts)}, and the limit is {ENDPOINTS_MAX}")
     first = [parse_endpoint(p, tried[0]) for p in parts]

@@ -22,7 +22,9 @@ def parse_size(what: str, text: str) -> int:
     )
     number = int(float(found[1]) * UNITS[found[2].upper()]) if found else 0
     if number < 1:
-        raise WordError(f"{what} {text!r} is not a size", "for example 20GiB")
+        raise WordError(
+            f"{what} {text!r} is not a size", "give a number with a unit, for example 20GiB"
+        )
     if number > SIZE_MAX:
-        raise WordError(f"{what} {text!r} is too large", "at most 909TiB")
+        raise WordError(f"{what} {text!r} is too large", "use at most 909TiB")
     return number

@@ -63,8 +63,8 @@ COMMANDS = {
         Grammar("[CODE] [config FILE]", optional=("CODE",), words=(CONFIG,)),
         "Stop glusterd on this peer and let gd2raft manage its volumes. The bricks keep "
         "running.\n\n"
-        "On the first peer, omit CODE. The command then prints the line to run on the other "
-        "peers. If it is interrupted, run it again.",
+        "On the first peer, omit CODE. The command then prints the command, including CODE, to "
+        "run on the other peers. If it is interrupted, run it again.",
         run,
     ),
     "undo": Spec(

@@ -18,7 +18,9 @@ def parse_duration(name: str, text: str) -> int:
     """
     parts = re.findall(r"(\d{1,9})([smhdw])", text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
-        raise WordError(f"{name} {text!r} is not a time", "for example 30m, 2h or 7d")
+        raise WordError(
+            f"{name} {text!r} is not a time", "give a duration, for example 30m, 2h or 7d"
+        )
     return sum(int(number) * UNITS_S[unit] for number, unit in parts)
 
 

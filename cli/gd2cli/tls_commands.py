@@ -239,7 +239,8 @@ COMMANDS = {
         "A volume with redundancy is switched brick by brick while clients keep writing. Any "
         "other volume must be stopped first. If the command is interrupted, run it again to "
         "resume.\n\n"
-        "With force, the switch continues even if some mounts do not follow it.",
+        "With force, the switch continues even if some clients do not reconnect to the switched "
+        "bricks.",
         tls,
     ),
     "certificate": Spec(

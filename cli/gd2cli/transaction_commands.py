@@ -168,7 +168,7 @@ COMMANDS = {
     ),
     "resume": Spec(
         Grammar("ID", names=ID),
-        "Retry the undo of a stuck command, and show the result.",
+        "Try again to undo a failed command that is stuck, and show the result.",
         resume,
     ),
     "abort": Spec(
@@ -180,7 +180,7 @@ COMMANDS = {
     ),
     "forget": Spec(
         Grammar("ID", names=ID),
-        "Discard the undo work that a finished command left for peers.\n\n"
+        "Cancel the cleanup that peers still have to do for a failed or aborted command.\n\n"
         "Use this command if the disk or the peer will never return. Whatever was not undone "
         "stays as it is.",
         forget,

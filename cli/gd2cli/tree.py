@@ -103,7 +103,8 @@ TREE = {
             "clear-locks": Leaf("upkeep_commands:clear-locks", "Release the locks on a path."),
             "log": Leaf("upkeep_commands:log", "Rotate the log files of the bricks."),
             "barrier": Leaf(
-                "inspect_commands:barrier", "Make the bricks hold back acknowledgements."
+                "inspect_commands:barrier",
+                "Delay or resume the bricks' replies to fsync and unlink.",
             ),
             "bitrot": Leaf("bitrot_commands:bitrot", "Detect silent data corruption."),
             "quota": Leaf("quota_commands:quota", "Limit the size and file count of directories."),
@@ -112,10 +113,10 @@ TREE = {
             ),
             "tls": Leaf("tls_commands:tls", "Encrypt traffic between clients and bricks."),
             "rekey": Leaf("tls_commands:rekey-volume", "Rotate the volume's internal password."),
-            "set": Leaf("option_commands:set", "Set options."),
-            "get": Leaf("option_commands:get", "Show options."),
-            "reset": Leaf("option_commands:reset", "Reset options to their defaults."),
-            "group": Leaf("option_commands:group", "Manage groups of options."),
+            "set": Leaf("option_commands:set", "Set volume options."),
+            "get": Leaf("option_commands:get", "Show volume options."),
+            "reset": Leaf("option_commands:reset", "Reset volume options to their defaults."),
+            "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
         {"expand": "add-brick"},
     ),
@@ -132,7 +133,7 @@ TREE = {
         },
     ),
     "job": Branch(
-        "Follow rebalance and remove-brick jobs.",
+        "Monitor rebalance and remove-brick jobs.",
         {
             "list": Leaf("brick_commands:list", "List the latest job of each volume."),
             "show": Leaf("brick_commands:show", "Show the progress of a job."),
@@ -143,13 +144,13 @@ TREE = {
         {
             "list": Leaf("transaction_commands:list", "List unfinished commands."),
             "show": Leaf("transaction_commands:show", "Show the phase and errors of a command."),
-            "resume": Leaf("transaction_commands:resume", "Retry the undo of a stuck command."),
+            "resume": Leaf("transaction_commands:resume", "Try again to undo a stuck command."),
             "abort": Leaf(
                 "transaction_commands:abort",
                 "Release a command's locks without waiting for dead peers.",
             ),
             "forget": Leaf(
-                "transaction_commands:forget", "Discard the undo work that a finished command left."
+                "transaction_commands:forget", "Cancel the remaining cleanup of a failed command."
             ),
         },
     ),
@@ -197,8 +198,10 @@ TREE = {
             ),
             "set": Leaf("option_commands:set-pool", "Set pool-wide options."),
             "rekey": Leaf("tls_commands:rekey-pool", "Rotate the pool's secret."),
-            "export": Leaf("recovery_commands:export", "Write the pool's state to a file."),
-            "verify": Leaf("recovery_commands:verify", "Check an exported file."),
+            "export": Leaf(
+                "recovery_commands:export", "Write the pool's configuration to a backup file."
+            ),
+            "verify": Leaf("recovery_commands:verify", "Check a backup file that export wrote."),
             "restore": Leaf(
                 "recovery_commands:restore", "Create a single-peer pool from an exported file."
             ),

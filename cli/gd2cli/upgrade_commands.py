@@ -19,7 +19,7 @@ UNKNOWN = "Versions:  not known to the peer that answered; query an upgraded pee
 def upgrade(session: Session, words: Parsed) -> None:
     if mode := words.name(0):
         if mode not in MODES:
-            raise WordError(f"unknown word {mode!r}", f"it could be {', '.join(MODES)}")
+            raise WordError(f"unknown word {mode!r}", f"use one of {', '.join(MODES)}")
         session.write("POST", "cluster", "upgrade", body={"mode": mode})
     answer = session.get("cluster", "status")
     session.show(answer, lambda found: "\n".join(upgrade_lines(found, session.paint)) or UNKNOWN)

@@ -216,7 +216,7 @@ def count(name: str, text: str) -> int:
 
 def one_of(text: str, possible: tuple[str, ...], what: str) -> str:
     if text not in possible:
-        raise WordError(f"{what} {text!r} is not known", "one of " + ", ".join(possible))
+        raise WordError(f"{what} {text!r} is not known", "use one of " + ", ".join(possible))
     return text
 
 

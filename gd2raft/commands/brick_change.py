@@ -82,8 +82,8 @@ def check_sources(view: View, volume: model.Volume, position: Position) -> None:
     if len(online) < position.subvol.data_count:
         raise Refused(
             f"brick {position.brick.path} of volume {volume.name} cannot be healed: the other "
-            f"bricks of its set are available on {counted(len(online), 'peer')}, and healing "
-            f"requires {position.subvol.data_count}",
+            "bricks of its replica or disperse set are available on "
+            f"{counted(len(online), 'peer')}, and healing requires {position.subvol.data_count}",
             hint=regain_sources(view, volume, position),
             code="peer-offline",
         )
@@ -93,7 +93,7 @@ def regain_sources(view: View, volume: model.Volume, position: Position) -> str:
     """Return the hint to show when too few other bricks of the set are available."""
     if away := [b for b in position.others if b.reset and b.peer_id in view.online]:
         return (
-            "another brick of the set is being reset; finish that first: "
+            "another brick of the same replica or disperse set is being reset; finish that first: "
             f"{reset_commit(view, volume, away[0])}"
         )
     return (

@@ -15,8 +15,8 @@ def plan_rekey(view: View, request: ClusterRekey, ids: Ids) -> Plan:
     feature_levels.require(
         view,
         "secret-changes",
-        "cannot rotate the secret yet, because some peers run a daemon that does not support "
-        "rotation",
+        "cannot rotate the pool's secret yet, because some peers run a daemon that does not "
+        "support rotation",
     )
     return Plan(changes=secret_rotation.due(view, ""))
 

@@ -46,7 +46,7 @@ def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
 def raise_op_version(view: View, value: str) -> plan.Change:
     """Return the change that raises the op-version, which every peer must support."""
     cluster = view.cluster()
-    assert cluster is not None, "the pool has no cluster record"
+    assert cluster is not None, "internal error: the pool has no cluster record"
     wanted = int(value, 0)
     if wanted <= cluster.op_version:
         raise Refused(

@@ -24,7 +24,7 @@ class ClusterVoters(Request, frozen=True, kw_only=True):
 
 def plan_voters(view: View, request: ClusterVoters, ids: Ids) -> Plan:
     cluster = view.cluster()
-    assert cluster is not None, "the pool has no cluster record"
+    assert cluster is not None, "internal error: the pool has no cluster record"
     if request.voters is None and request.replace_after_s is None:
         raise Refused(
             "no setting was specified",
@@ -50,9 +50,9 @@ def check_voters(voters: int) -> None:
     if voters == 0 or (0 < voters <= VOTERS_MAX and voters % 2):
         return
     why = (
-        "an even number tolerates no more failures than the odd number below it"
+        "an even number of voters tolerates no more failures than the odd number below it"
         if 0 < voters <= VOTERS_MAX
-        else "more than 7 voters only make commits slower"
+        else "more than 7 voters only make configuration changes slower"
     )
     raise Refused(
         f"the pool cannot have {voters} voters" + (f": {why}" if voters > 0 else ""),

@@ -46,7 +46,10 @@ def tags_after(before: dict[str, str], change_type: str, tags: dict[str, str]) -
 
 def check_tags(tags: dict[str, str]) -> None:
     if len(tags) > TAGS_MAX:
-        raise Refused(f"too many tags: {len(tags)}, and the limit is {TAGS_MAX}", code="bad-tag")
+        raise Refused(
+            f"too many tags: {len(tags)}, and the limit is {TAGS_MAX}; remove some tags",
+            code="bad-tag",
+        )
     for name, value in tags.items():
         if not re.fullmatch(rf"[a-zA-Z0-9_.-]{{1,{NAME_MAX}}}", name):
             raise Refused(

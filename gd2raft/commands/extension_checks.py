@@ -30,9 +30,14 @@ def check_command(command: Command[Any]) -> None:
     _check_name(what, command.name)
     _check_type(what, "request", command.request, Request)
     if not callable(command.plan) or inspect.iscoroutinefunction(command.plan):
-        raise BadExtension(f"{what}: its plan is not a plain function")
+        raise BadExtension(
+            f"{what}: its plan is not a plain function; define it with `def`, not `async def`"
+        )
     if unknown := [f for f in command.audited if f not in command.request.__struct_fields__]:
-        raise BadExtension(f"{what}: its audited field {unknown[0]!r} is not in its request")
+        raise BadExtension(
+            f"{what}: its audited field {unknown[0]!r} is not in its request; add the field to "
+            "the request class, or remove it from `audited`"
+        )
     for name, value, allowed in (
         ("role", command.role, (None, *ROLES)),
         ("scope", command.scope, get_args(Scope)),
@@ -58,7 +63,9 @@ def check_step(kind: StepKind[Any], do: Any, undo: Any) -> None:
     _check_type(what, "arguments", kind.arguments, Arguments)
     for name, code in (("do", do), ("undo", undo)):
         if (name == "do" or code is not None) and not _is_async(code):
-            raise BadExtension(f"{what}: its {name} is not an async function")
+            raise BadExtension(
+                f"{what}: its {name} is not an async function; define it with `async def`"
+            )
     if not 0 < kind.timeout_s <= TIMEOUT_S_MAX:
         raise BadExtension(
             f"{what}: its timeout_s {kind.timeout_s!r} must be greater than 0 and at most "

@@ -39,7 +39,7 @@ COMMAND = Command(
     role="operator",
     plan=plan_mute,
     route=Route("POST", "/v1/health/mutes/{code}", 204, "none"),
-    summary="Exclude a health code from the health status for a while. A volume that clients "
-    "cannot use is never excluded.",
+    summary="Exclude a health code from the health status temporarily. A volume that clients cannot "
+    "use is never excluded.",
     audited=("seconds",),
 )

@@ -17,7 +17,7 @@ def plan_unmute(view: View, request: HealthUnmute, ids: Ids) -> Plan:
     if request.code not in BY_NAME or view.reader.get(key) is None:
         muted = ", ".join(mute.code for mute in mutes.holding(view.glance, ids.now))
         raise NotFound(
-            f"{request.code[:80]} is not muted",
+            f"health code {request.code[:80]} is not muted",
             hint=f"these codes are muted: {muted}"
             if muted
             else "no codes are muted, so there is nothing to do",

@@ -120,7 +120,9 @@ def _replicate(bricks: tuple[BrickPlace, ...], request: VolumeCreate) -> Layout:
     if replica < 2:
         raise Refused(f"replica count must be greater than 1, not {replica}", code="bad-layout")
     if arbiter and thin:
-        raise Refused("arbiter and thin-arbiter cannot be combined", code="bad-layout")
+        raise Refused(
+            "arbiter and thin-arbiter cannot be combined; choose one of them", code="bad-layout"
+        )
     if thin:
         return _thin_arbiter(bricks, replica, thin)
     if arbiter:
@@ -196,7 +198,9 @@ def default_redundancy(disperse: int) -> int:
 
 def _disperse(bricks: tuple[BrickPlace, ...], count: int, data: int, redundancy: int) -> Layout:
     if min(count, data, redundancy) < 0:
-        raise Refused("disperse counts cannot be negative", code="bad-layout")
+        raise Refused(
+            "disperse counts cannot be negative; specify positive numbers", code="bad-layout"
+        )
     count, data, redundancy = _disperse_counts(len(bricks), count, data, redundancy)
     if count < 3:
         raise Refused(f"disperse count must be at least 3, not {count}", code="bad-layout")
@@ -209,7 +213,9 @@ def _disperse(bricks: tuple[BrickPlace, ...], count: int, data: int, redundancy:
         )
     if data > DISPERSE_DATA_MAX:
         raise Refused(
-            f"disperse-data {data} exceeds the limit of {DISPERSE_DATA_MAX}", code="bad-layout"
+            f"disperse-data {data} exceeds the limit of {DISPERSE_DATA_MAX}; use fewer data "
+            "bricks in each disperse set",
+            code="bad-layout",
         )
     check_multiple(len(bricks), count, "disperse")
     return Layout(type=SubvolumeType.DISPERSE, set_size=count, bricks=bricks, redundancy=redundancy)
@@ -222,7 +228,8 @@ def _disperse_counts(bricks: int, count: int, data: int, redundancy: int) -> tup
     """
     if data and redundancy and count and count != data + redundancy:
         raise Refused(
-            f"disperse {count} does not equal disperse-data {data} + redundancy {redundancy}",
+            f"disperse {count} does not equal disperse-data {data} + redundancy {redundancy}; "
+            "correct one of the counts, or omit one",
             code="bad-layout",
         )
     if data and redundancy:
@@ -272,26 +279,34 @@ def _of_subvol(subvol: SubvolRequest) -> Layout:
     bricks = tuple(BrickPlace(b.peerid, b.path, b.type.lower() == "arbiter") for b in subvol.bricks)
     arbiters = [i for i, b in enumerate(bricks) if b.arbiter]
     if not bricks:
-        raise Refused("a subvolume has no bricks", code="no-bricks")
+        raise Refused(
+            "a subvolume has no bricks; list at least one brick in each subvolume", code="no-bricks"
+        )
     check_counts(subvol, kind)
     if kind in ("", "distribute"):
         if arbiters or subvol.replica or subvol.arbiter:
             raise Refused(
-                "a distribute subvolume cannot have replicas or an arbiter", code="bad-layout"
+                "a distribute subvolume cannot have replicas or an arbiter; omit them, or use "
+                "type replicate",
+                code="bad-layout",
             )
         return Layout(type=SubvolumeType.DISTRIBUTE, set_size=1, bricks=bricks)
     if kind == "replicate":
         return _subvol_replicate(subvol, bricks, arbiters)
     if kind in ("disperse", "erasure"):
         if arbiters:
-            raise Refused("a disperse subvolume cannot have an arbiter", code="bad-layout")
+            raise Refused(
+                "a disperse subvolume cannot have an arbiter; remove the arbiter, or use type "
+                "replicate",
+                code="bad-layout",
+            )
         layout = _disperse(
             bricks, subvol.disperse_count, subvol.disperse_data, subvol.disperse_redundancy
         )
         if layout.set_size != len(bricks):
             raise Refused(
                 f"a disperse subvolume has {counted(len(bricks), 'brick')}, but its counts "
-                f"require {layout.set_size}",
+                f"require {layout.set_size}; correct the counts or the list of bricks",
                 code="bad-layout",
             )
         return layout
@@ -307,10 +322,16 @@ def check_counts(subvol: SubvolRequest, kind: str) -> None:
     disperse = subvol.disperse_count or subvol.disperse_data or subvol.disperse_redundancy
     if disperse and kind in ("", "distribute", "replicate"):
         raise Refused(
-            f"a {kind or 'distribute'} subvolume cannot have disperse counts", code="bad-layout"
+            f"a {kind or 'distribute'} subvolume cannot have disperse counts; omit them, or use "
+            "type disperse",
+            code="bad-layout",
         )
     if (subvol.replica or subvol.arbiter) and kind in ("disperse", "erasure"):
-        raise Refused("a disperse subvolume cannot have replicas or an arbiter", code="bad-layout")
+        raise Refused(
+            "a disperse subvolume cannot have replicas or an arbiter; omit them, or use type "
+            "replicate",
+            code="bad-layout",
+        )
 
 
 def _subvol_replicate(

@@ -129,18 +129,20 @@ def normalise(path: str) -> str:
     ):
         raise Refused(
             f"brick path {path!r} contains '.', '..', white space, quotes, backticks, backslashes "
-            "or control characters, which are not allowed in volfiles",
+            "or control characters, which are not allowed in volfiles; use a path without them",
             code="bad-brick",
         )
     if any(len(p.encode()) > COMPONENT_MAX for p in parts):
         raise Refused(
-            f"brick path has a component of more than {COMPONENT_MAX} bytes: {path[:80]}...",
+            f"brick path has a component of more than {COMPONENT_MAX} bytes: {path[:80]}...; use "
+            "a shorter directory name",
             code="bad-brick",
         )
     clean = "/" + "/".join(parts)
     if len(clean.encode()) > PATH_MAX:
         raise Refused(
-            f"brick path is too long: {len(clean.encode())} bytes, and the limit is {PATH_MAX}",
+            f"brick path is too long: {len(clean.encode())} bytes, and the limit is {PATH_MAX}; "
+            "use a shorter path",
             code="bad-brick",
         )
     return clean
@@ -169,7 +171,8 @@ def check_bricks(view: View, volume: str, bricks: list[Placed]) -> None:
         if len(name.encode()) > VOLFILE_NAME_MAX:
             raise Refused(
                 f"brick {where}: volume name, host and path are too long together "
-                f"({len(name.encode())} bytes, and the limit is {VOLFILE_NAME_MAX})",
+                f"({len(name.encode())} bytes, and the limit is {VOLFILE_NAME_MAX}); use a "
+                "shorter volume name or brick path",
                 code="bad-brick",
             )
         check_claims(view, brick)
@@ -196,8 +199,9 @@ def check_volfile_ids(volume: model.Volume | None, bricks: list[Placed]) -> None
         other = paths.setdefault((brick.peer.id, brick.path.replace("/", "-")), brick.path)
         if other != brick.path:
             raise Refused(
-                f"brick {brick.peer.hostname}:{shown(brick.path)} would get the volfile of "
-                f"{shown(other)}, because GlusterFS does not distinguish / from - in a brick path",
+                f"brick {brick.peer.hostname}:{shown(brick.path)} would have the same volfile "
+                f"name as brick {shown(other)}, because GlusterFS does not distinguish / from - "
+                "in a brick path",
                 hint="use another directory",
                 code="bad-brick",
             )
@@ -246,7 +250,7 @@ def check_within(bricks: list[Placed], brick: Placed) -> None:
         if other.peer.id == brick.peer.id and within(other.path, brick.path):
             raise Refused(
                 f"brick {brick.peer.hostname}:{shown(brick.path)} is inside another brick of this "
-                f"request, {shown(other.path)}",
+                f"request, {shown(other.path)}; use directories that do not contain each other",
                 code="bad-brick",
             )
 

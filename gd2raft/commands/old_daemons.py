@@ -34,8 +34,9 @@ def check_feature_level(cluster: model.Cluster, hostname: str, steps: Sequence[s
     """Raise Refused if a daemon with these steps does not support the pool's feature level."""
     if (level := feature_levels.level_of(steps)) < cluster.feature_level:
         raise Refused(
-            f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which supports "
-            f"feature level {level}, but the pool is at level {cluster.feature_level}",
+            f"peer {hostname} runs gd2raft {feature_levels.version_of(steps)}, which is too old "
+            f"for this pool: it supports feature level {level}, but the pool is at level "
+            f"{cluster.feature_level}",
             hint=HINT,
             code="incompatible-version",
         )
@@ -45,7 +46,8 @@ def check_can_do(hostname: str, steps: Sequence[str], wanted: Iterable[str]) -> 
     """Raise Refused if a daemon lacks a wanted step. A daemon with unknown steps is accepted."""
     if steps and (missing := [kind for kind in wanted if kind not in steps]):
         raise Refused(
-            f"peer {hostname} does not support step {min(missing)}",
+            f"peer {hostname} does not support step {min(missing)}, an operation that this pool "
+            "needs",
             hint="upgrade its daemon or install the extension package that provides the step, "
             "then restart the daemon",
             code="old-peer",

@@ -112,7 +112,7 @@ def check(volume: Volume, changed: Mapping[str, str]) -> None:
     ):
         raise Refused(
             f"option {DIRECTORY_SPREAD}: {count} is more than the {subvols} subvolumes of volume "
-            f"{volume.name}",
+            f"{volume.name}; use a smaller number",
             code="bad-option",
         )
     if (
@@ -192,8 +192,8 @@ def _check_user_xlators(changed: Mapping[str, str]) -> None:
     for name in user_xlators(changed):
         if (value := changed[name]) not in BELOW_A_USERS_XLATOR:
             raise Refused(
-                f"option {name[:300]}: {value[:300]!r} is not a brick xlator above which another "
-                "can be inserted",
+                f"option {name[:300]}: {value[:300]!r} is not a brick xlator above which a custom "
+                "xlator can be inserted",
                 hint=f"use one of {', '.join(BELOW_A_USERS_XLATOR)}",
                 code="bad-option",
             )

@@ -35,27 +35,27 @@ def plan_create(view: View, request: OptionGroupCreate, ids: Ids) -> Plan:
         or len(request.name) > NAME_CHARS_MAX
     ):
         raise Refused(
-            f"invalid group name {request.name[:80]!r}",
+            f"invalid option group name {request.name[:80]!r}",
             hint=f"use 1 to {NAME_CHARS_MAX} letters, digits, '_', '-' and '.', starting with a "
             "letter or digit",
             code="bad-name",
         )
     if request.name in view.options.groups:
         raise Refused(
-            f"group {request.name} is built into GlusterFS",
+            f"option group {request.name} is built into GlusterFS",
             hint="choose another name",
             code="builtin-group",
         )
     if view.reader.get(model.option_group_key(request.name)) is not None:
         raise Conflict(
-            f"group {request.name} already exists",
+            f"option group {request.name} already exists",
             hint="delete it first",
             code="group-exists",
             http=500,
         )
     if not 0 < len(request.options) <= OPTIONS_MAX:
         raise Refused(
-            f"a group must have 1 to {OPTIONS_MAX} options, not {len(request.options)}",
+            f"an option group must have 1 to {OPTIONS_MAX} options, not {len(request.options)}",
             code="bad-option",
         )
     record = model.OptionGroup(
@@ -78,7 +78,8 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
             known = options.find(view.options, option.name)
         if known.scope != "volume":
             raise Refused(
-                f"option {known.name} applies to the whole pool and cannot be in a group",
+                f"option {known.name} applies to the whole pool and cannot be in a group; remove "
+                "it from the group",
                 code="bad-option",
             )
         found[known.name] = option.onvalue
@@ -91,6 +92,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_create,
     route=Route("POST", "/v1/volumes/options-group", 200, "none"),
-    summary="Define a group of options.",
+    summary="Define a named group of volume options.",
     audited=("name",),
 )

@@ -79,8 +79,8 @@ def check_removable(view: View, peer: model.Peer, force: bool) -> None:
     if not force and (found := devices.of_peer(view, peer.id)):
         raise Refused(
             f"peer {peer.hostname} has {counted(len(found), 'device')}, such as {found[0].path}",
-            hint="remove them first with `gd2 device remove`, or use force to drop them from the "
-            "pool with the peer",
+            hint="remove them first with `gd2 device remove`, or use force to remove the devices "
+            "together with the peer",
             code="has-devices",
             http=403,
         )

@@ -70,7 +70,9 @@ class PeerReplace(Request, frozen=True, kw_only=True):
 
 def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
     found = request.found
-    assert found is not None, "the initiator must probe the address before requesting a plan"
+    assert found is not None, (
+        "internal error: the new peer's address was not probed before the command was planned"
+    )
     old = lookup.peer(view, request.peer)
     check_lost(view, old)
     check_found(view, view.peers(), found, replaces=old.id)

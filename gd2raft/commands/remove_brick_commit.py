@@ -104,7 +104,9 @@ def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
 
 def check_moved(view: View, job: jobs.Job | None) -> None:
     """Raise Refused unless every peer has reported that it migrated all files off its bricks."""
-    assert job is not None, "bricks are decommissioned without a job"
+    assert job is not None, (
+        "internal error: bricks are decommissioned, but no remove-brick job exists"
+    )
     found = jobs.results(view, job)
     status = jobs.overall(job, found)
     if status is not jobs.Status.COMPLETED:

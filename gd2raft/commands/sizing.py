@@ -114,7 +114,10 @@ def check(request: VolumeCreate) -> None:
         )
     for name in ("size", "distribute", "max_brick_size", "average_file_size"):
         if getattr(request, name) < 0:
-            raise Refused(f"{name.replace('_', '-')} cannot be negative", code="bad-size")
+            raise Refused(
+                f"{name.replace('_', '-')} cannot be negative; use a positive value, or omit it",
+                code="bad-size",
+            )
 
 
 def shape_of(request: VolumeCreate) -> layout.Layout:
@@ -135,7 +138,8 @@ def shape_of(request: VolumeCreate) -> layout.Layout:
             )
     if not 0 <= count <= placement.BRICKS_MAX:
         raise Refused(
-            f"a set cannot have {count} bricks; the limit is {placement.BRICKS_MAX}",
+            f"a replica or disperse set cannot have {count} bricks; the limit is "
+            f"{placement.BRICKS_MAX}",
             code="bad-layout",
         )
     stand_ins = [f"peer:/{i}" for i in range(max(1, count))]

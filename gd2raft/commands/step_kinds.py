@@ -310,7 +310,7 @@ MARK_PENDING_HEAL = StepKind(
     MarkPendingHeal,
     undoable=True,
     timeout_s=60,
-    left="the other copies may still have a full heal pending for a brick of volume {volume}",
+    left="a brick of volume {volume} may still be marked as needing a full heal",
 )
 KEEP_HEALING = StepKind(
     "volume.heal",
@@ -344,8 +344,8 @@ WELCOME_PEER = StepKind(
     "peer.welcome",
     InvitePeer,
     timeout_s=30,
-    missed="{address} has not confirmed that it has the pool's state yet; it keeps trying to "
-    "catch up",
+    missed="{address} has not confirmed that it has received the pool's configuration yet; it keeps "
+    "trying to catch up",
 )
 DISMISS_PEER = StepKind(
     "peer.dismiss",
@@ -369,7 +369,7 @@ COMPARE_BRICKS = StepKind(
     CompareBricks,
     undoable=True,
     timeout_s=60,
-    left="directories that were meant for volume {volume} may still have heal marks",
+    left="directories that were meant for volume {volume} may still be marked as needing self-heal",
 )
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
 MARK_REPLICA = StepKind(
@@ -377,7 +377,7 @@ MARK_REPLICA = StepKind(
     MarkReplica,
     undoable=True,
     timeout_s=30,
-    left="brick {path} may still have a full heal pending for other copies",
+    left="brick {path} may still list its other copies as needing a full heal",
 )
 MARK_REPLACED = StepKind(
     "replica.mark-replaced", MarkReplaced, undoable=True, timeout_s=60, left=MARK_REPLICA.left
@@ -400,8 +400,8 @@ STOP_JOB = StepKind(
     "job.stop",
     StopJob,
     timeout_s=40,
-    missed="the process of the job on volume {volume} may still be running; its daemon stops it "
-    "as soon as it can",
+    missed="the rebalance or remove-brick process of volume {volume} may still be running; its "
+    "daemon stops it as soon as it can",
 )
 RUN_HOOKS = StepKind(
     "hooks.run",
@@ -439,7 +439,7 @@ FREEZE_STORAGE = StepKind(
     FreezeStorage,
     undoable=True,
     timeout_s=40,
-    left="{mount} may stay frozen for a few more seconds",
+    left="the file system at {mount} may stay frozen for a few more seconds",
 )
 COPY_STORAGE = StepKind(
     "storage.copy",

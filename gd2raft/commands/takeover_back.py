@@ -24,7 +24,10 @@ def plan_back(view: View, request: TakeoverBack, ids: Ids) -> Plan:
             code="no-way-back",
         )
     if (peer := view.find_peer(request.peer or view.initiator)) is None:
-        raise NotFound(f"the pool has no peer {request.peer!r}", code="no-such-peer")
+        raise NotFound(
+            f"the pool has no peer {request.peer!r}; `gd2 peer list` shows the peers",
+            code="no-such-peer",
+        )
     if not found.under_way and (obstacles := list(takeover.against_going_back(view))):
         raise Refused(
             f"glusterd could not run this pool in its current state: {'; '.join(obstacles)}",
@@ -42,6 +45,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_back,
     route=Route("POST", "/v1/takeover/back", 204, "none"),
-    summary="Freeze the pool's state while peers return to glusterd.",
+    summary="Block configuration changes while peers return to glusterd.",
     audited=("peer",),
 )

@@ -36,6 +36,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_forget,
     route=Route("POST", "/v1/transactions/{transaction}/forget", 204, "none"),
-    summary="Discard the undo work that a finished command left for peers.",
+    summary="Cancel the cleanup that peers still have to do for a failed or aborted command.",
     audited=("transaction",),
 )

@@ -39,6 +39,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_resume,
     route=Route("POST", "/v1/transactions/{transaction}/resume", 202, "transaction"),
-    summary="Retry the undo of a stuck command.",
+    summary="Try again to undo a failed command that is stuck.",
     audited=("transaction",),
 )

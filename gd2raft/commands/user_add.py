@@ -49,7 +49,10 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
             code="user-exists",
         )
     if len(users.all_users(view.glance)) >= USERS_MAX:
-        raise Refused(f"the pool already has the maximum of {USERS_MAX} users", code="too-many")
+        raise Refused(
+            f"the pool already has the maximum of {USERS_MAX} users; remove a user first",
+            code="too-many",
+        )
     volume = lookup.volume(view, request.volume).id if request.volume else ""
     user = users.User(
         name=name,

@@ -30,5 +30,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_barrier,
     route=Route("POST", "/v1/volumes/{volume}/barrier", 200, "volume"),
-    summary="Make the bricks of a volume hold back acknowledgements, or release them.",
+    summary="Enable or disable a volume's barrier, which makes its bricks delay their replies to "
+    "operations such as fsync and unlink.",
 )

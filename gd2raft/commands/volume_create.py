@@ -114,7 +114,8 @@ def check_name(name: str) -> None:
         )
     if len(name) > NAME_MAX:
         raise Refused(
-            f"invalid volume name: it has {len(name)} characters, and the limit is {NAME_MAX}",
+            f"invalid volume name: it has {len(name)} characters, and the limit is {NAME_MAX}; "
+            "choose a shorter name",
             code="bad-name",
         )
     if name in RESERVED:
@@ -147,7 +148,8 @@ def check_metadata(metadata: dict[str, str]) -> None:
     size = sum(len(k.encode()) + len(v.encode()) for k, v in metadata.items())
     if size > METADATA_BYTES_MAX:
         raise Refused(
-            f"metadata is too large: {size} bytes, and the limit is {METADATA_BYTES_MAX}",
+            f"metadata is too large: {size} bytes, and the limit is {METADATA_BYTES_MAX}; use "
+            "fewer or shorter entries",
             code="bad-metadata",
         )
 

@@ -206,7 +206,8 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
         raise Refused(
             f"incorrect number of bricks supplied {count}: going from {now} to {wanted} copies "
             f"requires {sets * (wanted - now)} for {counted(sets, 'set')}",
-            hint=f"specify {wanted - now} for each set, in the order of the sets",
+            hint=f"specify {wanted - now} for each set, in the order in which the volume lists "
+            "its replica sets",
             code="bad-layout",
         )
     return Shape(wanted - now, bool(request.arbiter))

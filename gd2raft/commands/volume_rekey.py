@@ -63,7 +63,7 @@ def check_all_follow(view: View) -> None:
     feature_levels.require(
         view,
         "live-keys",
-        "some peers run a daemon that cannot rotate keys while volumes are running",
+        "some peers run a daemon that cannot rotate volume passwords while volumes are running",
     )
 
 

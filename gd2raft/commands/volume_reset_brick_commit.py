@@ -56,7 +56,7 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
     brick = position.brick
     if not brick.reset:
         raise Refused(
-            f"brick {brick.path} is not reset",
+            f"brick {brick.path} is not being reset",
             hint=f"start the reset first: gd2 volume reset-brick {volume.name} "
             f"{brick_name(view, brick)} start",
             code="not-reset",

@@ -107,7 +107,10 @@ def check(view: View, volume: model.Volume, wanted: Spoken) -> None:
             code="own-certificates",
         )
     if any(subvol.thin_arbiter for subvol in volume.subvols):
-        raise Refused("a thin arbiter does not support TLS", code="not-possible")
+        raise Refused(
+            "a thin arbiter does not support TLS, so TLS cannot be turned on for this volume",
+            code="not-possible",
+        )
 
 
 def check_can_change_over(view: View, volume: model.Volume, bricks: list[model.Brick]) -> None:
@@ -162,7 +165,7 @@ COMMAND = Command(
     role="operator",
     plan=plan_tls,
     route=Route("POST", "/v1/volumes/{volume}/tls", 200, "volume"),
-    summary="Switch TLS on or off for the next brick of each set. The final request switches the "
-    "volume itself.",
+    summary="Switch TLS on or off for one more brick of each replica or disperse set. Repeat the "
+    "request until the whole volume has switched.",
     audited=("tls",),
 )

@@ -28,7 +28,8 @@ def amended(command: Command[Any], amend: Amend) -> Command[Any]:
         original = command.plan(view, request, ids)
         changed = amend(view, request, original)
         assert changed.before[: len(original.before)] == original.before, (
-            f"{amend.__module__} may only append to the steps before the changes"
+            f"internal error: extension {amend.__module__} may only append to a plan's `before` "
+            "steps, but it changed or removed one"
         )
         return changed
 

@@ -123,7 +123,10 @@ def check_limits(commit: Commit) -> None:
     """Raise TooLarge if the commit exceeds a limit, or ValueError if it changes a key twice."""
     items = len(commit.expect) + len(commit.put) + len(commit.delete)
     if items > COMMIT_ITEMS_MAX:
-        raise TooLarge(f"the commit has {items} items, but the limit is {COMMIT_ITEMS_MAX}")
+        raise TooLarge(
+            f"the change is too large to store: its commit has {items} items, but the limit is "
+            f"{COMMIT_ITEMS_MAX}"
+        )
     size = 0
     for put in commit.put:
         if len(put.value) > VALUE_BYTES_MAX:
@@ -135,13 +138,19 @@ def check_limits(commit: Commit) -> None:
     for key in (*[p.key for p in commit.put], *commit.delete, *[e.key for e in commit.expect]):
         length = len(key.encode())
         if not 0 < length <= KEY_BYTES_MAX:
-            raise TooLarge(f"a key has {length} bytes, but must have 1 to {KEY_BYTES_MAX}")
+            raise TooLarge(
+                f"cannot store a record: a key has {length} bytes, but must have 1 to "
+                f"{KEY_BYTES_MAX}"
+            )
         size += length
     if size > COMMIT_BYTES_MAX:
-        raise TooLarge(f"the commit has {size} bytes, but the limit is {COMMIT_BYTES_MAX}")
+        raise TooLarge(
+            f"the change is too large to store: the commit has {size} bytes, but the limit is "
+            f"{COMMIT_BYTES_MAX}"
+        )
     changed = [p.key for p in commit.put] + list(commit.delete)
     if len(set(changed)) != len(changed):
-        raise ValueError("a commit changes a key twice")
+        raise ValueError("internal error: a commit changes a key twice")
 
 
 def past(prefix: str) -> str:
@@ -228,7 +237,9 @@ class Items:
         return len(self.by_key)
 
     def check(self) -> None:
-        assert self._sorted_keys() == sorted(self.by_key), "key index differs from the items"
+        assert self._sorted_keys() == sorted(self.by_key), (
+            "internal error: the store's key index differs from its items"
+        )
 
 
 class KeyValueState:
@@ -388,12 +399,14 @@ class KeyValueState:
         self._items.check()
         for key, item in self._items.by_key.items():
             assert 0 < item.created <= item.modified <= self.revision, (
-                f"revisions of {key!r} out of order: {item}"
+                f"internal error: revisions of {key!r} out of order: {item}"
             )
-        assert len(self._sessions) <= SESSIONS_MAX, "too many sessions"
+        assert len(self._sessions) <= SESSIONS_MAX, (
+            "internal error: the store has too many sessions"
+        )
         for name, session in self._sessions.items():
             assert len(session.answers) <= ANSWERS_PER_SESSION_MAX, (
-                f"session {name!r} remembers too much"
+                f"internal error: store session {name!r} remembers too many answers"
             )
 
 

@@ -204,14 +204,24 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """Assert the invariants of a plan. The engine and the tests call this on every plan."""
         count = sum(len(b) for b in self.before)
         assert all(c.facts_from < count for c in self.changes), (
-            "a change uses facts from a step that does not exist"
+            "internal error: a change uses facts from a step that does not exist"
         )
-        assert self.after or not self.last, "a plan with `last` changes needs `after` steps"
-        assert all(c.facts_from == -1 for c in self.last), "a `last` change cannot use facts"
-        assert not self.claims or self.locks, "claims without a lock could be left behind"
-        assert len({c.key for c in self.changes}) == len(self.changes), "a plan changes a key twice"
+        assert self.after or not self.last, (
+            "internal error: a plan with `last` changes needs `after` steps"
+        )
+        assert all(c.facts_from == -1 for c in self.last), (
+            "internal error: a plan's `last` change cannot use facts from a step"
+        )
+        assert not self.claims or self.locks, (
+            "internal error: a plan has claims without a lock, so they could be left behind"
+        )
+        assert len({c.key for c in self.changes}) == len(self.changes), (
+            "internal error: a plan changes a key twice"
+        )
         for claim in self.claims:
-            assert claim.record is not None and claim.facts_from == -1, "a claim is a plain put"
+            assert claim.record is not None and claim.facts_from == -1, (
+                "internal error: a plan's claim must be a plain put that uses no facts from a step"
+            )
 
 
 class Ids(msgspec.Struct, frozen=True):
@@ -334,7 +344,9 @@ class _Recorder:
         self, prefix: str, *, after: str = "", limit: int | None = None
     ) -> list[tuple[str, Versioned]]:
         guard = model.guard_of(prefix + "x")
-        assert guard is not None, f"{prefix!r} has no guard key, so a plan cannot list it"
+        assert guard is not None, (
+            f"internal error: key prefix {prefix!r} has no guard key, so a plan cannot list it"
+        )
         self.get(guard)
         return self.plain.list(prefix, after=after, limit=limit)
 

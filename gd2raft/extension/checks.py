@@ -26,7 +26,10 @@ def check_feature(feature: Feature) -> None:
     for step in feature.steps:
         check_step(step.kind, step.do, step.undo)
         if step.kind.undoable and step.undo is None:
-            raise BadExtension(f"step {step.kind.name!r} is declared undoable but has no undo")
+            raise BadExtension(
+                f"step {step.kind.name!r} is declared undoable but has no undo; add an undo "
+                "function, or declare the step as not undoable"
+            )
     for controller in feature.controllers:
         if isinstance(controller.watches, str) or not all(controller.watches):
             raise BadExtension(

@@ -85,7 +85,7 @@ class Call:
         """Return a value that `gluster` always sends. Raise Refusal if it is missing."""
         if value := self.values.get(name, ""):
             return value
-        raise Refusal(f"the request has no {name}")
+        raise Refusal(f"the request from `gluster` has no field {name}; use `gd2` for this command")
 
     def number(self, name: str, default: int = 0) -> int:
         value = self.values.get(name, "")

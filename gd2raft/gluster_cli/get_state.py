@@ -81,7 +81,9 @@ async def get_state(call: Call) -> Values:
     try:
         await asyncio.to_thread(write, path, lines)
     except OSError as error:
-        raise Refusal(f"{path} can't be written: {error.strerror}", 0) from error
+        raise Refusal(
+            f"{path} can't be written: {error.strerror}; choose another output directory", 0
+        ) from error
     return {"daemon": call.values.get("daemon", "glusterd"), "ofilepath": str(path)}
 
 

@@ -32,7 +32,11 @@ class GlusterdInfo:
         try:
             write(self._workdir, self._membership.peer_id, cluster.op_version)
         except OSError as error:
-            log.warning("glusterd.info, which exporters read, can't be written", cause=str(error))
+            log.warning(
+                "cannot write glusterd.info, so scripts and exporters may not find this peer's "
+                "UUID; check that its directory is writable",
+                cause=str(error),
+            )
 
 
 def write(workdir: Path, peer_id: str, op_version: int) -> None:

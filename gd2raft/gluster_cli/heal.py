@@ -22,7 +22,9 @@ from gd2raft.rest.v1.self_heal import SHD_OPTIONS, HealCount, HealStatistics
 async def heal(call: Call) -> Values:
     what = call.number("heal-op")
     if (run := OPERATIONS.get(what)) is None:
-        raise Refusal(f"heal has no operation {what}")
+        raise Refusal(
+            f"gd2raft does not support heal operation {what}; use `gd2 volume heal` instead"
+        )
     if run in (statistics, count, count_of_set):
         check_crawled(lookup.started_volume(call.view(), call.text("volname")))
     return await run(call)

@@ -52,7 +52,9 @@ def address_of(wanted: bytes, library: Path, access: str) -> int:
             start, end = (int(number, 16) for number in span.split("-"))
             if (offset := ctypes.string_at(start, end - start).find(wanted)) >= 0:
                 return start + offset
-    raise SystemExit(f"{library} has no table of options")
+    raise SystemExit(
+        f"cannot read option descriptions: the GlusterFS library {library} has no table of options"
+    )
 
 
 def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | None] | None:

@@ -30,7 +30,11 @@ async def help_text(call: Call, *, as_xml: bool) -> str:
     try:
         options = await asyncio.to_thread(installed)
     except (OSError, subprocess.SubprocessError, msgspec.DecodeError) as error:
-        log.warning("GlusterFS's descriptions of options can't be read", cause=str(error))
+        log.warning(
+            "cannot read the option descriptions from GlusterFS, so `gluster volume set help` "
+            "uses those of gd2raft instead",
+            cause=str(error),
+        )
         known: list[OptionHelp] = await call.get("/v1/options")
         options = [(o.name, o.default_value, o.help) for o in known if o.documented]
     if not as_xml:

@@ -68,7 +68,11 @@ def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
 
 
 async def probe(call: Call) -> Values:
-    """Probe a peer. An existing member is a success that `gluster` recognizes by its errno."""
+    """Add a peer to the pool.
+
+    Like glusterd, report success if the peer is already a member. The reply then carries a
+    special errno, which makes `gluster` print that the host is already in the peer list.
+    """
     host = call.text("hostname")
     if host == "localhost":
         raise Refusal(SELF, IS_SELF, ret=0)

@@ -32,7 +32,9 @@ async def profile(call: Call) -> Values:
     if what == TOP:
         return await top(call)
     if what != INFO:
-        raise Refusal(f"profile has no operation {what}")
+        raise Refusal(
+            f"gd2raft does not support profile operation {what}; use `gd2 volume profile` instead"
+        )
     option = INFOS.get(call.number("info-op", 1), "info") + "-peek" * call.number("peek")
     path = "/v1/volumes/{volume}/profile/{option}"
     found: list[BrickAnswer] = await call.get(path, option=option)
@@ -83,7 +85,9 @@ def stats(interval: str, found: Mapping[str, Any]) -> Values:
 async def top(call: Call) -> Values:
     number = call.number("top-op")
     if (what := TOPS.get(number)) is None:
-        raise Refusal(f"top has no operation {number}")
+        raise Refusal(
+            f"gd2raft does not support top operation {number}; use `gd2 volume top` instead"
+        )
     query = {"count": str(call.number("list-cnt", 100))}
     if brick := call.values.get("brick"):
         query["brick"] = brick

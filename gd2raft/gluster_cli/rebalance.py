@@ -48,7 +48,10 @@ async def rebalance(call: Call) -> Values:
     elif what == STATUS:
         job = await call.get(path, volume=name)
     else:
-        raise Refusal(f"rebalance has no command {what}")
+        raise Refusal(
+            f"gd2raft does not support rebalance operation {what}; use `gd2 volume rebalance` "
+            "instead"
+        )
     return {**progress(call, job), "rebalance-id": job.id}
 
 

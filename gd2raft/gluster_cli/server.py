@@ -110,7 +110,9 @@ class GlusterCli:
             return answer
         for warning in call.warnings:  # For most commands, only the log and XML can show it.
             log.warning(
-                "a `gluster` command has a warning", command=values.get("cmd-str"), warning=warning
+                "a `gluster` command succeeded with a warning",
+                command=values.get("cmd-str"),
+                warning=warning,
             )
         return advice.with_warnings(procedure, answer, call.warnings, caller.connection)
 

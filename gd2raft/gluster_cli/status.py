@@ -27,7 +27,7 @@ DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
 """The flags for details that require a query to the brick process."""
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
-NO_CLIENTS = "the brick refused it"
+NO_CLIENTS = "the brick refused the status request"
 """The error that daemons before 0.5.0 report for a brick without clients."""
 NFS, SNAPD = 0x800, 0x4000
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}

@@ -15,7 +15,9 @@ async def statedump(call: Call) -> Values:
     """Dump the state of the bricks or of quotad. `options` is a space-separated list."""
     words = call.values.get("options", "").split()
     if unknown := [word for word in words if word not in (*SECTIONS, *DUMPED)]:
-        raise Refusal(f"statedump has no option {unknown[0]}")
+        raise Refusal(
+            f"statedump has no option {unknown[0]}; `gluster volume help` lists the valid options"
+        )
     what = next((word for word in words if word in DUMPED), "bricks")
     body: dict[str, Any] = {what: True, "sections": [w for w in words if w in SECTIONS]}
     await call.change("POST", "/v1/volumes/{volume}/statedump", body)

@@ -84,7 +84,10 @@ async def remove_brick(call: Call) -> Values:
         job: JobInfo = await call.change("POST", path, body, BRIEFLY, volume=name)
         return {"remove-brick-id": job.id}
     if what not in (COMMIT, FORCED):
-        raise Refusal(f"remove-brick has no command {what}")
+        raise Refusal(
+            f"gd2raft does not support remove-brick operation {what}; use start, stop, status, "
+            "commit or force"
+        )
     volume = call.view().volume(name)
     body["force"] = what == FORCED
     found = await change(call, "remove-brick/commit", body)

@@ -89,7 +89,7 @@ def encoded_name(command: Command[Any], field: str) -> str:
             return encoded
     raise BadExtension(
         f"command {command.name!r}: its route refers to {field!r}, but its request has no such "
-        "field"
+        "field; add the field to the request class, or change the route"
     )
 
 
@@ -139,7 +139,8 @@ async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply
         job = await jobs.ended(call, str(done.result.get("job", "")))
     except NotFound:
         raise Gone(
-            f"the command succeeded at revision {done.revision}, but its job no longer exists"
+            f"the command succeeded at revision {done.revision}, but its job no longer exists; "
+            "another request has since replaced or removed it"
         ) from None
     info = jobs.stored(call.view(), job)
     going = info.status is records.Status.RUNNING
@@ -165,7 +166,8 @@ def reply_to(call: Call, command: Command[Any], reply: ReplyKind, done: Done) ->
 def _still(found: T | None, what: str, done: Done) -> T:
     if found is None:
         raise Gone(
-            f"the command succeeded at revision {done.revision}, but {what} no longer exists"
+            f"the command succeeded at revision {done.revision}, but {what} no longer exists; "
+            "another request has since removed it"
         )
     return found
 

@@ -58,7 +58,11 @@ class Metrics:
 
     def _of_state(self) -> str:
         api = self._api
-        revision = gauge("gd2raft_revision", "Revision of this peer's state.", api.revision())
+        revision = gauge(
+            "gd2raft_revision",
+            "Revision of this peer's copy of the pool's configuration.",
+            api.revision(),
+        )
         return revision + "".join(figures(api)) + (self._daemon.gauges() if self._daemon else "")
 
     def _of_server(self) -> Iterator[str]:
@@ -73,7 +77,7 @@ class Metrics:
                 yield sample(f"{name}_bucket", count, le=str(limit), route=route)
             yield sample(f"{name}_count", sum(buckets), route=route)
             yield sample(f"{name}_sum", self._seconds[route], route=route)
-        yield gauge("gd2raft_rest_connections", "Open connections.", self.connections())
+        yield gauge("gd2raft_rest_connections", "Open REST connections.", self.connections())
         name = "gd2raft_rest_connections_refused_total"
-        yield head(name, "counter", "Connections refused because there were too many.")
+        yield head(name, "counter", "REST connections refused because too many were open.")
         yield sample(name, self.refused)

@@ -20,7 +20,7 @@ ALWAYS = {
     "X-Request-Id": "Identifies this request in the logs. It is the client's id if the client sent one.",
     "X-Gluster-Peer-Id": "The id of the peer that answered.",
     "X-Gluster-Cluster-Id": "The id of the pool.",
-    "X-Gluster-Revision": "The revision of the state that the response is based on.",
+    "X-Gluster-Revision": "The revision of the pool's configuration that the response is based on.",
 }
 NAME: Json = {"type": "string", "pattern": r"^[ -~]+$"}
 """Schema of a path field. Clients percent-encode the value."""
@@ -215,7 +215,8 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
         headers["Link"] = _plain_header("A link to the next page.")
     if endpoint.command:
         headers["X-Gluster-Warning"] = _plain_header(
-            "A warning about a command that succeeded, for example only in part."
+            "A warning about a command that succeeded, for example that it has not taken effect "
+            "on every peer yet."
         )
     response: Json = {"description": HTTPStatus(status).phrase, "headers": headers}
     if endpoint.reply is not None:

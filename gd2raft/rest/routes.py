@@ -47,14 +47,15 @@ _SECONDS_TO_600, _SECONDS_TO_300 = (
 
 MIN_REVISION = Parameter(
     "min-revision",
-    "Read from a state with at least this revision. The peer waits up to 5 s to reach it.",
+    "Answer only after this peer's copy of the configuration has reached this revision. The peer "
+    "waits up to 5 s for that.",
     "integer",
     {"minimum": 0, "maximum": REVISION_MAX},
 )
 CONSISTENCY = Parameter(
     "consistency",
-    "`local` (the default) reads this peer's state. `linearizable` includes every change that "
-    "was acknowledged before the request.",
+    "`local` (the default) reads this peer's copy of the configuration. `linearizable` includes "
+    "every change that was acknowledged before the request.",
     bounds={"enum": ["local", "linearizable"]},
 )
 LIMIT = Parameter(
@@ -282,7 +283,9 @@ def decode_segment(raw: str) -> str:
     try:
         text = unquote_to_bytes(raw.encode("utf-8", "surrogateescape")).decode()
     except UnicodeDecodeError:
-        raise Refused("the path is not UTF-8", code="bad-path") from None
+        raise Refused(
+            "the path is not UTF-8; encode the URL path as percent-encoded UTF-8", code="bad-path"
+        ) from None
     if not text.isprintable():
-        raise Refused("the path has control characters", code="bad-path")
+        raise Refused("the path has control characters; remove them from the URL", code="bad-path")
     return text

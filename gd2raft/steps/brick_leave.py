@@ -82,7 +82,7 @@ async def leave(context: StepContext, arguments: LeaveBrick) -> Facts:
 
 async def stop(context: StepContext, arguments: StopJob) -> Facts:
     if not await context.job_ended(arguments.volume, arguments.job, STOP_JOB.timeout_s - 5):
-        return {"note": "the job's process is still finishing a file"}
+        return {"note": "the rebalance process is still finishing a file"}
     return {}
 
 

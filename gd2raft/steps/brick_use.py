@@ -108,7 +108,7 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
                     f"brick path {path} is in use: {other.path} is a brick of volume "
                     f"{other.volume} on peer {other.host}, "
                     "which sees the same file system",
-                    hint="use another directory; peers cannot share one",
+                    hint="use another directory; peers cannot share a brick directory",
                 )
 
 

@@ -19,7 +19,10 @@ from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFaile
 TEXT_CHARS_MAX = 1000
 """Length limit for a message or hint. The transaction stores several copies, for every peer."""
 FACTS_BYTES_MAX = 64 << 10
-OURS = "see the daemon's log for details of the error, and report it to the step's authors"
+OURS = (
+    "see the daemon's log for details of the error, and report it as a bug in gd2raft or in the "
+    "extension that provides the step"
+)
 
 log = structlog.get_logger("steps")
 
@@ -33,7 +36,7 @@ async def call(
     """
     name, function = code.kind.name, code.undo if undo else code.do
     if function is None:
-        raise StepFailed(f"step {name} cannot be undone")
+        raise StepFailed(f"internal error: step {name} cannot be undone")
     try:
         facts = await function(context, arguments)
     except (StepFailed, ProvisionFailed) as error:
@@ -83,16 +86,16 @@ def _checked(name: str, facts: Any) -> Facts:
         encoded = msgspec.json.encode(facts)
         if len(encoded) > FACTS_BYTES_MAX:
             raise StepFailed(
-                f"{name} returned {len(encoded)} bytes of facts, and the limit is "
-                f"{FACTS_BYTES_MAX}",
+                f"internal error: step {name} returned {len(encoded)} bytes of facts, and the "
+                f"limit is {FACTS_BYTES_MAX}",
                 hint=OURS,
             )
         return msgspec.json.decode(encoded, type=dict[str, Any])
     except (msgspec.MsgspecError, TypeError, ValueError, RecursionError) as error:
         raise StepFailed(
             told(
-                f"{name} returned {type(facts).__name__}, which cannot be stored as a JSON "
-                f"object: {error}"
+                f"internal error: step {name} returned {type(facts).__name__}, which cannot be "
+                f"stored as a JSON object: {error}"
             ),
             hint=OURS,
         ) from error

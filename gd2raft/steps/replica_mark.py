@@ -70,7 +70,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     without the new copies finds nothing wrong with the root and removes it from the index. A heal
     that has started may also stop early and leave the rest for ten minutes later.
     """
-    problem = "the self-heal daemon has not picked them up"
+    problem = "the self-heal daemon has not started to heal them"
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
     while asyncio.get_running_loop().time() < deadline:
         if await asyncio.to_thread(_begun, arguments):

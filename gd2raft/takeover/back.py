@@ -181,7 +181,7 @@ def _last_state(state: Path) -> model.View | None:
         )
     obstacles = list(takeover.against_going_back(view))
     if view.reader.list(model.TRANSACTIONS):
-        obstacles.append("a command is not finished (gd2 transaction list)")
+        obstacles.append("a command is not finished (see `gd2 transaction list`)")
     if obstacles:
         raise TakeoverRefused(
             f"{'; '.join(obstacles)}. Start the daemon, resolve this, and repeat the command"

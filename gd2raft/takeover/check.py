@@ -120,15 +120,15 @@ def notices(facts: Facts) -> Iterator[Problem]:
     for name in facts.healing:
         yield Problem(
             "heal",
-            f"volume {name} has files that wait for self-heal or are being written; healing "
-            "continues during the takeover",
+            f"volume {name} has files that are waiting for self-heal or are being written; "
+            "healing continues during the takeover",
             f"if a brick is down, start it and let it heal first: gluster volume heal {name} info summary",
         )
     if facts.quota_at_risk:
         yield Problem(
             "quota-daemon",
             "the quota daemon of GlusterFS 11 crashes when it serves several volumes. gd2raft "
-            "restarts it with a graph that avoids the crash, so writes to "
+            "restarts it with a configuration that avoids the crash, so writes to "
             f"{', '.join(facts.quota_at_risk)} may pause for a few seconds",
             "if `gluster volume status` already shows a Quota Daemon offline, run: gluster "
             f"volume start {facts.quota_at_risk[0]} force",
@@ -207,12 +207,16 @@ def _of_copies(copies: Copies) -> Iterator[Problem]:
             continue
         (common, most), *others = sorted(holders.items(), key=lambda pair: -len(pair[1]))
         for copy, peers in others:
-            what = ", ".join(sorted(copy ^ common)[:6]) if copy and common else "one side lacks it"
+            what = (
+                ", ".join(sorted(copy ^ common)[:6])
+                if copy and common
+                else "the volume is missing on some of these peers"
+            )
             newest = (
                 f"assume that the copy on {', '.join(most)} is the newest, since most peers have it"
                 if len(most) > len(others[0][1])
                 else f"the newest copy is the one whose vols/{name}/info in glusterd's working "
-                "directory has the latest time"
+                "directory has the latest modification time"
             )
             yield Problem(
                 "volume-differs",
@@ -237,8 +241,9 @@ def _of_allow_lists(name: str, copies: list[frozenset[str]]) -> Problem | None:
     return Problem(
         "volume-differs",
         f"the peers differ in auth.allow of volume {name}: {'; '.join(lists[:6])}",
-        f"set the same list on all peers; this one locks nobody out: gluster volume set {name} "
-        f"{ALLOW}{shlex.quote(everybody)}\n  then, on any peer that is rejected: {RESTART}",
+        "set the same list on all peers; this combined list admits every current client: gluster "
+        f"volume set {name} {ALLOW}{shlex.quote(everybody)}\n  then, on any peer that is "
+        f"rejected: {RESTART}",
     )
 
 
@@ -353,7 +358,7 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
     if folder.options.get("nfs-ganesha") in ON:
         yield Problem(
             "nfs-ganesha",
-            "an NFS-Ganesha that gluster manages is not taken over",
+            "an NFS-Ganesha service that gluster manages is not taken over",
             "run `gluster nfs-ganesha disable`, and run NFS-Ganesha as a separate service",
         )
     if facts.multiplexed:
@@ -367,7 +372,8 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
         yield Problem(
             "brick-multiplex",
             "cluster.brick-multiplex is on, though no bricks share a process on this peer",
-            "gluster volume set all cluster.brick-multiplex off; then check on each peer",
+            "gluster volume set all cluster.brick-multiplex off; then repeat this check on each "
+            "peer",
         )
     for name in facts.rebalancing:
         yield Problem(

@@ -83,7 +83,7 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
     peers = [peer.name for peer in facts.peers or ()]
     before = next((peer.name for peer in facts.peers or () if peer.over), "")
     advice = (
-        f"gd2 takeover run TOKEN (`gd2 takeover run` on {before} prints the line)"
+        f"gd2 takeover run TOKEN (`gd2 takeover run` on {before} prints the exact command)"
         if before
         else "gd2 takeover run"
     )
@@ -135,7 +135,7 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
         else "Do the same on each other peer that runs gd2raft: gd2 takeover undo"
     )
     lines += [
-        f"Note: keep {place}: without it the quota daemon of GlusterFS 11 crashes."
+        f"Note: keep {place}: without that file, the quota daemon of GlusterFS 11 crashes."
         for place in quotad_filter.places()
         if place.exists()
     ]

@@ -61,7 +61,10 @@ def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, s
         seed_keys=tuple(told.seed_keys) or msgspec.UNSET,
     )
     if _authority(state, identity) != token.authority:
-        raise TakeoverRefused(f"{token.addresses[0]} is not in the pool that issued the token")
+        raise TakeoverRefused(
+            f"{token.addresses[0]} is not in the pool that issued the token; run `gd2 takeover "
+            "run` on a peer that was already taken over to get a new token"
+        )
     return identity, told.secret.decode()
 
 

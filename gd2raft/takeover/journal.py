@@ -82,5 +82,8 @@ def save(state: Path, journal: Journal) -> Journal:
     try:
         write_durably(state / FILE, msgspec.json.format(msgspec.json.encode(journal)) + b"\n")
     except OSError as error:
-        raise JournalError(f"{state / FILE} can't be written: {error.strerror}") from error
+        raise JournalError(
+            f"{state / FILE} can't be written: {error.strerror}; make sure that its disk is "
+            "writable and has free space, and repeat this command"
+        ) from error
     return journal

@@ -47,7 +47,8 @@ def _number(options: Mapping[str, str], name: str, default: int) -> int:
         return int(options.get(name, default))
     except ValueError:
         raise folder.FolderError(
-            f"{services.VOLFILE}: {name} is {options[name]!r}, but a number is needed"
+            f"{services.VOLFILE}: {name} is {options[name]!r}, but a number is needed; correct "
+            "that option, and repeat this command"
         ) from None
 
 
@@ -80,5 +81,5 @@ def lines(options: Mapping[str, str]) -> list[str]:
 
 
 def save(state: Path, options: Mapping[str, str]) -> None:
-    head = f"# From {services.VOLFILE}. The same key in the configuration file wins."
+    head = f"# From {services.VOLFILE}. The same key in the configuration file takes precedence."
     write_durably(state / FROM_GLUSTERD, "\n".join([head, *lines(options), ""]).encode())

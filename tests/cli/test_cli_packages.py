@@ -152,18 +152,27 @@ def test_a_full_disk_under_stdout_is_not_the_package_s_fault(package: Package) -
     [
         ("import nonexistent", "is broken: ModuleNotFoundError: No module named 'nonexistent'"),
         ("raise SystemExit(0)", "is broken: SystemExit: 0"),
-        ("NOTE = 7", "is broken: it is int, not a gd2cli.spec.Spec"),
-        ("NOTE = Spec(Grammar('VOLUME'), None, print)", "is broken: its help is NoneType, not str"),
-        ("NOTE = Spec('VOLUME', 'Note.', print)", "is broken: its grammar is str, not Grammar"),
+        ("NOTE = 7", "is broken: the entry point must be a gd2cli.spec.Spec, not int"),
+        (
+            "NOTE = Spec(Grammar('VOLUME'), None, print)",
+            "is broken: Spec.help must be a str, not NoneType",
+        ),
+        (
+            "NOTE = Spec('VOLUME', 'Note.', print)",
+            "is broken: Spec.grammar must be a Grammar, not str",
+        ),
         (
             "NOTE = Spec(Grammar('VOLUME', names=('VOLUME')), 'Note.', print)",
-            "is broken: its grammar's names are str, not tuple",
+            "is broken: Grammar.names must be a tuple, not str",
         ),
         (
             "NOTE = Spec(Grammar('VOLUME'), 'Note.', None)",
-            "is broken: its run is NoneType, not a function",
+            "is broken: Spec.run must be a function, not NoneType",
         ),
-        ("async def note(session, words): pass" + SPEC, "is broken: its run is async"),
+        (
+            "async def note(session, words): pass" + SPEC,
+            "is broken: Spec.run must be a plain function, not an async one",
+        ),
     ],
 )
 def test_words_that_can_not_work_are_told_by_their_package_and_stay_in_the_list(

@@ -449,8 +449,8 @@ def step_on(pool: Pool, life: Any, instruction: Propose | Run, world: World) -> 
 
 
 def test_two_bricks_that_would_share_a_volfile_are_refused(pool: Pool) -> None:
-    with pytest.raises(Refused, match="volfile of /b/a-1"):
+    with pytest.raises(Refused, match="volfile name as brick /b/a-1"):
         started(pool, "node1:/b/a-1", "node1:/b/a/1")
     started(pool, "node1:/b/a-1", "node2:/b/a/1")
-    with pytest.raises(Refused, match="volfile of /b/a-1"):
+    with pytest.raises(Refused, match="volfile name as brick /b/a-1"):
         pool.plan("volume-expand", volume="v", bricks=["node1:/b/a/1"])

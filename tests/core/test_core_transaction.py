@@ -576,7 +576,7 @@ def test_the_table_of_moves_is_what_a_life_obeys() -> None:
     it = life(Pool(), plan(before=(barrier(1),)))
     assert (Phase.COMPLETING, Phase.UNDOING) not in POSSIBLE
     it._phase = Phase.COMPLETING
-    with pytest.raises(AssertionError, match="never goes from"):
+    with pytest.raises(AssertionError, match="invalid transaction phase change"):
         it._move(Phase.UNDOING)
 
 

@@ -29,7 +29,11 @@ from gd2raft.core.volumes.availability import usable
 from gd2raft.core.wording import counted
 
 _RANK = {code.name: rank for rank, code in enumerate(CODES)}
-_OF_BRICKS = {"BRICK_FULL": "", "BRICK_HANGS": " hangs", "HEAL_PENDING": " lists files to heal"}
+_OF_BRICKS = {
+    "BRICK_FULL": "",
+    "BRICK_HANGS": " hangs",
+    "HEAL_PENDING": " has files that need healing",
+}
 """The conditions that concern one brick, each with the text that follows the brick's name."""
 
 
@@ -208,12 +212,14 @@ def _of_pool(view: model.View, seen: Seen) -> Iterator[Finding]:
         )
         yield Finding("NO_QUORUM", what, About.POOL, since=seen.quorum_lost_at)
     elif not seen.leader:
-        yield Finding("NO_LEADER", "no leader is known", About.POOL)
+        yield Finding("NO_LEADER", "no leader is known for the pool", About.POOL)
 
 
 def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
     perhaps = (
-        "" if seen.quorum else " is not visible; without a quorum, it may be running nevertheless"
+        ""
+        if seen.quorum
+        else " is not visible; it may still be running, but that cannot be checked without a quorum"
     )
     going = takeover.of(view.reader) or takeover.Takeover()
     for peer in view.peers():
@@ -224,8 +230,8 @@ def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
             do = (
                 "Run `gd2 takeover undo` on the remaining peers."
                 if going.back
-                else "Run `gd2 takeover run` on this peer. "
-                "It prints the command to run on that one."
+                else "Run `gd2 takeover run` on this peer. It prints the command to run on the "
+                "peer that still runs glusterd."
             )
             yield Finding("PEER_OFFLINE", what, About.PEER, peer.name, peer.id, do=do)
         else:

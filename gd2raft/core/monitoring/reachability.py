@@ -64,8 +64,9 @@ TLS_REFUSALS = {
         "mount again.",
     ),
     "not-allowed": (
-        "auth.ssl-allow lacks the name in its certificate, or auth.allow lacks its address",
-        "Add the client with `gd2 volume set`, then mount again.",
+        "auth.ssl-allow lacks the name in the client's certificate, or auth.allow lacks the "
+        "client's address",
+        "Add the client to that option with `gd2 volume set`, then mount again.",
     ),
 }
 """The reasons why a brick's TLS rejects a client, each with an explanation and advice."""
@@ -194,9 +195,9 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
             what = f"volume {volume}: brick {name} can't be reached {who}"
             reset = shlex.join(("gd2", "volume", "reset-brick", volume, name))
             rename = (
-                "Give the brick's host an address of that family, or rename the brick to a HOST "
-                "that has one: "
-                f"{reset} start; {reset} HOST:{shlex.quote(brick.path)} commit force"
+                "Give the brick's host an address of the volume's IP version (IPv4 or IPv6), or "
+                f"rename the brick to a HOST that has one: {reset} start; {reset} "
+                f"HOST:{shlex.quote(brick.path)} commit force"
             )
             do = rename if ADDRESS_FAMILY in who else ""
             yield Finding(

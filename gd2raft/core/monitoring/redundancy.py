@@ -70,9 +70,9 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
     old, new = shlex.quote(name), f"{name.partition(':/')[0]}:/NEW/PATH"
     if volume.kind == "distribute":
         return (
-            "No other brick has its files. Try to repair the file system (see `dmesg`). Otherwise "
-            f"run `gd2 volume add-brick {volume.name} {new}` and `gd2 volume remove-brick "
-            f"{volume.name} {old} force`, and restore the files from a backup."
+            "No other brick has a copy of this brick's files. Try to repair the file system (see "
+            f"`dmesg`). Otherwise run `gd2 volume add-brick {volume.name} {new}` and `gd2 volume "
+            f"remove-brick {volume.name} {old} force`, and restore the files from a backup."
         )
     if brick.device:
         return (

@@ -162,7 +162,7 @@ def waiting_for(cluster: model.Cluster, peers: Sequence[model.Peer], online: Set
     if cluster.upgrade == "hold":
         found.append("the upgrade is held until you run: gd2 cluster upgrade finish")
     at = "in a moment" if cluster.upgrade == "finish" else f"within {RAISE_AFTER_S:.0f} s"
-    return found or [f"all peers have the new version, the level rises {at}"]
+    return found or [f"all peers have the new version, and its features will be enabled {at}"]
 
 
 def upgrade_status(view: model.View, online: Set[str]) -> dict[str, Any]:

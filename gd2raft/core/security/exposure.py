@@ -55,10 +55,17 @@ def known_passwords(view: model.View, among: Sequence[str] | None = None) -> lis
 def overheard(volume: model.Volume) -> str:
     """Describe what an eavesdropper gains from a started volume's password, or return ""."""
     if is_guarded(volume) and is_clear(volume):
-        use = "bypasses squashing" if is_squashed(volume) else "bypasses auth.allow"
+        use = (
+            "bypasses squashing (root-squash or all-squash)"
+            if is_squashed(volume)
+            else "bypasses auth.allow"
+        )
         if is_for_peers_only(volume.name):
             use = "admits machines that are not peers"
-        return f"GlusterFS sends the password of volume {volume.name} unencrypted, and it {use}"
+        return (
+            f"GlusterFS sends the password of volume {volume.name} unencrypted, and that "
+            f"password {use}"
+        )
     return ""
 
 
@@ -66,7 +73,10 @@ def restored(view: model.View) -> str:
     """Describe the users and clients that a restore may have readmitted, or return ""."""
     named = zip(("users", "client machines"), restored_access.unconfirmed(view), strict=True)
     who = "; ".join(f"{kind} {some(names)}" for kind, names in named if names)
-    return who and f"keys from the restored export are valid, even if later revoked, for {who}"
+    return who and (
+        "the restored export made keys valid again even if they were revoked later. This affects "
+        f"{who}"
+    )
 
 
 def is_signer_known(view: model.View) -> bool:
@@ -87,7 +97,9 @@ def known_authority(view: model.View) -> str:
         found.append("a former peer can issue certificates that bricks accept")
     waiting = some(volume_authority.not_renewed(view, authority))
     if authority.renewing:
-        more = f", and these machines have no new files yet: {waiting}" if waiting else ""
+        more = (
+            f", and these machines have no new certificate files yet: {waiting}" if waiting else ""
+        )
         found.append(f"`gd2 client rekey` is not committed{more}")
     elif waiting and authority.signer != authority.root:
         found.append(f"these clients would accept a former peer as a brick: {waiting}")
@@ -123,7 +135,10 @@ def warnings(view: model.View, *, kept: bool) -> Iterator[str]:
             if enabled(view, "live-keys")
             else ""
         )
-        yield f"until then a former peer can still read and write {some(clear)}{limit}"
+        yield (
+            "until the passwords change, a former peer can still read and write "
+            f"{some(clear)}{limit}"
+        )
     if (authority := volume_authority.find(view)) is not None:
         by_itself = authority.root and not authority.renewing
         yield (

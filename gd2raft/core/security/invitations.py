@@ -114,7 +114,8 @@ def check(invitation: Invitation | None, now: float) -> Invitation:
             f"the token expired {minutes:.0f} minutes ago"
             if minutes >= 1
             else "the token has expired",
-            hint=f"{HINT}. If this token is new, the peers' clocks differ, so set them first",
+            hint=f"{HINT}. If this token is new, the peers' clocks differ, so correct the clocks "
+            "first",
             code="token-ended",
         )
     return invitation

@@ -188,20 +188,28 @@ def check(view: model.View) -> None:
         if key.count("/") == 2
     }
     for device in found.values():
-        assert used(spaces(view, device.id)) <= device.size, f"device {device.id} is overallocated"
+        assert used(spaces(view, device.id)) <= device.size, (
+            f"internal error: device {device.id} is overallocated"
+        )
     assert {key.split("/")[1] for key in held} <= found.keys(), (
-        "a space belongs to a device that does not exist"
+        "internal error: space is allocated on a device that does not exist"
     )
-    assert len({space.brick for space in held.values()}) == len(held), "a brick has two spaces"
+    assert len({space.brick for space in held.values()}) == len(held), (
+        "internal error: a brick has two space allocations"
+    )
     for volume in view.volumes():
         for brick in volume.with_joining().bricks():
             if brick.device:
                 space = held.get(space_key(brick.device, brick.id))
                 assert space is not None and not space.leaving, (
-                    f"brick {brick.id} of {volume.name} has no space"
+                    f"internal error: brick {brick.id} of volume {volume.name} has no space "
+                    "allocated on its device"
                 )
                 assert (space.path, space.size, space.volume) == (
                     brick.path,
                     brick.size,
                     volume.name,
-                ), f"the space of brick {brick.id} does not match the brick"
+                ), (
+                    f"internal error: the space allocated to brick {brick.id} does not match the "
+                    "brick"
+                )

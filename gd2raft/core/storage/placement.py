@@ -415,7 +415,7 @@ def _refusal(
 
 def _hint(wanted: Wanted, attempt: _Attempt, any_device: bool) -> str:
     if not any_device:
-        return "add one: gd2 device add PEER PATH"
+        return "add a device: gd2 device add PEER PATH"
     usable = [c for c in attempt.candidates if not c.rejected]
     peers, zones = {c.device.peer_id for c in usable}, {c.zone for c in usable}
     if len(peers) < wanted.set_size:

@@ -173,7 +173,7 @@ class TransactionMachine:
             return self._enter_completing() if self.plan.after else self._finish("done")
         if at is _At.UNDO:
             return self._next_undo()
-        assert at is _At.END, f"committed while {at}"
+        assert at is _At.END, f"internal error: a transaction committed in unexpected state {at}"
         return self._finish("done")
 
     def conflicted(self, moved: tuple[str, ...]) -> Instruction:
@@ -197,7 +197,9 @@ class TransactionMachine:
             return self._ran_before(self._told(self.plan.before[self._barrier], outcomes))
         if self._at is _At.COMPLETING:
             return self._ran_after(self._told(self.plan.after[self._barrier], outcomes))
-        assert self._at is _At.UNDOING, f"ran while {self._at}"
+        assert self._at is _At.UNDOING, (
+            f"internal error: a transaction ran steps in unexpected state {self._at}"
+        )
         steps = steps_of(self.plan.before)
         return self._ran_undo(self._told([steps[index] for index in self._undo_at], outcomes))
 
@@ -414,7 +416,7 @@ class TransactionMachine:
 
     def _move(self, phase: Phase | None) -> None:
         assert (self._phase, phase) in POSSIBLE, (
-            f"a transaction never goes from {self._phase} to {phase}"
+            f"internal error: invalid transaction phase change from {self._phase} to {phase}"
         )
         self._phase = phase
 

@@ -49,12 +49,15 @@ def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:
             f"no client can mount while {ALLOW_INSECURE} is off, unless {BIND_INSECURE} is off too"
         )
     if _on(options, AIO):
-        yield f"with {AIO} on, writes fail on GlusterFS 10 and direct reads on 11: keep it off"
+        yield (
+            f"with {AIO} on, writes fail on GlusterFS 10 and direct reads fail on GlusterFS 11: "
+            "keep it off"
+        )
     if _on(options, COMPRESSION):
         if op_version >= GLUSTERFS_11:
             yield f"with {COMPRESSION} on, GlusterFS 11 corrupts the data of files: keep it off"
         elif _on(options, WRITE_BEHIND, True) and not _on(options, ORDERED):
-            yield f"with {COMPRESSION} on, clients hang now and then, unless {ORDERED} is on too"
+            yield f"with {COMPRESSION} on, clients hang intermittently, unless {ORDERED} is on too"
     too_wide = _size(options, AGGREGATE, 128 * KB) > _size(options, WINDOW, MB)
     if too_wide and _on(options, WRITE_BEHIND, True):
         yield f"no client can mount while {AGGREGATE} is above {WINDOW}: set both in one command"

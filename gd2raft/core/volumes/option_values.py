@@ -233,7 +233,7 @@ _FORMS = {
     "path": (r"(?s)(?!.*\.\./)/.*", "is not an absolute path without ../ in it"),
     "dot-name": (
         r"(?!\.\.$)\.[^/\s]+",
-        "is not valid: it must start with a dot, and have no slash or space",
+        "is not valid: it must start with a dot, and contain no slash or space",
     ),
     "mode": (r"0*[0-7]{1,3}", "is not a valid file mode, allowed is 0000 to 0777"),
     "priority-list": (

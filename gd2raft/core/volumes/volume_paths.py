@@ -22,5 +22,7 @@ def check_path(path: str) -> str:
             code="bad-path",
         )
     if len(path.encode()) > PATH_BYTES_MAX:
-        raise Refused(f"the path has more than {PATH_BYTES_MAX} bytes", code="bad-path")
+        raise Refused(
+            f"the path has more than {PATH_BYTES_MAX} bytes; use a shorter path", code="bad-path"
+        )
     return "/" + "/".join(part for part in parts if part)

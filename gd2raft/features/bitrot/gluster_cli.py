@@ -35,7 +35,9 @@ async def bitrot(call: Call) -> Values:
         return {}
     if what == STATUS:
         return await scrub_status(call)
-    raise Refusal(f"bitrot has no operation {what}")
+    raise Refusal(
+        f"gd2raft does not support bitrot operation {what}; use `gd2 volume bitrot` instead"
+    )
 
 
 async def scrub_status(call: Call) -> Values:

@@ -43,7 +43,10 @@ class Started(msgspec.Struct, frozen=True):
 async def status(context: FeatureContext, volume: model.Volume, arguments: object) -> Scrubbed:
     reply = await _send(context, volume, "status")
     if reply.op_ret != 0:
-        raise QueryFailed(reply.error or "the scrub daemon refused the request")
+        raise QueryFailed(
+            reply.error
+            or "the scrub daemon refused the request; see the scrubber's log on that peer"
+        )
     return status_of(reply.output)
 
 

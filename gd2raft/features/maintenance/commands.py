@@ -76,7 +76,11 @@ def _stored(view: View, peer: model.Peer, maintenance: Maintenance) -> Plan:
 def _refusal(peer: model.Peer, verdict: Verdict) -> Refused:
     reasons = listed([obstacle.what for obstacle in verdict.obstacles], OBSTACLES_NAMED, "; ")
     first = next((o for o in verdict.obstacles if not o.waiting_helps), verdict.obstacles[0])
-    prospect = "Waiting will help." if verdict.waiting_helps else "Waiting will not help."
+    prospect = (
+        "This is temporary, so try again later."
+        if verdict.waiting_helps
+        else "Waiting will not help."
+    )
     return Refused(
         f"peer {peer.name} cannot be stopped now: {reasons}",
         hint=f"{prospect} {first.do}",
@@ -119,8 +123,8 @@ ENTER = Command(
     role="operator",
     plan=plan_enter,
     route=Route("POST", "/v1/peers/{peer}/maintenance/enter", 200, "peer", internal=("survey",)),
-    summary="Take a peer out of service if the pool can spare it. The peer can be stopped once "
-    "its maintenance state is `active`.",
+    summary="Take a peer out of service if that causes no outage. The peer can be stopped once its "
+    "maintenance state is `active`.",
 )
 EXIT = Command(
     name="peer-maintenance-exit",

@@ -119,7 +119,7 @@ def subvolume_faults(
         elif brick in unheard:
             found[brick.id] = Fault(Copy.UNKNOWN, "does not respond", passing=True)
         elif _could_have_written_alone(volume, subvol, unheard):
-            why = "may be stale, which only the bricks that do not answer could tell"
+            why = "may be stale; this cannot be checked while the other bricks do not answer"
             passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
             found[brick.id] = Fault(Copy.UNKNOWN, why, passing)
         elif report.online_s < RECONNECT_S and (report.mounts or 0) < mounts:

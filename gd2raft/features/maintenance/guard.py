@@ -57,7 +57,7 @@ def _of_smaller_sets(
             cause = obstacles.described(view, brick, faults[brick.id])
             yield Obstacle(
                 reason=Reason.CLIENT_QUORUM.value,
-                what=f"volume {smaller.name}: the remaining bricks are too few, because {cause}",
+                what=f"volume {smaller.name}: too few usable bricks would remain, because {cause}",
                 do="Bring that brick back first. See `gd2 health`.",
                 volume=smaller.name,
                 brick=brick_name(view, brick),

@@ -22,8 +22,8 @@ SELF_HEAL_OPTIONS = {
 }
 CONSEQUENCES: Mapping[Reason, str] = {
     Reason.CLIENT_QUORUM: "is needed for client quorum",
-    Reason.DISPERSE_REDUNDANCY: "is needed, because the redundancy of its set is used up",
-    Reason.HEAL_SOURCE: "is the source of pending heals that the other bricks cannot provide",
+    Reason.DISPERSE_REDUNDANCY: "is needed, because its disperse set cannot lose another brick",
+    Reason.HEAL_SOURCE: "has data that self-heal has not yet copied to the other bricks",
     Reason.HEAL_PENDING: "is needed until self-heal has finished",
     Reason.RECONNECTING: "is needed for a few more seconds",
     Reason.UNKNOWN: "may be needed",

@@ -29,7 +29,7 @@ class Subvolumes(msgspec.Struct, frozen=True):
 async def report(context: FeatureContext, volume: model.Volume, wanted: Subvolumes) -> Answer:
     """Return a BrickReport for each local brick of the subvolumes, by brick id."""
     if not all(0 <= number < len(volume.subvols) for number in wanted.numbers):
-        raise QueryFailed("the volume has changed")
+        raise QueryFailed("the volume has changed during the check; try again")
     found: Answer = {}
     for part in await asyncio.gather(*(_subvolume(context, volume, n) for n in wanted.numbers)):
         found |= msgspec.to_builtins(part)

@@ -32,9 +32,11 @@ from gd2raft.rest.schemas import Shape
 ROUTES = Routes()
 REPLICA_MAX = 1000
 
-ALSO = Parameter("also", "Further peers that stop at the same time, separated by commas.")
+ALSO = Parameter("also", "Other peers that stop at the same time, separated by commas.")
 ACCEPT = Parameter("accept", "Volumes without redundancy that may go offline, separated by commas.")
-KEEP_BRICKS = Parameter("keep-bricks", "Only the daemons stop, and bricks keep running.", "boolean")
+KEEP_BRICKS = Parameter(
+    "keep-bricks", "Assume that only the daemons stop and that the bricks keep running.", "boolean"
+)
 BRICKS = Parameter("bricks", "The bricks as PEER:/path, separated by line feeds.")
 REPLICA = Parameter(
     "replica",
@@ -163,9 +165,11 @@ async def _duties(call: Call, peer: model.Peer) -> list[Pending]:
     found = []
     if status["voters"] and any(p.id in online and not p.in_maintenance for p in view.peers()):
         if status["leader"] in (peer.id, ""):
-            found.append(Pending(what="leadership is being handed over"))
+            found.append(Pending(what="leadership is being handed over to another peer"))
         elif peer.id in status["voters"] and has_one_voter(view):
-            found.append(Pending(what="the vote is being handed over"))
+            found.append(
+                Pending(what="this peer's role as a voter is being handed over to another peer")
+            )
     if peer.bricks_suspended and peer.id in online:
         volumes = started_volumes(view, [peer.id])
         for part in await asyncio.gather(*(_running(call, v, peer) for v in volumes)):

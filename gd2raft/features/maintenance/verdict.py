@@ -130,7 +130,7 @@ def _of_thin_arbiters(
                 reason=availability.Reason.CLIENT_QUORUM.value,
                 what=f"volume {volume.name}: clients need either brick {name} or the thin arbiter "
                 f"on {thin.host}",
-                do="Keep one of the two online.",
+                do="Keep either the brick or the thin arbiter online.",
                 volume=volume.name,
                 brick=name,
                 acceptable={thin.peer_id, away[0].peer_id} <= stop.peers,
@@ -173,7 +173,8 @@ def _of_voters(
         if not staying:
             yield Obstacle(
                 reason="voters",
-                what="no other peer could hold the vote" + _absent(view, stop, staying),
+                what="no other peer could take over as the pool's voter"
+                + _absent(view, stop, staying),
                 do="Keep one peer in service.",
                 waiting_helps=bool(_expected(view, stop)),
             )
@@ -196,9 +197,9 @@ def _sole_voter(
         for peer in filter(None, map(view.peer, sorted(stop.peers & {*voters}))):
             yield Obstacle(
                 reason="voters",
-                what=f"peer {peer.name} holds the pool's only vote, so configuration changes would "
+                what=f"peer {peer.name} is the pool's only voter, so configuration changes would "
                 "be refused while it is down",
-                do=f"`gd2 peer maintenance {peer.name} enter` hands the vote over first.",
+                do=f"`gd2 peer maintenance {peer.name} enter` first makes another peer the voter.",
             )
 
 

@@ -157,7 +157,7 @@ class Crawls:
                 break
             except (MountFailed, OSError) as error:
                 log.info(
-                    "quota crawl failed, trying again",
+                    "quota crawl (the scan of a brick's disk usage) failed and will be retried",
                     brick=brick.path,
                     why=str(error),
                     in_s=wait_s,

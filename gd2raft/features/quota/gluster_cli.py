@@ -30,7 +30,9 @@ OF_VOLUME, LIMIT, SETTINGS = (
 async def quota(call: Call) -> Values:
     what = call.number("type")
     if (run := OPERATIONS.get(what)) is None:
-        raise Refusal(f"quota has no operation {what}")
+        raise Refusal(
+            f"gd2raft does not support quota operation {what}; use `gd2 volume quota` instead"
+        )
     return await run(call)
 
 

@@ -57,7 +57,11 @@ class QuotaList:
             if not place.exists():  # Otherwise the file belongs to a glusterd.
                 place.symlink_to(self._quotad)
         except OSError as error:
-            log.warning("`gluster volume quota ... list` won't find quotad", cause=str(error))
+            log.warning(
+                "cannot link quotad's pid file, so `gluster volume quota ... list` will fail; "
+                "use `gd2 volume quota VOLUME list` instead",
+                cause=str(error),
+            )
 
     async def await_quotad(self, volume: model.Volume) -> None:
         """Wait until quotad serves the volume. Raises OSError.

@@ -61,7 +61,7 @@ async def _set_back(context: StepContext, arguments: SetLimit, before: Before) -
     except (OSError, StepFailed) as error:
         why = error.strerror if isinstance(error, OSError) else error
         raise DiskAway(
-            f"the previous limit of {arguments.path} could not be restored: {why}"
+            f"the previous quota limit of {arguments.path} could not be restored: {why}"
         ) from error
 
 
@@ -81,7 +81,7 @@ def _set(context: StepContext, arguments: SetLimit, directory: Path, recorded: s
         )
     if arguments.gone:
         raise StepFailed(
-            f"the directory that had this limit as {arguments.path} has been renamed",
+            f"directory {arguments.path} has been renamed since its quota limit was set",
             hint=f"find its current path with: gd2 volume quota {arguments.volume} list",
         )
     try:
@@ -89,7 +89,7 @@ def _set(context: StepContext, arguments: SetLimit, directory: Path, recorded: s
         _write(directory, arguments.name, arguments.value)
     except OSError as error:
         raise StepFailed(
-            f"the limit of {arguments.path} could not be set: {error.strerror}",
+            f"the quota limit of {arguments.path} could not be set: {error.strerror}",
             hint=f"check that enough bricks are online: gd2 volume status {arguments.volume}",
         ) from error
 

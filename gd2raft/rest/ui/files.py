@@ -52,7 +52,11 @@ async def file(call: Call) -> Reply:
 def _reply(call: Call, name: str) -> Reply:
     found = files().get(name)
     if found is None:
-        raise NotFound(f"the dashboard has no file {name[:100]}", hint="open /ui")
+        raise NotFound(
+            f"the dashboard has no file {name[:100]}; check the URL, or reload the dashboard at "
+            "/ui",
+            hint="open /ui",
+        )
     headers = {**HEADERS, "ETag": found.etag}
     if call.headers.get("If-None-Match") == found.etag:
         return Reply(status=304, headers=headers)

@@ -45,7 +45,8 @@ BLOCK_BYTES = Parameter(
 )
 BLOCKS = Parameter(
     "blocks",
-    "The number of blocks. Use it together with `bs`.",
+    "The number of blocks to read or write for the throughput measurement. Use it together with "
+    "`bs`.",
     "integer",
     {"minimum": 0, "maximum": BLOCKS_MAX},
 )
@@ -248,7 +249,9 @@ async def dump(call: Call) -> Reply:
     what = [name for name in DUMPED if getattr(request, name)]
     if not what:
         raise Refused(
-            "no process is selected", hint="set bricks, shd or quotad to true", code="bad-request"
+            "no process is selected for the statedump",
+            hint="set bricks, shd or quotad to true",
+            code="bad-request",
         )
     for section in request.sections:
         one_of("section", section, SECTIONS)

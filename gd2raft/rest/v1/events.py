@@ -167,7 +167,7 @@ def seconds_of(text: str) -> float:
     except (ValueError, OverflowError):
         raise Refused(
             f"since {text[:60]!r} is neither the id of an event nor a time",
-            hint="for example since=2026-01-31T12:00:00Z",
+            hint="give an event id or a time, for example since=2026-01-31T12:00:00Z",
             code="bad-parameter",
         ) from None
 

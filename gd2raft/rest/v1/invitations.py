@@ -142,5 +142,7 @@ async def join(call: Call) -> Reply:
     request = await call.parsed(Join)
     await call.api.join(request.token)
     joined = call.view().peer(call.api.peer_id)
-    assert joined is not None, "join() returns only after this peer is in the pool's state"
+    assert joined is not None, (
+        "internal error: the join finished, but this peer is not in the pool's configuration"
+    )
     return Reply(body=schemas.peer_info(joined, call.api.online()))

@@ -70,11 +70,16 @@ class ClearLocks(Request, frozen=True, kw_only=True):
                 code="bad-parameter",
             )
         if "/" in only or not only.isprintable():
-            raise Refused(f"{only[:300]!r} is not a valid basename", code="bad-parameter")
+            raise Refused(
+                f"{only[:300]!r} is not a valid basename; give a file name without slashes or "
+                "control characters",
+                code="bad-parameter",
+            )
         key = f"glusterfs.clrlk.t{self.type}.k{self.kind}" + f".{only}" * bool(only)
         if len(key.encode()) > KEY_BYTES_MAX:
             raise Refused(
-                f"the basename has {len(only.encode())} bytes, which is too long for GlusterFS",
+                f"the basename has {len(only.encode())} bytes, which is too long for GlusterFS; "
+                "omit it to clear all entry locks of the directory",
                 code="bad-parameter",
             )
         return key

@@ -156,7 +156,7 @@ async def get_info(call: Call) -> Reply:
     wanted = call.fields.get("what", "")
     if wanted not in INFO_OPS:
         raise Refused(
-            f"heal info {wanted[:60]!r} is not known",
+            f"unknown kind of heal info {wanted[:60]!r}",
             hint="use info, info-summary or split-brain-info",
             code="bad-parameter",
         )
@@ -290,7 +290,7 @@ async def launch(call: Call) -> Reply:
     kind = call.query.get("type", "index")
     if kind not in ("index", "full"):
         raise Refused(
-            f"heal type {kind[:40]!r} is not known", hint="use index or full", code="bad-parameter"
+            f"unknown heal type {kind[:40]!r}", hint="use index or full", code="bad-parameter"
         )
     option = SHD_OPTIONS[volume.kind]
     if volume.options.get(option, "on").lower() in ("off", "disable", "no", "false", "0"):

@@ -52,7 +52,11 @@ async def settle(call: Call) -> Reply:
     request = await call.parsed(SplitBrainRequest)
     volume = healable(call)
     if volume.kind != "replicate":
-        raise Refused("only replicate volumes have split-brain", code="not-replicate")
+        raise Refused(
+            "only replicate volumes have split-brain, so there is nothing to resolve on this "
+            "volume",
+            code="not-replicate",
+        )
     await call.look_up(request.hostname)
     words = words_of(call, volume, request)
     newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None

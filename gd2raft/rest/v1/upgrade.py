@@ -56,7 +56,9 @@ async def get_upgrade(call: Call) -> Reply:
     """Show the pool's feature level and what its upgrade is waiting for."""
     found = feature_levels.upgrade_status(call.view(), call.api.online().keys())
     if not found:
-        raise Failed("this peer has not loaded the pool's state yet", hint="try again", http=503)
+        raise Failed(
+            "this peer has not loaded the pool's configuration yet", hint="try again", http=503
+        )
     return Reply(body=msgspec.convert(found, UpgradeInfo))
 
 
@@ -82,4 +84,4 @@ async def set_upgrade(call: Call) -> Reply:
             return await get_upgrade(call)
         except Moved:
             continue
-    raise Moved("the pool's record is being changed by other requests", hint="try again", http=409)
+    raise Moved("another request is changing the pool's settings", hint="try again", http=409)

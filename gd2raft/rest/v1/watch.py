@@ -79,7 +79,7 @@ class Watches:
         prefix = call.query.get("prefix", "")
         if not any(known.startswith(prefix) or prefix.startswith(known) for known in PREFIXES):
             raise Refused(
-                f"there is nothing to watch under {prefix[:100]!r}",
+                f"cannot watch the unknown key prefix {prefix[:100]!r}",
                 hint="valid prefixes: " + ", ".join(PREFIXES),
                 code="bad-parameter",
             )

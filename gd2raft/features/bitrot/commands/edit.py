@@ -40,7 +40,7 @@ def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:
     wanted = options_of(request)
     if not wanted:
         hint = "specify signing-time, signer-threads, scrub-throttle, scrub-frequency or scrub"
-        raise Refused("no setting was specified", hint=hint, code="bad-request")
+        raise Refused("no bitrot setting was specified", hint=hint, code="bad-request")
     if wanted.get(bitrot.SCRUB) == bitrot.option(volume, bitrot.SCRUB):
         raise refusals.already_so(f"scrub of volume {volume.name} is already {request.scrub}d")
     return change_volume(view, volume, options={**volume.options, **wanted})

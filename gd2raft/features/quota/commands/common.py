@@ -62,7 +62,7 @@ def bound(hard: int, soft: int) -> Bound:
     """Return a validated limit, or raise Refused. `soft` is a percentage of `hard`."""
     if not 1 <= hard <= quotas.HARD_MAX:
         raise Refused(
-            f"{hard} is out of range",
+            f"quota limit {hard} is out of range",
             hint="use a number of at least 1, with at most 15 digits",
             code="bad-size",
         )

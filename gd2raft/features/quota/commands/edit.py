@@ -34,7 +34,7 @@ def plan_edit(view: View, request: QuotaEdit, ids: Ids) -> Plan:
     wanted = {option: value for option, value in zip(quotas.SETTINGS, given, strict=True) if value}
     if not wanted:
         raise Refused(
-            "no setting was specified",
+            "no quota setting was specified",
             hint="specify default-soft-limit, soft-timeout, hard-timeout or alert-time",
             code="bad-request",
         )

@@ -35,5 +35,6 @@ COMMAND = Command(
     role="operator",
     plan=plan_enable,
     route=Route("POST", "/v1/quota/{volume}/inodes", 200, "volume"),
-    summary="Enable counting of files and directories, which enabling quota normally includes.",
+    summary="Enable inode quota, which counts files and directories. Enabling quota normally enables "
+    "it too.",
 )

@@ -38,7 +38,8 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
         """Return the attribute name and the value of the requested limit, or raise Refused."""
         if bool(self.size) == bool(self.objects):
             raise Refused(
-                "specify either a size or a number of objects",
+                "specify either a size or a number of objects (files and directories) as the "
+                "quota limit",
                 hint='{"path": "/dir", "size": "10GB"}',
                 code="bad-request",
             )
@@ -51,7 +52,9 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
     volume = quota.quota_volume(view, request.volume)
     path = quota.check_path(request.path)
     name, value = request.bound()
-    assert request.gfid, "the initiator must resolve the path before requesting a plan"
+    assert request.gfid, (
+        "internal error: the directory was not looked up before the quota command was planned"
+    )
     old = quotas.find(view, volume.name, request.gfid)
     check_count(view, volume.name, request.gfid, old)
     limit = msgspec.structs.replace(old or QuotaLimit(id=request.gfid, path=path), path=path)
@@ -70,9 +73,9 @@ def plan_limit(view: View, request: QuotaSetLimit, ids: Ids) -> Plan:
 def check_count(view: View, volume: str, gfid: str, old: QuotaLimit | None) -> None:
     if old is None and len(bucket := quotas.bucket(view, volume, gfid)) >= quotas.BUCKET_MAX:
         raise Refused(
-            f"cannot store this limit, because volume {volume} has too many directories with "
-            "limits",
-            hint="remove a limit that shares its storage bucket, such as the one on "
+            f"cannot store this quota limit, because volume {volume} has too many directories "
+            "with limits",
+            hint="remove a limit that is stored in the same record, such as the one on "
             f"{bucket[0].path}, or set a limit on a parent directory, which also covers its "
             "subdirectories",
             code="too-many-limits",

@@ -64,7 +64,7 @@ COMMAND = Command(
     role="operator",
     plan=plan_remove,
     route=Route("DELETE", "/v1/quota/{volume}/limit", 200, "volume", internal=("gfid",)),
-    summary="Remove a limit from a directory.",
+    summary="Remove a quota limit from a directory.",
     event="QUOTA_REMOVE_USAGE_LIMIT",
     audited=("path", "objects"),
 )

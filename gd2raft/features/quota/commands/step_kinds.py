@@ -36,7 +36,7 @@ SET_LIMIT = StepKind(
     SetLimit,
     undoable=True,
     timeout_s=50,
-    left="directory {path} of volume {volume} may have the new limit",
+    left="directory {path} of volume {volume} may already have the new quota limit",
 )
 LIMIT_ROOT = StepKind(
     "quota.root",
