@@ -48,10 +48,11 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
             code="bad-size",
         )
     mine = devices.of_peer(view, peer.id)
-    if any(device.path == path for device in mine):
+    if same := next((device for device in mine if device.path == path), None):
+        renamed = "; if another disk has this name now, use its name in /dev/disk/by-id"
         raise Conflict(
             f"peer {peer.hostname} already has device {path}",
-            hint="gd2 device list shows the devices",
+            hint=f"gd2 device list shows the devices{renamed if same.provisioner == 'lvm' else ''}",
             code="device-exists",
         )
     check_apart(view, peer, path, mine)

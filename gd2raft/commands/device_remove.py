@@ -30,13 +30,14 @@ def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
         hint = "start its daemon, or use force to remove the device without cleaning up the disk"
         refusals.check_online(view, device.peer_id, who, hint)
     drop = DropDevice(provisioner=device.provisioner, device=device.id, path=device.path)
+    keeps_group = bool(held) and device.provisioner == "lvm"  # It still has logical volumes.
     return Plan(
         locks=(f"devices/{device.peer_id}",),
         changes=(
             plan.delete(devices.device_key(device.id)),
             *(plan.delete(devices.space_key(device.id, space.brick)) for space in held),
         ),
-        after=((DROP_DEVICE.at(device.peer_id, drop, must=False),),),
+        after=() if keeps_group else ((DROP_DEVICE.at(device.peer_id, drop, must=False),),),
         result={"device": device.id},
     )
 

@@ -359,6 +359,43 @@ CODES = (
         "gd2 device resync {name}",
     ),
     Code(
+        "DEVICE_MISSING",
+        Severity.WARNING,
+        "LVM does not find a device's disk under any name, or cannot list the disks at all. The "
+        "device's peer checks once a minute.",
+        "Reconnect the disk. If it is lost, move its bricks with `gd2 device set DEVICE failed`, "
+        "then run `gd2 device remove DEVICE force`.",
+        "ssh {peer} pvs",
+    ),
+    Code(
+        "BRICK_NOT_MOUNTED",
+        Severity.WARNING,
+        "The file system of a brick on a device cannot be mounted, or its mount hangs. The peer's "
+        "other bricks do not wait for it.",
+        "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
+        "mounted. If the disk is lost, run `gd2 device set DEVICE failed`.",
+        "ssh {peer} dmesg",
+    ),
+    Code(
+        "THIN_POOL_FULL",
+        Severity.WARNING,
+        "A brick's LVM thin pool has used 80 % of its metadata, or 80 % of its data while it also "
+        "holds snapshots. `df` does not show this. When the pool is full, the brick's file system "
+        "shuts down.",
+        "Remove snapshots from the pool with `lvremove`, or move the brick to another device with "
+        "replace-brick. In an emergency, enlarge the pool with `lvextend`.",
+        "ssh {peer} lvs",
+    ),
+    Code(
+        "SPACE_NOT_FREED",
+        Severity.WARNING,
+        "A brick that was deleted or moved still occupies its device. Its disk is missing, its "
+        "file system is in use, or its thin pool holds your own LVM snapshots.",
+        "Remove the cause that the finding names, and the space is freed automatically. If the "
+        "disk is lost, run `gd2 device remove DEVICE force`.",
+        "gd2 device list",
+    ),
+    Code(
         "JOB_FAILING",
         Severity.WARNING,
         "A rebalance or remove-brick process keeps exiting without a result and being restarted. "
@@ -496,6 +533,15 @@ CODES = (
         "the volume's peers and clients. Then stop and start the volume. A volume with redundancy "
         "can switch with `gd2 volume tls VOLUME on` or `off` instead.",
         "gd2 volume tls {volume} status",
+    ),
+    Code(
+        "DEVICE_RENAMED",
+        Severity.INFO,
+        "A device's disk now has another name in `/dev`. The device keeps the name under which it "
+        "was added, and gd2raft still works on the right disk.",
+        "Use the old name in the `device` commands, and the new name with all other tools. Names "
+        "in `/dev/disk/by-id` do not change, so prefer them for new devices.",
+        "ssh {peer} pvs",
     ),
     Code(
         "TWO_SERVERS",

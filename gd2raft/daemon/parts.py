@@ -252,7 +252,7 @@ class Parts:
             membership=pool,
             folder=config.state / MOUNTS,
             forbidden=(config.state, Path(config.rundir)),
-            on_mounted=lambda: self.gluster.changed(None),
+            on_mounted=lambda brick: self.processes.retry([brick]),
         )
         steps = StepDependencies(
             config=config,
@@ -301,7 +301,7 @@ class Parts:
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
         """Create the REST and ONC RPC servers, and the observer that they report from."""
-        self.machine = Machine(config, pool, self.processes, self.quorum)
+        self.machine = Machine(config, pool, self.processes, self.quorum, self.storage)
         reach = Reach(pool, self.connections, self.names)
         self.network = NetworkChecks(
             pool,

@@ -7,6 +7,8 @@ difference is that pools have no metadata spare, so a brick uses exactly the spa
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+
 from gd2raft.commands.step_kinds import CloneStorage, MakeStorage
 from gd2raft.devices.run_command import Words
 
@@ -65,8 +67,16 @@ def group(device: str) -> str:
     return f"vg_{device}"
 
 
+def thin_volume(part: MakeStorage) -> str:
+    return f"brick_{part.brick}"
+
+
+def thin_pool(part: MakeStorage) -> str:
+    return f"tp_{part.brick}"
+
+
 def mapped(part: MakeStorage) -> str:
-    return f"/dev/mapper/{group(part.device)}-brick_{part.brick}"
+    return f"/dev/mapper/{group(part.device)}-{thin_volume(part)}"
 
 
 def lvm_set_up(device: str, disk: str) -> tuple[Words, ...]:
@@ -91,50 +101,28 @@ def lvm_set_up(device: str, disk: str) -> tuple[Words, ...]:
     )
 
 
-def lvm_drop(device: str, disk: str) -> tuple[Words, ...]:
-    return (("lvm", "vgremove", "-qq", group(device)), ("lvm", "pvremove", "-qq", disk))
+def lvm_drop(device: str, disks: Sequence[str]) -> tuple[Words, ...]:
+    """Return the commands that remove the group. LVM refuses if it has a logical volume."""
+    return (("lvm", "vgremove", "-qq", group(device)), ("lvm", "pvremove", "-qq", *disks))
 
 
-def lvm_grow(disk: str) -> Words:
-    """Return the command that extends the volume group after its disk has grown."""
-    return ("lvm", "pvresize", "-qq", disk)
+def lvm_grow(disks: Sequence[str]) -> Words:
+    """Return the command that extends the volume group after its disks have grown."""
+    return ("lvm", "pvresize", "-qq", *disks)
 
 
-def lvm_size(device: str) -> Words:
-    """Return the command that prints the group's size as JSON, which lvm.facts_of parses."""
-    columns = "vg_size,vg_extent_size"
-    return (
-        "lvm",
-        "vgs",
-        "--reportformat",
-        "json",
-        "--units",
-        "b",
-        "--nosuffix",
-        "-o",
-        columns,
-        group(device),
-    )
-
-
-def lvm_groups(device: str) -> Words:
-    """Return the command that prints the volume group's name if the group exists."""
-    return ("lvm", "vgs", "--noheadings", "-o", "vg_name", "-S", f"vg_name={group(device)}")
-
-
-def lvm_volumes(part: MakeStorage) -> Words:
-    """Return the command that prints the names of the brick's existing logical volumes."""
-    select = (
-        f"vg_name={group(part.device)} && (lv_name=brick_{part.brick} || lv_name=tp_{part.brick})"
-    )
-    return ("lvm", "lvs", "--noheadings", "-o", "lv_name", "-S", select)
+def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str]) -> Words:
+    """Return the pvs or lvs command that describes these devices. Absent ones are left out."""
+    select = " || ".join(f"vg_name={group(device)}" for device in devices)
+    layout = ("--reportformat", "json", "--units", "b", "--nosuffix")
+    return ("lvm", program, *layout, "-o", ",".join(columns), "-S", select)
 
 
 def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
     create = (
         "lvm", "lvcreate", "-qq", "--autobackup=n", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",
-        "--chunksize", THIN_CHUNK, "--size", f"{part.pool // KIB}K", "--thin", f"{group(part.device)}/tp_{part.brick}",
-        "--virtualsize", f"{part.size // KIB}K", "--name", f"brick_{part.brick}",
+        "--chunksize", THIN_CHUNK, "--size", f"{part.pool // KIB}K", "--thin", f"{group(part.device)}/{thin_pool(part)}",
+        "--virtualsize", f"{part.size // KIB}K", "--name", thin_volume(part),
     )  # fmt: skip
     return create, mkfs(mapped(part), arbiter=part.arbiter)
 
@@ -150,18 +138,17 @@ def lvm_activate(part: MakeStorage) -> Words:
         "-qq",
         "--autobackup=n",
         "-ay",
-        f"{group(part.device)}/brick_{part.brick}",
+        f"{group(part.device)}/{thin_volume(part)}",
     )
 
 
-def lvm_unmake(part: MakeStorage, volumes: str) -> tuple[Words, ...]:
-    """Return the commands that remove the brick's logical volume and then its thin pool.
+def lvm_remove(device: str, volume: str) -> Words:
+    return ("lvm", "lvremove", "-qq", "--autobackup=n", "-f", f"{group(device)}/{volume}")
 
-    `volumes` is the output of the command from `lvm_volumes`.
-    """
-    there = volumes.split()
-    names = [name for name in (f"brick_{part.brick}", f"tp_{part.brick}") if name in there]
-    return tuple(
-        ("lvm", "lvremove", "-qq", "--autobackup=n", "-f", f"{group(part.device)}/{name}")
-        for name in names
-    )
+
+def trim(mount: str) -> Words:
+    return ("fstrim", mount)
+
+
+def used_bytes(mount: str) -> Words:
+    return ("df", "--block-size=1", "--output=used", mount)

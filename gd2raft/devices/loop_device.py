@@ -29,7 +29,7 @@ from gd2raft.core.paths import overlap
 from gd2raft.core.storage.devices import LOOP_EXTENT
 from gd2raft.core.storage.placement import shown
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, run
 from gd2raft.durable_files import sync_folder
 from gd2raft.mount_table import is_mounted
 
@@ -103,14 +103,20 @@ class Loop:
         await self.mount(part)
 
     async def mount(self, part: MakeStorage) -> None:
-        if not is_mounted(part.mount):
-            if not os.path.exists(command_lines.image(part)):
-                raise ProvisionFailed(
-                    f"{command_lines.image(part)} does not exist",
-                    hint="check that the disk with the device's directory is mounted",
-                )
-            await asyncio.to_thread(make_nodes)
-            await mounts.mount(command_lines.loop_mount(part), part.mount)
+        """Mount the image. Only a child process touches the disk first, because it may hang."""
+        if is_mounted(part.mount):
+            return
+        try:
+            await run(("test", "-e", command_lines.image(part)))
+        except TimedOut:
+            raise
+        except ProvisionFailed:
+            raise ProvisionFailed(
+                f"{command_lines.image(part)} does not exist",
+                hint="check that the disk with the device's directory is mounted",
+            ) from None
+        await asyncio.to_thread(make_nodes)
+        await mounts.mount(command_lines.loop_mount(part), part.mount)
 
     async def unmake(self, part: MakeStorage) -> None:
         await mounts.unmount(part.mount)

@@ -1,34 +1,27 @@
 """Bricks in thin logical volumes. A device is a disk, which becomes a volume group.
 
-The commands are defined in command_lines.py, where tests check their exact text. CI has no
-device-mapper to run them on (see docs/design/placement.md).
+Names in /dev can change at every boot, so a device's path is used only to set it up. After that,
+its disk is found by the name of the volume group, which contains the device's id and is stored on
+the disk itself.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import stat
 
-import msgspec
-
 from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
-from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.run_command import NotInstalled, ProvisionFailed, run, run_all
+from gd2raft.core.storage.placement import shown
+from gd2raft.core.wording import some
+from gd2raft.devices import command_lines, lvm_report, mounts
+from gd2raft.devices.lvm_report import Disk
+from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run, run_all
 from gd2raft.mount_table import is_mounted
 
-
-class _Group(msgspec.Struct, frozen=True):
-    vg_size: str
-    vg_extent_size: str
-
-
-class _Report(msgspec.Struct, frozen=True):
-    vg: list[_Group]
-
-
-class _Reports(msgspec.Struct, frozen=True):
-    report: list[_Report]
+SIZE_MIN = 512 << 20
+"""LVM's metadata takes 128 MiB, and the smallest brick, an arbiter, needs a little over 320 MiB."""
 
 
 class Lvm:
@@ -36,17 +29,15 @@ class Lvm:
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]:
         check_disk(wanted.path)
-        if not (await run(command_lines.lvm_groups(wanted.device))).strip():
+        if not await lvm_report.disks([wanted.device]):
+            await asyncio.to_thread(check_size, wanted.path)
             try:
                 await run_all(command_lines.lvm_set_up(wanted.device, wanted.path))
             except ProvisionFailed as error:
-                if "signature detected" in str(error):
-                    error.hint = (
-                        "the disk is not empty; if nothing on it is needed, run: wipefs -a "
-                        f"{wanted.path}"
-                    )
+                error.hint = _set_up_hint(str(error), wanted.path) or error.hint
                 raise
-        return facts_of(await run(command_lines.lvm_size(wanted.device)))
+        disk = (await _present(wanted.device, wanted.path))[0]
+        return {"size": disk.vg_size, "extent": disk.vg_extent_size}
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
         with contextlib.suppress(NotInstalled):  # Without LVM, nothing was created.
@@ -55,13 +46,21 @@ class Lvm:
             )
 
     async def measure(self, wanted: MeasureDevice) -> int:
-        check_disk(wanted.path)
-        await run(command_lines.lvm_grow(wanted.path))
-        return facts_of(await run(command_lines.lvm_size(wanted.device)))["size"]
+        disks = await _present(wanted.device, wanted.path)
+        await run(command_lines.lvm_grow([disk.pv_name for disk in disks]))
+        return (await _present(wanted.device, wanted.path))[0].vg_size
 
     async def drop(self, gone: DropDevice) -> None:
-        if (await run(command_lines.lvm_groups(gone.device))).strip():
-            await run_all(command_lines.lvm_drop(gone.device, gone.path))
+        """Remove the volume group. A missing disk is no error, so that it can be given up."""
+        disks = await lvm_report.disks([gone.device])
+        if not lvm_report.is_complete(disks):
+            return
+        if disks[0].lv_count:
+            raise ProvisionFailed(
+                f"volume group {disks[0].vg_name} was kept, because it still has logical volumes",
+                hint=f"if they are not needed, run: vgremove {disks[0].vg_name}",
+            )
+        await run_all(command_lines.lvm_drop(gone.device, [disk.pv_name for disk in disks]))
 
     async def make(self, part: MakeStorage) -> None:
         if is_mounted(part.mount):
@@ -71,17 +70,73 @@ class Lvm:
         await mounts.mount(command_lines.lvm_mount(part), part.mount)
 
     async def mount(self, part: MakeStorage) -> None:
-        if not is_mounted(part.mount):
+        if is_mounted(part.mount):
+            return
+        # Avoid LVM if the volume is active. It reads all disks, so any hanging disk blocks it.
+        if not os.path.exists(command_lines.mapped(part)):
             await run(command_lines.lvm_activate(part))
-            await mounts.mount(command_lines.lvm_mount(part), part.mount)
+        await mounts.mount(command_lines.lvm_mount(part), part.mount)
 
     async def unmake(self, part: MakeStorage) -> None:
+        """Remove the brick's volume and pool, except for what other logical volumes depend on."""
         await mounts.unmount(part.mount)
-        await run_all(command_lines.lvm_unmake(part, await run(command_lines.lvm_volumes(part))))
+        volumes = await lvm_report.volumes([part.device])
+        if not volumes:  # The group is either empty or absent.
+            await _present(part.device, part.device_path)
+        for name in (command_lines.thin_volume(part), command_lines.thin_pool(part)):
+            if dependents := [volume.lv_name for volume in volumes if volume.depends_on(name)]:
+                raise _in_use(part, name, dependents)
+            if any(volume.lv_name == name for volume in volumes):
+                await run(command_lines.lvm_remove(part.device, name))
+                volumes = [volume for volume in volumes if volume.lv_name != name]
 
     async def undo_make(self, part: MakeStorage) -> None:
         with contextlib.suppress(NotInstalled):  # Without LVM, nothing was created.
             await self.unmake(part)
+
+
+async def _present(device: str, path: str) -> list[Disk]:
+    """Return the device's disks under their current names. Raise DeviceAway if one is absent."""
+    disks = await lvm_report.disks([device])
+    if not lvm_report.is_complete(disks):
+        raise DeviceAway(
+            f"the disk of device {path} is missing: LVM does not find volume group "
+            f"{command_lines.group(device)}, or only part of it",
+            hint="reconnect the disk. If it is lost, move its bricks with `gd2 device set DEVICE "
+            "failed`, then run: gd2 device remove DEVICE force",
+        )
+    return disks
+
+
+def _in_use(part: MakeStorage, name: str, dependents: list[str]) -> ProvisionFailed:
+    group = command_lines.group(part.device)
+    return ProvisionFailed(
+        f"LVM snapshots or volumes that gd2raft did not create ({some(dependents, 5)}) depend on "
+        f"{name}, so it was kept",
+        hint=f"to free the space, remove each of them, as in: lvremove {group}/{dependents[0]}",
+    )
+
+
+def _set_up_hint(error: str, path: str) -> str:
+    if "signature detected" in error:
+        return f"the disk is not empty; if nothing on it is needed, run: wipefs -a {path}"
+    if "of volume group" in error:
+        return "the disk is in use, perhaps as a device that had another name; `pvs` shows by what"
+    return ""
+
+
+def check_size(path: str) -> None:
+    """Refuse a disk that has no room for a brick. This blocks."""
+    try:
+        with open(path, "rb", buffering=0) as disk:
+            size = disk.seek(0, os.SEEK_END)
+    except OSError as error:
+        raise ProvisionFailed(f"disk {path} can't be read: {error.strerror}") from error
+    if size < SIZE_MIN:
+        raise ProvisionFailed(
+            f"{path} can't be a device: it has {shown(size)}, at least {shown(SIZE_MIN)} are needed",
+            hint="use a larger disk",
+        )
 
 
 def check_disk(path: str) -> None:
@@ -103,16 +158,3 @@ def check_disk(path: str) -> None:
             "device: lvm needs a disk",
             hint=hint,
         )
-
-
-def facts_of(report: str) -> dict[str, int]:
-    """Parse the size and the extent size from the output of command_lines.lvm_size.
-
-    >>> facts_of('{"report": [{"vg": [{"vg_size": "8388608", "vg_extent_size": "4194304"}]}]}')
-    {'size': 8388608, 'extent': 4194304}
-    """
-    try:
-        group = msgspec.json.decode(report, type=_Reports).report[0].vg[0]
-        return {"size": int(group.vg_size), "extent": int(group.vg_extent_size)}
-    except (msgspec.MsgspecError, IndexError, ValueError) as error:
-        raise ProvisionFailed(f"the output of vgs can't be parsed: {report[:200]}") from error

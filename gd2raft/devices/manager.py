@@ -35,6 +35,8 @@ from gd2raft.core.storage.devices import Device, Space
 from gd2raft.devices.freeze import Hold, freeze
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm
+from gd2raft.devices.lvm_watch import LvmWatch
+from gd2raft.devices.mounter import Mounter, Placed
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
 from gd2raft.mount_table import is_mounted
@@ -42,14 +44,15 @@ from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
 MOUNTS = "mounts"
-START_S = 60.0
-"""How long startup waits for mounts. Bricks that are mounted later are started later."""
+START_S = 3.0
+"""How long startup waits for mounts. A brick that is mounted later starts at that moment."""
 GATHER_S = 3.0
 """How long a command gets to free the space that it released, before the manager does it."""
-MOUNT_TASK = "mounting of device bricks"
+MOUNT_TASK = "mounting and freeing of device bricks"
 RETRY_S = 10.0
 COMMIT_S = 10.0
 AT_ONCE_MAX = 4
+"""Operations per device. A hanging disk must not use up the turns of the others."""
 LOOK_S = 60.0
 """Interval between checks that loop devices still have the space that their records say."""
 SHORT_BYTES_MIN, SHORT_SHARE = 64 << 20, 50
@@ -98,7 +101,7 @@ class Storage:
     """Manages the bricks on this peer's devices.
 
     `folder` is the directory in which bricks are mounted. `forbidden` lists the daemon's own
-    directories. `on_mounted` is called after new mounts, because bricks may now be able to start.
+    directories. `on_mounted` is called with the path of each brick that was mounted and can start.
     """
 
     def __init__(
@@ -107,35 +110,47 @@ class Storage:
         membership: Membership,
         folder: Path,
         forbidden: Iterable[Path],
-        on_mounted: Callable[[], None],
+        on_mounted: Callable[[str], None],
     ) -> None:
         self._membership = membership
         self._folder = folder
         self._forbidden = tuple(forbidden)
-        self._on_mounted = on_mounted
         self._mine: dict[str, Device] = {}
-        self._mounted: set[str] = set()  # The keys of the mounted spaces.
+        self._mounter = Mounter(self._mount, on_mounted)
+        self._lvm = LvmWatch(lambda: self._mine.values(), self._in_use)
+        self._unfreed: dict[str, str] = {}  # Why each leaving space, by key, is still there.
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
-        self._few = asyncio.Semaphore(AT_ONCE_MAX)
+        self._turns: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._frozen: dict[str, FrozenMount] = {}  # By brick id.
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
-        self._watcher: asyncio.Task[None] | None = None
+        self._tasks: list[asyncio.Task[None]] = []
 
     # Starting and stopping
 
     async def start(self) -> None:
         """Mount this peer's bricks, then keep following the state in the background."""
         self._learn()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(START_S):
-                await self._mount_missing()
-        self._task = start_supervised(MOUNT_TASK, self._run)
-        self._watcher = start_supervised("device check", self._watch)
+        self._mounter.follow(self._in_use())
+        await self._mounter.attempted(START_S)
+        self._tasks = [
+            start_supervised(MOUNT_TASK, self._run),
+            start_supervised("device check", self._watch),
+            start_supervised("LVM check", self._lvm.run),
+        ]
         self._wake.set()
 
     async def close(self) -> None:
-        await cancel_tasks(self._task, self._watcher)
+        await cancel_tasks(*self._tasks)
+        await self._mounter.close()
+
+    def problems(self) -> list[tuple[str, str]]:
+        """Return the health code and the text of each known problem. This touches no disk."""
+        leaving = self._leaving() if self._unfreed else {}
+        return [
+            *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
+            *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
+            *self._lvm.problems(),
+        ]
 
     def on_events(self, events: Sequence[Event] | None) -> None:
         """Handle changes of the state. None means that anything may have changed.
@@ -173,13 +188,12 @@ class Storage:
     async def _mount_and_free(self) -> float | None:
         """Return the pause before the next attempt, or None if nothing is left to do."""
         self._wake.clear()
-        missing = await self._mount_missing()
+        self._mounter.follow(self._in_use())
         if self._leaving():
             await asyncio.sleep(GATHER_S)
-        problems = await self._free(self._leaving()) if self._membership.current else []
-        for problem in problems:
-            log.warning("cannot free the space of a brick yet", cause=problem)
-        return RETRY_S if missing or problems or self._leaving() else None
+        if self._membership.current:
+            await self._free(self._leaving())
+        return RETRY_S if self._leaving() else None
 
     # Operations for steps. They raise ProvisionFailed.
 
@@ -196,12 +210,16 @@ class Storage:
 
     async def measure(self, wanted: MeasureDevice) -> dict[str, Any]:
         """Measure a device and return its facts (see MeasureDevice)."""
-        size = await self._provisioner(wanted.provisioner).measure(wanted)
+        try:
+            size = await self._provisioner(wanted.provisioner).measure(wanted)
+        finally:
+            self._lvm.check_now()
         if size < wanted.held:
             raise ProvisionFailed(
                 f"device {wanted.path} now has {size} bytes, but {wanted.held} are allocated to "
                 "bricks",
-                hint="enlarge it, or set it failed to move its bricks to other devices",
+                hint="enlarge the device, or run `gd2 device set DEVICE failed` to move its bricks "
+                "to other devices",
             )
         return {"size": size}
 
@@ -313,53 +331,41 @@ class Storage:
             if space.leaving and (space.path not in claims or claims[space.path].leaving)
         }
 
-    async def _mount_missing(self) -> int:
-        """Mount the bricks that are not mounted yet, and return how many failed."""
+    def _in_use(self) -> list[Placed]:
+        """Return the bricks that belong to volumes, and must therefore be mounted."""
         claims = (
             self._membership.view().brick_claims(self._membership.peer_id) if self._mine else {}
         )
-        wanted = {
-            key: storage_of_space(device, space)
-            for key, (device, space) in self._spaces().items()
+        return [
+            Placed(space.volume, space.path, storage_of_space(device, space))
+            for device, space in self._spaces().values()
             # Without an fsid, its transaction is still creating it.
             if not space.leaving and space.path in claims and claims[space.path].fsid
-        }
-        self._mounted &= wanted.keys()
-        todo = [key for key in wanted if key not in self._mounted]
-        done = await asyncio.gather(*(self._mount(wanted[key]) for key in todo))
-        self._mounted |= {key for key, good in zip(todo, done, strict=True) if good}
-        if any(done):
-            self._on_mounted()
-        return done.count(False)
+        ]
 
-    async def _mount(self, part: MakeStorage) -> bool:
-        try:
-            async with self._locked(part):
-                await self._provisioner(part.provisioner).mount(part)
-        except ProvisionFailed as error:
-            log.warning(
-                "a brick can't be mounted; trying again",
-                mount=part.mount,
-                cause=str(error),
-                hint=error.hint,
-            )
-            return False
-        return True
+    async def _mount(self, part: MakeStorage) -> None:
+        async with self._locked(part):
+            await self._provisioner(part.provisioner).mount(part)
 
     async def _free(self, leaving: dict[str, tuple[Device, Space]]) -> list[str]:
         """Delete the bricks and then their records. Return the problems that occurred."""
-        found = await asyncio.gather(
-            *(self._unmake(storage_of_space(device, space)) for device, space in leaving.values())
-        )
+        self._mounter.follow(self._in_use())  # Nothing may mount them again.
+        found = await asyncio.gather(*(self._unmake(key, *held) for key, held in leaving.items()))
         if gone := [key for key, problem in zip(leaving, found, strict=True) if not problem]:
             await self._forget(gone)
         return [problem for problem in found if problem]
 
-    async def _unmake(self, part: MakeStorage) -> str:
+    async def _unmake(self, key: str, device: Device, space: Space) -> str:
         try:
-            await self.unmake(part)
+            await self.unmake(storage_of_space(device, space))
         except ProvisionFailed as error:
-            return f"brick {part.mount}: {error}" + (f" ({error.hint})" if error.hint else "")
+            hint = f" ({error.hint})" if error.hint else ""
+            problem = f"a former brick of volume {space.volume}: {error}{hint}"
+            if self._unfreed.get(key) != problem:
+                log.warning("cannot free the space of a brick yet", path=space.path, cause=problem)
+            self._unfreed[key] = problem
+            return problem
+        self._unfreed.pop(key, None)
         return ""
 
     # Checking the devices' real capacity
@@ -435,14 +441,16 @@ class Storage:
         if name == "lvm":
             return Lvm()
         raise ProvisionFailed(
-            f"this peer's daemon does not support the provisioner {name!r}", hint="upgrade it"
+            f"this peer's daemon does not support the provisioner {name!r}",
+            hint="upgrade gd2raft on that peer",
         )
 
     @contextlib.asynccontextmanager
     async def _locked(self, part: MakeStorage) -> AsyncIterator[None]:
-        """Allow one operation at a time per brick, and AT_ONCE_MAX per peer."""
+        """Allow one operation at a time per brick, and AT_ONCE_MAX per device."""
         lock = self._busy.setdefault(part.brick, asyncio.Lock())
-        async with lock, self._few:
+        turns = self._turns.setdefault(part.device, asyncio.Semaphore(AT_ONCE_MAX))
+        async with lock, turns:
             yield
 
 

@@ -16,11 +16,14 @@ SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PACKAGES = {"mkfs.xfs": "xfsprogs", "mount": "mount", "umount": "mount", "lvm": "lvm2"}
 """The Debian package that provides each program."""
 COMMAND_S = 25.0
-OUTPUT_CHARS_MAX = 64 * 1024
+OUTPUT_CHARS_MAX = 16 << 20
 SHOWN_CHARS_MAX = 400
 END_S = 5.0
 
 Words = tuple[str, ...]
+
+_blocked: dict[Words, asyncio.subprocess.Process] = {}
+"""Killed commands that are still waiting for a disk. Retries must not pile up behind them."""
 
 
 class ProvisionFailed(Exception):
@@ -33,6 +36,13 @@ class ProvisionFailed(Exception):
 
 class NotInstalled(ProvisionFailed):
     """The program is not installed, so it cannot have changed anything."""
+
+
+class TimedOut(ProvisionFailed):
+    """The command did not finish in time, which usually means that a disk hangs."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, hint="check dmesg for errors of the disk")
 
 
 class DeviceAway(ProvisionFailed):
@@ -55,6 +65,9 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
     Raises ProvisionFailed if the program is missing, fails or times out. It is killed at the
     timeout.
     """
+    if (earlier := _blocked.get(tuple(words))) is not None and earlier.returncode is None:
+        raise TimedOut(f"{shown(words)} is still waiting for its disk (pid {earlier.pid})")
+    _blocked.pop(tuple(words), None)
     pipe = asyncio.subprocess.PIPE
     try:
         process = await asyncio.create_subprocess_exec(
@@ -76,13 +89,12 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
         async with asyncio.timeout(timeout_s):
             out, err = await process.communicate()
     except TimeoutError:
-        raise ProvisionFailed(
-            f"{shown(words)} did not finish within {timeout_s:g} s",
-            hint="check dmesg for errors of the disk",
-        ) from None
+        raise TimedOut(f"{shown(words)} did not finish within {timeout_s:g} s") from None
     finally:
         if process.returncode is None:
             await _kill(process)
+        if process.returncode is None:
+            _blocked[tuple(words)] = process
     if process.returncode:
         said = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
         raise ProvisionFailed(

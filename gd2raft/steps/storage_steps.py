@@ -33,7 +33,8 @@ async def set_up(context: StepContext, arguments: SetUpDevice) -> Facts:
     others = [
         device.path
         for device in devices.of_peer(view, context.peer_id)
-        if device.id != arguments.device
+        # A disk's recorded name may now be another disk's. LVM itself refuses a disk that is in use.
+        if device.id != arguments.device and device.provisioner != "lvm"
     ]
     await in_thread(check_place, arguments.path, others, list(view.brick_claims(context.peer_id)))
     return await context.storage.set_up(arguments)

@@ -19,7 +19,7 @@ from gd2raft.core.kv import Commit, Event
 from gd2raft.core.plan import delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space
-from gd2raft.devices import manager
+from gd2raft.devices import manager, mounter
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.store.memory import MemoryStore
@@ -43,9 +43,11 @@ class Disk:
         self.busy: set[str] = set()
         self.broken: set[str] = set()
         self.away = False
+        self.hanging: set[str] = set()  # Device ids.
         self.there = 9
 
     async def mount(self, part: MakeStorage) -> None:
+        await until(lambda: part.device not in self.hanging)
         if part.brick in self.broken:
             raise ProvisionFailed("no such disk")
         self.mounted.add(part.brick)
@@ -78,7 +80,7 @@ class World:
         )
         self.storage._provisioner = lambda name: self.disk  # type: ignore[assignment, method-assign, return-value]
 
-    def on_mounted(self) -> None:
+    def on_mounted(self, path: str) -> None:
         self.told += 1
 
     async def commit(self, commit: Commit) -> None:
@@ -127,6 +129,9 @@ def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.Mon
         monkeypatch.setattr(manager, "GATHER_S", 0.01)
         monkeypatch.setattr(manager, "RETRY_S", 0.01)
         monkeypatch.setattr(manager, "LOOK_S", 0.01)
+        monkeypatch.setattr(manager, "START_S", 0.5)
+        monkeypatch.setattr(mounter, "RETRY_S", 0.01)
+        monkeypatch.setattr(mounter, "SLOW_S", 0.01)
 
         async def body() -> None:
             world = World()
@@ -170,6 +175,27 @@ async def test_a_brick_that_can_not_be_mounted_holds_nothing_up_and_is_tried_aga
 
 
 @with_world
+async def test_a_hanging_disk_delays_only_its_own_bricks_and_they_are_reported(
+    world: World,
+) -> None:
+    await world.device("d1")
+    await world.device("d2")
+    stuck = {f"stuck{number}" for number in range(manager.AT_ONCE_MAX + 1)}
+    for brick in stuck:
+        await world.brick("d1", brick)
+    await world.brick("d2", "good")
+    await world.brick("d2", "old", leaving=True, claimed=False)
+    world.disk.hanging = {"d1"}
+    await world.storage.start()
+    assert world.disk.mounted == {"good"} and world.told == 1
+    await until(lambda: world.disk.gone == ["old"])
+    assert [code for code, _ in world.storage.problems()] == ["BRICK_NOT_MOUNTED"] * len(stuck)
+    world.disk.hanging = set()
+    await until(lambda: world.disk.mounted == {"good", *stuck} and not world.storage.problems())
+    assert world.told == 1 + len(stuck)
+
+
+@with_world
 async def test_what_has_left_is_taken_apart_and_then_forgotten(world: World) -> None:
     await world.device("d1")
     await world.brick("d1", "a")
@@ -189,8 +215,11 @@ async def test_what_is_in_use_stays_in_the_records_until_it_is_free(world: World
     with pytest.raises(ProvisionFailed, match="target is busy"):
         await world.storage.free([devices.space_key("d1", "a")])
     assert world.held() == {"a"}
+    busy = ("SPACE_NOT_FREED", "a former brick of volume v: target is busy")
+    assert world.storage.problems() == [busy]
     world.disk.busy = set()
     await until(lambda: world.held() == set())
+    assert not world.storage.problems()
 
 
 @with_world

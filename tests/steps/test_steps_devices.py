@@ -1,5 +1,6 @@
-"""What is run to make bricks: the commands of LVM to the letter (they are never run here), files on
-loop devices for real.
+"""The commands that create bricks, and bricks on real loop devices.
+
+The real LVM runs in tests/e2e/lvm_in_guest.py.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -19,9 +21,9 @@ from brick_kit import ME, Context
 from gd2raft.commands.step_kinds import DropDevice, MakeStorage, MeasureDevice, SetUpDevice
 from gd2raft.core.model import BrickClaim
 from gd2raft.core.storage.devices import Device
-from gd2raft.devices import command_lines
+from gd2raft.devices import command_lines, lvm_report
 from gd2raft.devices.loop_device import MARK, Loop, Mark, check_mark, make_sparse, write_mark
-from gd2raft.devices.lvm import Lvm, check_disk, facts_of
+from gd2raft.devices.lvm import Lvm, check_disk
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run
 from gd2raft.mount_table import is_mounted
 from gd2raft.steps import storage_steps
@@ -51,14 +53,6 @@ def test_a_disk_becomes_a_volume_group_as_with_heketi() -> None:
         "lvm pvcreate -qq --metadatasize=128M --dataalignment=256K /dev/sdb",
         f"lvm vgcreate -qq --physicalextentsize=4M --autobackup=n vg_{DEVICE} /dev/sdb",
     ]
-    assert text(*command_lines.lvm_drop(DEVICE, "/dev/sdb")) == [
-        f"lvm vgremove -qq vg_{DEVICE}",
-        "lvm pvremove -qq /dev/sdb",
-    ]
-    assert text(command_lines.lvm_grow("/dev/sdb")) == ["lvm pvresize -qq /dev/sdb"]
-    assert text(command_lines.lvm_size(DEVICE)) == [
-        f"lvm vgs --reportformat json --units b --nosuffix -o vg_size,vg_extent_size vg_{DEVICE}"
-    ]
 
 
 @pytest.mark.fast
@@ -80,18 +74,6 @@ def test_a_brick_is_a_thin_volume_with_xfs() -> None:
 
 
 @pytest.mark.fast
-def test_only_what_is_there_of_a_brick_is_removed_the_pool_last() -> None:
-    assert text(*command_lines.lvm_unmake(LVM, f"  brick_{BRICK}\n  tp_{BRICK}\n")) == [
-        f"lvm lvremove -qq --autobackup=n -f vg_{DEVICE}/brick_{BRICK}",
-        f"lvm lvremove -qq --autobackup=n -f vg_{DEVICE}/tp_{BRICK}",
-    ]
-    assert text(*command_lines.lvm_unmake(LVM, f"tp_{BRICK}")) == [
-        f"lvm lvremove -qq --autobackup=n -f vg_{DEVICE}/tp_{BRICK}"
-    ]
-    assert command_lines.lvm_unmake(LVM, "") == ()
-
-
-@pytest.mark.fast
 @pytest.mark.parametrize(
     "report",
     [
@@ -99,12 +81,12 @@ def test_only_what_is_there_of_a_brick_is_removed_the_pool_last() -> None:
         "{}",
         '{"report": []}',
         '{"report": [{"vg": []}]}',
-        '{"report": [{"vg": [{"vg_size": "x", "vg_extent_size": "1"}]}]}',
+        '{"report": [{"pv": [{"vg_size": "x", "vg_extent_size": "1"}]}]}',
     ],
 )
 def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
     with pytest.raises(ProvisionFailed, match="can't be parsed"):
-        facts_of(report)
+        lvm_report.parse(report, "pv", lvm_report.Disk)
 
 
 @pytest.mark.fast
@@ -308,6 +290,21 @@ def test_a_device_that_a_link_leads_into_another_one_or_a_brick_is_refused(
         context.known.claims = {str(folder): BrickClaim(volume="v", brick="b")}
         with pytest.raises(StepFailed, match=f"brick {folder} of this peer"):
             asyncio.run(storage_steps.set_up(context, wanted))  # type: ignore[arg-type]
+
+
+@pytest.mark.fast
+def test_a_new_disk_is_not_refused_for_having_the_former_name_of_another(folder: Path) -> None:
+    async def set_up(wanted: SetUpDevice) -> dict[str, int]:
+        return {"size": GIB}
+
+    (folder / "sdb").touch()
+    (folder / "by-id").symlink_to(folder / "sdb")
+    context: Any = Context(folder.parent)
+    context.storage = SimpleNamespace(set_up=set_up)
+    old = Device(id="e" * 32, peer_id=ME, path=str(folder / "sdb"), provisioner="lvm")
+    context.known.devices = [old]
+    wanted = SetUpDevice(provisioner="lvm", device=DEVICE, path=str(folder / "by-id"))
+    assert asyncio.run(storage_steps.set_up(context, wanted)) == {"size": GIB}
 
 
 @pytest.mark.real

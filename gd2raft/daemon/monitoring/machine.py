@@ -1,5 +1,5 @@
-"""The problems that this peer reports about itself: its machine (gluster/machine_notices.py) and its
-failing background tasks. A disk that hangs is reported too, and does not delay the answer.
+"""The problems that this peer reports about itself: its machine (gluster/machine_notices.py), its
+devices and its failing background tasks. A hanging disk is reported and does not delay the answer.
 """
 
 from __future__ import annotations
@@ -9,6 +9,8 @@ from pathlib import Path
 
 from gd2raft import tasks
 from gd2raft.config import Config
+from gd2raft.core.wording import some
+from gd2raft.devices.manager import Storage
 from gd2raft.gluster import machine_notices as machine
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.peers.pool_membership import PoolMembership
@@ -25,7 +27,12 @@ class Machine:
     """Collects this peer's health notices about itself."""
 
     def __init__(
-        self, config: Config, pool: PoolMembership, processes: ProcessManager, quorum: ServerQuorum
+        self,
+        config: Config,
+        pool: PoolMembership,
+        processes: ProcessManager,
+        quorum: ServerQuorum,
+        storage: Storage,
     ) -> None:
         self._folders = {
             "logs (logdir)": config.logdir,
@@ -37,6 +44,7 @@ class Machine:
         self._pool = pool
         self._processes = processes
         self._quorum = quorum
+        self._storage = storage
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
@@ -53,6 +61,7 @@ class Machine:
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
+        found += _of_storage(peer.name if peer else me, self._storage.problems())
         if problem := self._quorum.problem():
             text = f"peer {peer.name if peer else me} {problem}"
             found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))
@@ -67,6 +76,17 @@ class Machine:
             and not status.key.startswith("rebalance")
             and (socket := self._processes.socket_of(status.key))
         ]
+
+
+def _of_storage(peer_name: str, problems: list[tuple[str, str]]) -> list[machine.MachineNotice]:
+    """Return one notice per code, because a peer stores only one condition for each."""
+    texts: dict[str, list[str]] = {}
+    for code, text in problems:
+        texts.setdefault(code, []).append(text)
+    return [
+        machine.MachineNotice(code, f"peer {peer_name}: {some(found, 3)}")
+        for code, found in texts.items()
+    ]
 
 
 def _failing_tasks(peer_name: str) -> list[machine.MachineNotice]:

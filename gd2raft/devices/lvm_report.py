@@ -1,0 +1,68 @@
+"""Queries LVM for the disks and logical volumes of devices. Each field is a column of LVM's."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypeVar
+
+import msgspec
+
+from gd2raft.devices import command_lines
+from gd2raft.devices.run_command import ProvisionFailed, run
+
+Row = TypeVar("Row", bound=msgspec.Struct)
+
+
+class Disk(msgspec.Struct, frozen=True):
+    """A physical volume. `pv_name` is its current name in /dev. Sizes are in bytes."""
+
+    pv_name: str
+    vg_name: str
+    vg_size: int
+    vg_extent_size: int
+    lv_count: int
+    pv_missing: str = ""
+
+
+class Volume(msgspec.Struct, frozen=True):
+    """A logical volume or a thin pool. The percentages are 0 while it is inactive."""
+
+    vg_name: str
+    lv_name: str
+    lv_size: int
+    pool_lv: str = ""
+    origin: str = ""
+    data_percent: float = 0.0
+    metadata_percent: float = 0.0
+    lv_health_status: str = ""
+
+    def depends_on(self, name: str) -> bool:
+        """Return whether removing the volume `name` would destroy this one too.
+
+        A thin snapshot outlives its origin, but a classic snapshot does not.
+        """
+        return name == (self.pool_lv or self.origin)
+
+
+async def disks(devices: Sequence[str]) -> list[Disk]:
+    report = await run(command_lines.lvm_report("pvs", Disk.__struct_fields__, devices))
+    return parse(report, "pv", Disk)
+
+
+async def volumes(devices: Sequence[str]) -> list[Volume]:
+    report = await run(command_lines.lvm_report("lvs", Volume.__struct_fields__, devices))
+    return parse(report, "lv", Volume)
+
+
+def is_complete(group: Sequence[Disk]) -> bool:
+    return bool(group) and not any(disk.pv_missing for disk in group)
+
+
+def parse(report: str, section: str, kind: type[Row]) -> list[Row]:
+    """Parse a JSON report, in which all values are strings and unknown ones are empty."""
+    try:
+        rows = msgspec.json.decode(report)["report"][0][section]
+        known = [{column: value for column, value in row.items() if value} for row in rows]
+        return [msgspec.convert(row, kind, strict=False) for row in known]
+    except (msgspec.MsgspecError, LookupError, TypeError, AttributeError) as error:
+        raise ProvisionFailed(f"the output of LVM can't be parsed: {report[:200]}") from error

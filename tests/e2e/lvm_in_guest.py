@@ -1,0 +1,181 @@
+"""One daemon with the real LVM. These tests run only in a guest, started by test_e2e_lvm.py.
+
+The disks are loop devices, because those can be renamed, resized and taken away. Every program is
+slow in a guest, so the tests share the daemon. Each has its own disks.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from kit.machine import Loopback
+from kit.peer import Peer
+from kit.waiting import until
+
+MIB, GIB = 1 << 20, 1 << 30
+WAIT_S = 90.0
+IMAGES = Path("/dev/shm")
+
+assert "User Mode Linux" in Path("/proc/cpuinfo").read_text(), "these tests need their guest"
+
+
+def sh(script: str) -> str:
+    done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True)
+    assert done.returncode == 0, f"{script}: {done.stderr}"
+    return done.stdout.strip()
+
+
+def new_disk(number: int, size: int) -> str:
+    (IMAGES / str(number)).touch()
+    os.truncate(IMAGES / str(number), size)
+    sh(f"losetup /dev/loop{number} {IMAGES}/{number}")
+    return f"/dev/loop{number}"
+
+
+@pytest.fixture(scope="module")
+def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
+    """It is never stopped, because the guest's power is cut."""
+    peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
+    peer.altered("import gd2raft.devices.manager as m; m.RETRY_S = 3.0", after_imports=True)
+    until(peer.start().answers, "the daemon answers", WAIT_S)
+    return peer
+
+
+@pytest.fixture
+def peer(daemon: Peer) -> Iterator[Peer]:
+    before = daemon.log.stat().st_size
+    yield daemon
+    lines = daemon.log.read_text()[before:].splitlines()
+    print(*(line for line in lines if "method='GET'" not in line), sep="\n")
+    assert not [line for line in lines if "failed and restarts in" in line]
+
+
+def add(peer: Peer, disk: str) -> tuple[str, str]:
+    """Add a device, and return its URL and the name of its volume group."""
+    device = peer.must("POST", f"/v1/devices/{peer.id}", {"device": disk, "tags": {"on": disk[5:]}})
+    return f"/v1/devices/{peer.id}/{device['id']}", f"vg_{device['id']}"
+
+
+def create(peer: Peer, name: str, disk: str) -> Path:
+    """Create a volume with one brick on that disk, and return the brick's mount point."""
+    request = {"name": name, "size": GIB, "device-tags": {"on": disk[5:]}}
+    volume = peer.must("POST", "/v1/volumes", request)
+    return Path(volume["subvols"][0]["bricks"][0]["path"]).parent
+
+
+def findings(peer: Peer) -> dict[str, str]:
+    return {found["code"]: found["what"] for found in peer.get("/v1/health")["findings"]}
+
+
+def finding(peer: Peer, code: str) -> str:
+    return until(lambda: findings(peer).get(code, ""), f"health reports {code}", WAIT_S)
+
+
+def brick_of(peer: Peer, volume: str) -> Any:
+    return peer.get(f"/v1/volumes/{volume}/bricks")[0]
+
+
+def test_a_disk_without_room_for_a_brick_is_refused_and_left_untouched(peer: Peer) -> None:
+    answer = peer.call("POST", f"/v1/devices/{peer.id}", {"device": new_disk(0, 100 * MIB)})
+    assert "it has 100 MiB, at least 512 MiB are needed" in answer.message
+    assert not peer.get("/v1/devices") and (IMAGES / "0").stat().st_blocks == 0
+
+
+def test_resync_and_remove_follow_a_disk_that_swapped_names_with_another(peer: Peer) -> None:
+    ours, foreign = new_disk(1, 2 * GIB), new_disk(2, 2 * GIB)
+    url, _ = add(peer, ours)
+    size = peer.get(url)["size"]["capacity"]
+    sh(f"pvcreate {foreign}; losetup -d {ours} {foreign}; truncate -s 3G {IMAGES}/1 {IMAGES}/2")
+    sh(f"losetup {foreign} {IMAGES}/1; losetup {ours} {IMAGES}/2")
+
+    assert peer.must("POST", f"{url}/resync")["size"]["capacity"] == size + GIB
+    assert f"device {ours} is now {foreign}" in finding(peer, "DEVICE_RENAMED")
+    peer.must("DELETE", url)
+    assert sh("pvs --noheadings -o pv_name,pv_size").split() == [ours, "2.00g"]
+    assert "DEVICE_RENAMED" not in findings(peer)
+
+
+def test_thin_pools_are_trimmed_and_watched_and_snapshots_outlive_their_volume(peer: Peer) -> None:
+    disk = new_disk(3, 2 * GIB)
+    url, group = add(peer, disk)
+    mount = create(peer, "thin", disk)
+    brick, pool = f"{group}/brick_{mount.name}", f"{group}/tp_{mount.name}"
+    sh(f"lvchange --zero n {pool}")  # Zeroing each new chunk would fill the guest's memory.
+
+    def used_percent() -> float:
+        return float(sh(f"lvs --noheadings -o data_percent {pool}"))
+
+    def occupy(name: str, size: int) -> None:
+        """One block in each chunk of 256 KiB allocates as much as writing all of them."""
+        with (mount / name).open("wb", buffering=0) as file:
+            os.posix_fallocate(file.fileno(), 0, size)
+            for offset in range(0, size, 256 << 10):
+                os.pwrite(file.fileno(), b"x" * 4096, offset)
+            os.fsync(file.fileno())
+
+    occupy("deleted", 200 * MIB)
+    sh(
+        f"rm {mount}/deleted; echo precious > {mount}/file; fsfreeze -f {mount}; fsfreeze -u {mount}"
+    )
+    assert used_percent() > 20
+    peer.must("POST", f"{url}/resync")
+    until(lambda: "a brick was trimmed" in peer.log.read_text(), "the brick is trimmed", WAIT_S)
+    assert used_percent() < 10
+
+    occupy("held", 800 * MIB)
+    sh(f"lvcreate -s -kn -n mine {brick}; rm {mount}/held")
+    peer.must("POST", f"{url}/resync")
+    assert f"{pool} of volume thin has used 8" in finding(peer, "THIN_POOL_FULL")
+
+    sh(f"lvcreate -s -L 64M -n classic {brick}")
+    assert "did not create (classic)" in peer.call("DELETE", "/v1/volumes/thin").message
+    assert not peer.volumes()
+    sh(f"lvremove -f {group}/classic")
+    until(lambda: "(mine)" in finding(peer, "SPACE_NOT_FREED"), "the pool is kept", WAIT_S)
+    read = f"mount -o ro,nouuid /dev/{group}/mine /mnt; cat /mnt/file; umount /mnt"
+    assert sh(read) == "precious" and peer.get(url)["size"]["used"] >= GIB
+
+    sh(f"lvremove -f {group}/mine")
+    until(lambda: not peer.get(url)["bricks"], "the space is freed", WAIT_S)
+    free = int(sh(f"vgs --noheadings --units b --nosuffix -o vg_free {group}"))
+    assert peer.get(url)["size"]["free"] == free
+
+
+def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space(
+    peer: Peer,
+) -> None:
+    good, bad = new_disk(4, 2 * GIB), new_disk(5, 2 * GIB)
+    (_, good_group), (url, group) = add(peer, good), add(peer, bad)
+    good_mount, mount = create(peer, "good", good), create(peer, "bad", bad)
+    peer.must("POST", "/v1/volumes/good/start")
+    peer.must("POST", "/v1/volumes/bad/start")
+    bricks = [brick_of(peer, name)["pid"] for name in ("good", "bad")]
+    peer.kill()
+    sh(f"kill -9 {bricks[0]} {bricks[1]}")
+    until(lambda: not any(os.path.exists(f"/proc/{pid}/cwd") for pid in bricks), "bricks exit")
+    sh(f"umount {good_mount} {mount}; vgchange -an {good_group}")
+    sh(f"dmsetup suspend {group}-brick_{mount.name}")
+
+    until(peer.start().answers, "the daemon answers", WAIT_S)
+    until(lambda: brick_of(peer, "good")["online"], "the good brick starts", WAIT_S)
+    assert f"volume bad on device {bad}" in finding(peer, "BRICK_NOT_MOUNTED")
+    assert "volume bad" in finding(peer, "BRICK_OFFLINE")
+    sh(f"dmsetup resume {group}-brick_{mount.name}")
+    until(lambda: brick_of(peer, "bad")["online"], "the other brick starts", WAIT_S)
+
+    peer.must("POST", "/v1/volumes/bad/stop")
+    sh(f"umount {mount}; vgchange -an {group}; losetup -d {bad}")
+    assert "is missing" in peer.call("DELETE", "/v1/volumes/bad").message
+    assert f"the disk of device {bad} is missing" in finding(peer, "SPACE_NOT_FREED")
+    assert peer.get(url)["size"]["used"] >= GIB
+    assert "is missing" in peer.call("POST", f"{url}/resync").message
+    assert bad in finding(peer, "DEVICE_MISSING")
+
+    sh(f"losetup /dev/loop6 {IMAGES}/5")
+    until(lambda: not peer.get(url)["bricks"], "the space is freed", WAIT_S)
+    assert sh(f"lvs --noheadings {group}") == ""

@@ -1,0 +1,43 @@
+"""Runs the tests in lvm_in_guest.py with the real LVM. They share one boot of a guest kernel."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+from kit.guest import missing_packages, run_in_guest
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+CASES = Path(__file__).with_name("lvm_in_guest.py")
+
+
+@pytest.fixture(autouse=True)
+def guest_is_installed() -> None:
+    if missing := missing_packages():
+        reason = f"the guest kernel needs: apt-get install {' '.join(missing)}"
+        if os.environ.get("CI", "").lower() in ("true", "1"):
+            pytest.fail(f"{reason} (CI may not skip it)", pytrace=False)
+        pytest.skip(reason)
+
+
+def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
+    without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
+    options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short"]
+    chosen = ["-k", os.environ.get("GD2_LVM_TESTS", "")]
+    done = run_in_guest(tmp_path, [*without_plugins, *options, *chosen, CASES], timeout_s=560)
+    print(done.stdout)
+    assert done.returncode == 0, "tests failed in the guest: see the captured output"
+
+
+@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="boots two more guests: GD2_LONG=1")
+def test_a_guest_keeps_its_files_and_disks_over_a_reboot_and_changes_nothing_outside(
+    tmp_path: Path,
+) -> None:
+    write = "echo file > /etc/gd2-guest && echo disk > /dev/ubdb && sync && exit 3"
+    assert run_in_guest(tmp_path, ["sh", "-c", write], disks=1).returncode == 3
+    read = "cat /etc/gd2-guest && head -n 1 /dev/ubdb"
+    assert run_in_guest(tmp_path, ["sh", "-c", read], disks=1).stdout == "file\ndisk\n"
+    assert not Path("/etc/gd2-guest").exists()
