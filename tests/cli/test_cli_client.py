@@ -391,6 +391,18 @@ def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, pee
     assert {seen.method for seen in peer.seen} == {"GET"}
 
 
+def test_a_webhooks_ca_is_read_from_a_file_that_has_no_key(gd2, peer, tmp_path):
+    file = tmp_path / "ca.pem"
+    words = "webhook", "add", "https://alerts.example.org/", "ca", str(file)
+    peer.answers["POST /v1/events/webhook"] = (200, {})
+    assert "cannot read" in gd2(*words, peers=peer).err
+    file.write_text("-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n")
+    assert "no private key" in gd2(*words, peers=peer).err
+    file.write_text("-----BEGIN CERTIFICATE-----\n")
+    assert gd2(*words, peers=peer).code == 0
+    assert peer.seen[-1].body["ca"] == file.read_text()
+
+
 def test_a_webhooks_token_goes_in_clear_only_where_http_was_typed(gd2, peer, monkeypatch):
     words = "webhook", "add", "https://alerts.example.org/", "token", "-"
     peer.answers["POST /v1/events/webhook"] = (200, {})

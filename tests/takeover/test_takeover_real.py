@@ -71,8 +71,11 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         first, second = cluster.peers
         cluster.volume("spread", [], 2)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann")
+        (first.folder / "lib/events").mkdir(exist_ok=True)
+        (first.folder / "lib/events/webhooks.json").write_text('{"http://127.0.0.1:9/": "t"}')
         code, state = cluster.take_over(first), first.folder / "state"
         cluster.until_adopted(first, "spread")
+        assert "http://127.0.0.1:9/" in cluster.gd2(first, "webhook", "list")
         pool = identity.load(state)
         assert pool is not None
         for secret in (pool.pool_key, identity.load_secret(state, first_start=False)):
