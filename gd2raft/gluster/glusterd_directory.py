@@ -17,7 +17,7 @@ UPGRADE = "glusterd.upgrade"
 """If this file is missing from its directory, glusterd regenerates all volfiles at startup."""
 
 
-class FolderError(Exception):
+class DirectoryError(Exception):
     """glusterd's working directory cannot be read. The message names the file."""
 
 
@@ -36,7 +36,7 @@ class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
     quota_sum: Values = {}
 
 
-class GlusterdFolder(msgspec.Struct, frozen=True, kw_only=True):
+class GlusterdDirectory(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of glusterd's working directory.
 
     `peers` holds the other peers, keyed by file name. `options` holds the global options.
@@ -74,10 +74,10 @@ def text_of(values: Mapping[str, str]) -> str:
     return "".join(f"{key}={value}\n" for key, value in values.items())
 
 
-def read(workdir: Path) -> GlusterdFolder:
-    """Read glusterd's working directory. Raises FolderError."""
+def read(workdir: Path) -> GlusterdDirectory:
+    """Read glusterd's working directory. Raises DirectoryError."""
     try:
-        return GlusterdFolder(
+        return GlusterdDirectory(
             own=parse((workdir / "glusterd.info").read_text()),
             op_version_max=int(_values(workdir / UPGRADE).get("maximum-operating-version", "0")),
             peers=_all(workdir / "peers"),
@@ -86,28 +86,28 @@ def read(workdir: Path) -> GlusterdFolder:
             snapshots=tuple(sorted(info.parent.name for info in workdir.glob("snaps/*/info"))),
         )
     except FileNotFoundError as error:
-        raise FolderError(
+        raise DirectoryError(
             f"{error.filename} is missing: has glusterd ever run on this machine?"
         ) from error
     except (OSError, ValueError) as error:
-        raise FolderError(f"glusterd's directory {workdir} can't be read: {error}") from error
+        raise DirectoryError(f"glusterd's directory {workdir} can't be read: {error}") from error
 
 
-def _volume(folder: Path) -> GlusterdVolume:
-    quota = folder / "quota.conf"
+def _volume(directory: Path) -> GlusterdVolume:
+    quota = directory / "quota.conf"
     return GlusterdVolume(
-        name=folder.name,
-        info=parse((folder / "info").read_text()),
-        bricks=_all(folder / "bricks"),
-        node_state=_values(folder / "node_state.info"),
+        name=directory.name,
+        info=parse((directory / "info").read_text()),
+        bricks=_all(directory / "bricks"),
+        node_state=_values(directory / "node_state.info"),
         quota=quota.read_bytes() if quota.exists() else b"",
-        quota_sum=_values(folder / "quota.cksum"),
+        quota_sum=_values(directory / "quota.cksum"),
     )
 
 
-def _all(folder: Path) -> dict[str, Values]:
+def _all(directory: Path) -> dict[str, Values]:
     """Parse a directory's files, except the temporary ones of glusterd and write_durably."""
-    files = sorted(folder.iterdir()) if folder.is_dir() else []
+    files = sorted(directory.iterdir()) if directory.is_dir() else []
     files = [file for file in files if file.suffix != ".tmp" and not file.name.startswith(".")]
     return {file.name: parse(file.read_text()) for file in files}
 

@@ -27,7 +27,7 @@ from gd2raft.core.hooks import COUNTED, OPERATIONS, VERSION, Hook, When, words
 from gd2raft.core.kv import Event
 from gd2raft.core.transactions.phases import Remembered
 from gd2raft.membership import Membership
-from gd2raft.process.file_watch import FolderWatch
+from gd2raft.process.file_watch import DirectoryWatch
 from gd2raft.process.script_runner import Scripts, may_be_script, trouble
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
@@ -118,7 +118,7 @@ class Hooks:
         return directories, tuple(names)
 
     async def _watch(self) -> None:
-        watch = FolderWatch(self._look.set)
+        watch = DirectoryWatch(self._look.set)
         try:
             while True:
                 told, found = self._watch_all(watch)
@@ -143,7 +143,7 @@ class Hooks:
                 break
         self._look.clear()
 
-    def _watch_all(self, watch: FolderWatch) -> tuple[bool, tuple[str, ...]]:
+    def _watch_all(self, watch: DirectoryWatch) -> tuple[bool, tuple[str, ...]]:
         """Watch all directories. Return whether that worked, and the hooks that have scripts.
 
         This repeats until no new directory has appeared, since changes inside one would be missed.

@@ -12,7 +12,7 @@ from pathlib import Path
 from gd2raft.core.plan import Refused
 from gd2raft.core.text_file import NotText, decoded
 
-FOLDER = "groups"
+DIRECTORY = "groups"
 """The name of the groups directory, which is next to the hooks directory."""
 BYTES_MAX = 64 * 1024
 _COMMENT = re.compile(r"\s+#\s.*")
@@ -20,8 +20,8 @@ _QUOTED = re.compile(r"""^(["'])(.*)\1$""")
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,254}")
 
 
-def names(hooks_folder: str) -> list[str]:
-    directory = Path(hooks_folder).parent / FOLDER
+def names(hooks_directory: str) -> list[str]:
+    directory = Path(hooks_directory).parent / DIRECTORY
     try:
         return sorted(
             f.name for f in directory.iterdir() if _NAME.fullmatch(f.name) and f.is_file()
@@ -30,9 +30,9 @@ def names(hooks_folder: str) -> list[str]:
         return []
 
 
-def read(hooks_folder: str, name: str) -> dict[str, str] | None:
+def read(hooks_directory: str, name: str) -> dict[str, str] | None:
     """Return the group's options as written, or None if it has no file. Raises Refused."""
-    path = Path(hooks_folder).parent / FOLDER / name
+    path = Path(hooks_directory).parent / DIRECTORY / name
     if not _NAME.fullmatch(name) or not path.is_file():
         return None
     try:

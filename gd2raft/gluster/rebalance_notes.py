@@ -32,7 +32,7 @@ class Note(msgspec.Struct, frozen=True):
 
 class Notes:
     def __init__(self, directory: Path) -> None:
-        self._folder = directory
+        self._directory = directory
         self._notes: dict[str, Note] = {}  # By volume.
 
     def of(self, job: Job) -> Note:
@@ -64,4 +64,4 @@ class Notes:
         return note if note.job == job.id else None
 
     def _path(self, job: Job) -> Path:
-        return self._folder / f"{job.volume}.json"
+        return self._directory / f"{job.volume}.json"

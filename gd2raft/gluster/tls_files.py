@@ -20,7 +20,7 @@ from gd2raft.rpc.link import key_digest
 
 SERVER, CLIENT = "server.ssl", "client.ssl"
 FILES = {"ssl.own-cert": "pem", "ssl.private-key": "key", "ssl.ca-list": "ca"}
-USUAL_FOLDER = "/etc/ssl"
+USUAL_DIRECTORY = "/etc/ssl"
 """The directory in which published guides put the certificates."""
 ASK_S = 10.0
 SECURE_ACCESS = Path("/var/lib/glusterd/secure-access")
@@ -111,7 +111,7 @@ def certificate_ends(options: Mapping[str, str]) -> float:
 
 
 def _elsewhere(path: str, option: str) -> str:
-    usual = Path(USUAL_FOLDER) / Path(path).name
+    usual = Path(USUAL_DIRECTORY) / Path(path).name
     if not usual.is_file():
         return ""
     return (

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_full
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
-from gd2raft.process.file_watch import FolderWatch, WriteWatch
+from gd2raft.process.file_watch import DirectoryWatch, WriteWatch
 from gd2raft.rpc.methods import Notice
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 
@@ -59,7 +59,7 @@ class DiskWatch:
     async def run(self) -> None:
         if not self._bricks:
             await self._wake.wait()
-        files, poll_at = FolderWatch(self._wake.set), 0.0
+        files, poll_at = DirectoryWatch(self._wake.set), 0.0
         space = start_supervised("disk space watch", self._watch_space)
         try:
             while True:
@@ -110,7 +110,7 @@ class DiskWatch:
         hanging = {path for path, pulse in self.pulses.items() if pulse.hangs}
         return disks, hanging, self.ending, self.notices
 
-    def _look(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
+    def _look(self, files: DirectoryWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
         """Check all bricks. Return when to check again, and the CPU time used. This blocks."""
         disks, due, now, began = {}, math.inf, time.monotonic(), time.thread_time()
         for brick in bricks:
@@ -125,7 +125,7 @@ class DiskWatch:
         cpu_s = time.thread_time() - began  # Excludes the slow import for the first certificate.
         return min(due, self._look_at_certificates(files, bricks)), cpu_s
 
-    def _look_at_certificates(self, files: FolderWatch, bricks: Sequence[WatchedBrick]) -> float:
+    def _look_at_certificates(self, files: DirectoryWatch, bricks: Sequence[WatchedBrick]) -> float:
         """Check the certificates. Return the monotonic time at which the next one nears expiry."""
         ending, next_s = {}, math.inf
         for name, options in {brick.volume: brick.options for brick in bricks}.items():

@@ -12,8 +12,8 @@ import ctypes
 import os
 from collections.abc import Callable, Iterable
 
-_CREATE, _DELETE, _MOVED, _GONE, _ONLY_FOLDERS = 0x100, 0x200, 0xC0, 0x400 | 0x800, 0x01000000
-_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_FOLDERS
+_CREATE, _DELETE, _MOVED, _GONE, _ONLY_DIRECTORIES = 0x100, 0x200, 0xC0, 0x400 | 0x800, 0x01000000
+_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_DIRECTORIES
 _ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
 _ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
 # The fanotify constants. Its _DELETE has the same value.
@@ -47,7 +47,7 @@ class _Watch:
         self._on_change()
 
 
-class FolderWatch(_Watch):
+class DirectoryWatch(_Watch):
     """Reports changes in directories.
 
     Nothing is reported if the kernel's inotify limit is reached (128 per user by default).

@@ -19,20 +19,20 @@ import msgspec
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, option_of
 
-FOLDER = "from-glusterd"
+DIRECTORY = "from-glusterd"
 ELSEWHERE = "elsewhere"
 """The note that lists the volumes without a brick on this peer."""
 
 
 def begin(rundir: Path, elsewhere: Iterable[str]) -> None:
     """Mark the processes that glusterd left running as inherited."""
-    (rundir / FOLDER).mkdir(parents=True, exist_ok=True)
-    (rundir / FOLDER / ELSEWHERE).write_text("\n".join(elsewhere))
+    (rundir / DIRECTORY).mkdir(parents=True, exist_ok=True)
+    (rundir / DIRECTORY / ELSEWHERE).write_text("\n".join(elsewhere))
 
 
 def replace(rundir: Path, key: str) -> None:
     """Mark an inherited process for replacement, whatever its spec is."""
-    (rundir / FOLDER / _note_of(key)).write_text("replace")
+    (rundir / DIRECTORY / _note_of(key)).write_text("replace")
 
 
 def _note_of(key: str) -> str:
@@ -44,7 +44,7 @@ class Inherited:
 
     def __init__(self, places: Places) -> None:
         self._places = places
-        self._notes = Path(places.rundir) / FOLDER
+        self._notes = Path(places.rundir) / DIRECTORY
         note = self._notes / ELSEWHERE
         self.taken_over = note.exists()
         """Whether this peer was taken over since the machine booted."""

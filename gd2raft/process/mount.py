@@ -19,7 +19,7 @@ from gd2raft.process import log_errors
 from gd2raft.process.command_line import NO_LOG
 from gd2raft.process.shared_mount import SharedMount
 
-FOLDER = "mounts"
+DIRECTORY = "mounts"
 POLL_S = (0.001, 0.05)
 """The initial and maximum polling intervals. A mount takes about 15 ms."""
 SHARED_S = 2.0
@@ -97,7 +97,7 @@ class MountPlace:
                 "/dev/fuse --cap-add SYS_ADMIN)",
             )
         if directory is None:
-            directory = self._new_folder(volume)
+            directory = self._new_directory(volume)
         else:
             directory.mkdir(parents=True, exist_ok=True)
         path = str(self.logdir / f"{volume}-mount.log")
@@ -112,10 +112,10 @@ class MountPlace:
         finally:
             await asyncio.shield(_end(process, directory))
 
-    def _new_folder(self, volume: str) -> Path:
+    def _new_directory(self, volume: str) -> Path:
         try:
-            (self.rundir / FOLDER).mkdir(parents=True, exist_ok=True)
-            return Path(tempfile.mkdtemp(prefix=f"{volume[:40]}-", dir=self.rundir / FOLDER))
+            (self.rundir / DIRECTORY).mkdir(parents=True, exist_ok=True)
+            return Path(tempfile.mkdtemp(prefix=f"{volume[:40]}-", dir=self.rundir / DIRECTORY))
         except OSError as error:
             raise MountFailed(
                 f"cannot mount volume {volume} under {self.rundir}: {error.strerror}",
@@ -224,7 +224,7 @@ async def _unmount(directory: Path) -> None:
 
 async def forget_mounts(rundir: Path) -> None:
     """Unmount what a killed daemon left behind. Each glusterfs process exits with its mount."""
-    for directory in sorted((rundir / FOLDER).glob("*")):
+    for directory in sorted((rundir / DIRECTORY).glob("*")):
         await _unmount(directory)
         with contextlib.suppress(OSError):
             directory.rmdir()

@@ -61,7 +61,7 @@ def spawn(
     if launch.sign_in_name:
         _check_brick(launch.sign_in_name)
     program = find_program(launch.program)
-    _make_folders(launch, places)
+    _make_directories(launch, places)
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
     offset = log_errors.size_of(launch.log_file)
@@ -174,7 +174,7 @@ def _check_brick(path: str) -> None:
     )
 
 
-def _make_folders(launch: Launch, places: Places) -> None:
+def _make_directories(launch: Launch, places: Places) -> None:
     Path(launch.pid_file).parent.mkdir(parents=True, exist_ok=True)
     with contextlib.suppress(PermissionError):  # This is not needed without root.
         Path(GLUSTER_RUN).mkdir(parents=True, exist_ok=True)
@@ -185,10 +185,10 @@ def _make_folders(launch: Launch, places: Places) -> None:
         )
     directory = Path(launch.socket).parent
     if str(directory) == places.short_rundir:
-        _own_folder(directory)
+        _own_directory(directory)
 
 
-def _own_folder(directory: Path) -> None:
+def _own_directory(directory: Path) -> None:
     """Create a private directory. Its name is predictable, so refuse a link or another owner."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = directory.lstat()

@@ -28,7 +28,7 @@ from gd2raft.durable_files import write_durably
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
-from gd2raft.process.inherited import FOLDER as INHERITED
+from gd2raft.process.inherited import DIRECTORY as INHERITED
 from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft.errors import StorageError
@@ -58,7 +58,7 @@ class Decided(msgspec.Struct, frozen=True):
 def undo(config: Config) -> Journal:
     """Return this peer to glusterd.
 
-    Raises TakeoverRefused, JournalError, FolderError, ServiceError, StorageError or OSError.
+    Raises TakeoverRefused, JournalError, DirectoryError, ServiceError, StorageError or OSError.
     """
     state = config.state
     if journals.load(state) is None and services.glusterd_runs():  # No takeover was started.
@@ -85,8 +85,8 @@ def undo(config: Config) -> Journal:
         (state / name).unlink(missing_ok=True)
     if not services.glusterd_runs():
         if theirs:
-            folder = Path(journal.workdir)
-            write(folder, outdated.files(glusterd.read(folder), theirs))
+            directory = Path(journal.workdir)
+            write(directory, outdated.files(glusterd.read(directory), theirs))
         services.start_glusterd(journal.command)
     if journal.quorum and quorum.restore(journal.quorum):
         journal = journals.save(state, msgspec.structs.replace(journal, quorum=()))
@@ -96,7 +96,7 @@ def undo(config: Config) -> Journal:
 def _go_back(config: Config, journal: Journal) -> Journal:
     with stopped(config.state):
         if journal.is_gd2rafts():
-            journal = _write_folder(config.state, journal)
+            journal = _write_directory(config.state, journal)
         glusterd_run.hand_over(Path(journal.workdir), Path(config.rundir))
         shutil.rmtree(Path(config.rundir) / INHERITED, ignore_errors=True)
         services.give_to_glusterd(Path(journal.volfile))
@@ -120,7 +120,7 @@ def _of_newcomer(state: Path) -> Journal:
     )
 
 
-def _write_folder(state: Path, journal: Journal) -> Journal:
+def _write_directory(state: Path, journal: Journal) -> Journal:
     kept = state / DECIDED
     if not kept.exists():
         write_durably(kept, msgspec.msgpack.encode(_decided(state, journal)))
@@ -130,13 +130,13 @@ def _write_folder(state: Path, journal: Journal) -> Journal:
     return journal
 
 
-def complete_folder(state: Path, journal: Journal) -> None:
+def complete_directory(state: Path, journal: Journal) -> None:
     """Finish the writes of an interrupted `undo` on a peer that stays with gd2raft after all.
 
     A later `undo` then starts from a consistent directory and computes a new plan.
     """
     if (state / DECIDED).exists():
-        _write_folder(state, journal)
+        _write_directory(state, journal)
         (state / DECIDED).unlink()
 
 
@@ -145,7 +145,7 @@ def _decided(state: Path, journal: Journal) -> Decided:
     if identity is None or (view := _last_state(state)) is None:
         return Decided({}, journal.quorum)
     files = (
-        way_back.whole_folder(view, identity.peer_id)
+        way_back.whole_directory(view, identity.peer_id)
         if journals.load(state) is None
         else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )

@@ -15,7 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
 from gd2raft.features.quota import records as quotas
-from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
 from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
@@ -83,7 +83,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
                      GlusterFS processes, or None if they are unknown
     """
 
-    folder: GlusterdFolder
+    directory: GlusterdDirectory
     peers: tuple[OtherPeer, ...] | None
     copies: Copies = {}
     pool_copies: Copies = {}
@@ -106,7 +106,7 @@ def problems(facts: Facts) -> list[Problem]:
     differences = [list(_of_pool(facts, peer)) for peer in facts.pool_copies]
     if differences and all(differences):
         found += differences[0]
-    for volume in facts.folder.volumes:
+    for volume in facts.directory.volumes:
         found += _of_volume(volume)
     return found
 
@@ -114,7 +114,7 @@ def problems(facts: Facts) -> list[Problem]:
 def notices(facts: Facts) -> Iterator[Problem]:
     """Yield warnings that do not prevent the takeover."""
     if facts.running is not None:
-        yield from _of_processes(facts.folder, facts.running)
+        yield from _of_processes(facts.directory, facts.running)
     if facts.peers is not None and len(facts.peers) == 1:
         yield _two_servers(facts.peers[0])
     for name in facts.healing:
@@ -166,14 +166,14 @@ def _two_servers(other: OtherPeer) -> Problem:
     )
 
 
-def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[Problem]:
+def _of_processes(directory: GlusterdDirectory, running: frozenset[str]) -> Iterator[Problem]:
     """Warn about bricks and a quota daemon that are not running.
 
     glusterd does not record `reset-brick start`, so such a brick looks like one that crashed.
     """
-    started = [v for v in folder.volumes if v.info.get("status") == STARTED]
+    started = [v for v in directory.volumes if v.info.get("status") == STARTED]
     for volume in started:
-        if down := [path for path in folder.own_bricks(volume) if path not in running]:
+        if down := [path for path in directory.own_bricks(volume) if path not in running]:
             yield Problem(
                 "brick-down",
                 f"bricks of volume {volume.name} are not running here, and gd2raft will start "
@@ -181,7 +181,7 @@ def _of_processes(folder: GlusterdFolder, running: frozenset[str]) -> Iterator[P
                 "if you are working on their disks, finish that first and then run: gluster "
                 f"volume reset-brick {volume.name} BRICK BRICK commit force",
             )
-    limited = [v.name for v in started if v.info.get(quotas.ON) in ON and folder.own_bricks(v)]
+    limited = [v.name for v in started if v.info.get(quotas.ON) in ON and directory.own_bricks(v)]
     if limited and QUOTAD not in running:
         yield Problem(
             "quota-daemon-down",
@@ -334,19 +334,19 @@ def _of_peers(facts: Facts) -> Iterator[Problem]:
 
 
 def _of_machine(facts: Facts) -> Iterator[Problem]:
-    folder = facts.folder
-    if folder.op_version < model.OP_VERSION_MIN:
+    directory = facts.directory
+    if directory.op_version < model.OP_VERSION_MIN:
         yield Problem(
             "op-version",
-            f"the cluster's op-version is {folder.op_version}, but gd2raft requires at least "
+            f"the cluster's op-version is {directory.op_version}, but gd2raft requires at least "
             f"{model.OP_VERSION_MIN}",
             "upgrade all peers and clients to GlusterFS 10 or later, then run: gluster volume "
             f"set all cluster.op-version {model.OP_VERSION_MIN}",
         )
-    if folder.snapshots:
+    if directory.snapshots:
         yield Problem(
             "snapshots",
-            f"snapshots are not taken over: {', '.join(folder.snapshots)}",
+            f"snapshots are not taken over: {', '.join(directory.snapshots)}",
             "delete them (gluster snapshot delete NAME), or keep glusterd",
         )
     if facts.geo_replication:
@@ -355,7 +355,7 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             f"geo-replication is not taken over: {', '.join(facts.geo_replication)}",
             "stop and delete the sessions (gluster volume geo-replication ... delete), or keep glusterd",
         )
-    if folder.options.get("nfs-ganesha") in ON:
+    if directory.options.get("nfs-ganesha") in ON:
         yield Problem(
             "nfs-ganesha",
             "an NFS-Ganesha service that gluster manages is not taken over",
@@ -368,7 +368,7 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             f"{', '.join(map(str, facts.multiplexed))})",
             "gluster volume set all cluster.brick-multiplex off; then stop and start the volumes, one at a time",
         )
-    elif folder.options.get("cluster.brick-multiplex") in ON:
+    elif directory.options.get("cluster.brick-multiplex") in ON:
         yield Problem(
             "brick-multiplex",
             "cluster.brick-multiplex is on, though no bricks share a process on this peer",

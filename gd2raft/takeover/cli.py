@@ -16,7 +16,7 @@ from gd2raft import config as configuration
 from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.config import Config
 from gd2raft.core.wording import counted
-from gd2raft.gluster.glusterd_directory import FolderError
+from gd2raft.gluster.glusterd_directory import DirectoryError
 from gd2raft.peers.identity import IdentityError
 from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft.errors import StorageError
@@ -34,7 +34,7 @@ Outcome = tuple[int, list[str], dict[str, object]]
 TROUBLE = (
     TakeoverRefused,
     RecoveryRefused,
-    FolderError,
+    DirectoryError,
     CannotIssue,
     JournalError,
     ServiceError,
@@ -79,7 +79,7 @@ def check(config: Config, options: argparse.Namespace) -> Outcome:
         return 1, [f"{over.message}: {over.hint}"], told
     facts, volfile = look.facts(config), settings.read()
     problems, notices = checks.problems(facts), list(checks.notices(facts))
-    volumes = [volume.name for volume in facts.folder.volumes]
+    volumes = [volume.name for volume in facts.directory.volumes]
     peers = [peer.name for peer in facts.peers or ()]
     before = next((peer.name for peer in facts.peers or () if peer.over), "")
     advice = (
@@ -127,7 +127,7 @@ def undo(config: Config, options: argparse.Namespace) -> Outcome:
     journal = going_back.undo(config)
     lines = ["This peer is managed by glusterd again. Its bricks and clients keep running."]
     last = False
-    with contextlib.suppress(FolderError):  # glusterd may be writing to its directory.
+    with contextlib.suppress(DirectoryError):  # glusterd may be writing to its directory.
         last = all(peer.owner == "glusterd" for peer in states.owners(config))
     lines.append(
         "All peers are managed by glusterd."

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from gd2raft.config import Config
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.options import is_user_option
-from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
@@ -25,10 +25,10 @@ POOL_ASKED = 3
 
 
 def facts(config: Config) -> Facts:
-    """Inspect this machine and its cluster. Raises FolderError or JournalError."""
+    """Inspect this machine and its cluster. Raises DirectoryError or JournalError."""
     options = settings.read()
     workdir, config = settings.workdir(options), settings.applied(config, options)
-    known = folder.read(workdir)
+    known = glusterd_directory.read(workdir)
     peers = stock.other_peers() if services.glusterd_runs() else None
     processes = list(procfs.running())
     ours = [(pid, line) for pid, line in processes if line.pid_file.startswith(GLUSTER_RUN)]
@@ -39,7 +39,7 @@ def facts(config: Config) -> Facts:
     names = {key for volume in known.volumes for key in volume.info if is_option(key)}
     unknown = names - tables.option_table().options.keys()
     return Facts(
-        folder=known,
+        directory=known,
         peers=peers,
         copies=_copies(["", *(p.name for p in peers if p.connected and not p.over)])
         if peers

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from gd2raft.gluster import glusterd_directory as folder
-from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
+from gd2raft.gluster import glusterd_directory
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
 from gd2raft.takeover import stock
 from gd2raft.takeover.check import NOT_COMPARED
 from gd2raft.takeover.records import is_option, volume_of
@@ -26,8 +26,8 @@ Copies = Mapping[str, frozenset[str]]
 def of_another_glusterd(workdir: Path) -> Copies:
     """Return the volumes of another running glusterd, or {} if there is none or it is unknown."""
     try:
-        peers = folder.read(workdir).peers.values()
-    except folder.FolderError:
+        peers = glusterd_directory.read(workdir).peers.values()
+    except glusterd_directory.DirectoryError:
         return {}
     for peer in peers:
         if stock.owner(peer["uuid"], peer["hostname1"]) == "glusterd":
@@ -35,18 +35,18 @@ def of_another_glusterd(workdir: Path) -> Copies:
     return {}
 
 
-def files(known: GlusterdFolder, theirs: Copies) -> Files:
+def files(known: GlusterdDirectory, theirs: Copies) -> Files:
     found: Files = {}
     for volume in known.volumes:
         if known.own_bricks(volume) and _differs(
             known, volume, theirs.get(volume.name, frozenset())
         ):
             values = {**volume.info, "status": STOPPED, "version": "0"}
-            found[f"vols/{volume.name}/info"] = folder.text_of(values).encode()
+            found[f"vols/{volume.name}/info"] = glusterd_directory.text_of(values).encode()
     return found
 
 
-def _differs(known: GlusterdFolder, volume: GlusterdVolume, theirs: frozenset[str]) -> bool:
+def _differs(known: GlusterdDirectory, volume: GlusterdVolume, theirs: frozenset[str]) -> bool:
     """Return whether the volume is started on both sides and their definitions differ."""
     same = {f"id {volume.info['volume-id']}", "Started"}
     if volume.info["status"] != STARTED or not same <= theirs:

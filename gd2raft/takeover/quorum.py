@@ -10,7 +10,7 @@ import time
 from collections.abc import Sequence
 
 from gd2raft.core.pool.server_quorum import TYPE
-from gd2raft.gluster.glusterd_directory import GlusterdFolder
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory
 from gd2raft.takeover import stock
 from gd2raft.takeover.check import IN_CLUSTER
 from gd2raft.takeover.services import ServiceError
@@ -22,8 +22,8 @@ TRIES, PAUSE_S = 5, 2.0
 """Retries are needed because newly connected glusterds may still be comparing volumes."""
 
 
-def asking(folder: GlusterdFolder) -> tuple[str, ...]:
-    return tuple(v.name for v in folder.volumes if v.info.get(TYPE) == "server")
+def asking(directory: GlusterdDirectory) -> tuple[str, ...]:
+    return tuple(v.name for v in directory.volumes if v.info.get(TYPE) == "server")
 
 
 def set_type(volumes: Sequence[str], value: str) -> None:

@@ -15,7 +15,7 @@ from gd2raft.core.volumes.option_values import truth
 from gd2raft.durable_files import write_durably
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.quotad import ALL_VOLUMES, quotad_overflows, quotad_volfile
-from gd2raft.gluster.glusterd_directory import GlusterdFolder
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.process import installed
 from gd2raft.takeover.journal import TakeoverRefused
@@ -39,11 +39,11 @@ esac
 """
 
 
-def at_risk(folder: GlusterdFolder) -> tuple[str, ...]:
+def at_risk(directory: GlusterdDirectory) -> tuple[str, ...]:
     """Return the volumes that this glusterd's quota daemon serves if it has the bug, else ()."""
     names = [
         volume.name
-        for volume in folder.volumes
+        for volume in directory.volumes
         if truth(volume.info.get(quotas.ON, "off"))
         and STATES.get(volume.info.get("status", "")) is model.VolumeState.STARTED
     ]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
-from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume, Values
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume, Values
 
 NO_ID = "00000000-0000-0000-0000-000000000000"
 REBALANCE = "19"
@@ -53,12 +53,12 @@ def records(old: GlusterdVolume, volume: model.Volume) -> dict[str, model.Record
     return {jobs.job_key(job.id): job, **{jobs.result_key(job.id, p): ended for p in job.peers}}
 
 
-def own_parts(folder: GlusterdFolder) -> dict[str, model.Record]:
-    own = folder.own["UUID"]
+def own_parts(directory: GlusterdDirectory) -> dict[str, model.Record]:
+    own = directory.own["UUID"]
     return {
         jobs.result_key(id_of(volume), own): _progress(volume.node_state)
-        for volume in folder.volumes
-        if id_of(volume) and folder.own_bricks(volume)
+        for volume in directory.volumes
+        if id_of(volume) and directory.own_bricks(volume)
     }
 
 

@@ -16,7 +16,7 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import takeover, workdir
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
-from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume, Values
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume, Values
 from gd2raft.takeover import rebalances
 
 TYPES = {str(number): kind for kind, number in workdir.TYPES.items()}
@@ -25,21 +25,21 @@ OPTIONS_VERSION = "global-option-version"
 
 
 def records(
-    folder: GlusterdFolder, pool_id: str, own_names: Sequence[str], config: Config
+    directory: GlusterdDirectory, pool_id: str, own_names: Sequence[str], config: Config
 ) -> dict[str, model.Record]:
     """Return the records by key, without guard keys. All peers get the ports of `config`."""
-    others = tuple(peer["uuid"] for peer in folder.peers.values())
+    others = tuple(peer["uuid"] for peer in directory.peers.values())
     found: dict[str, model.Record] = {
         model.CLUSTER: model.Cluster(
-            id=pool_id, op_version=folder.op_version, feature_level=FEATURE_LEVEL
+            id=pool_id, op_version=directory.op_version, feature_level=FEATURE_LEVEL
         ),
         takeover.KEY: takeover.Takeover(glusterds=others, unchanged=bool(others)),
     }
-    for peer in peers(folder, own_names, config):
+    for peer in peers(directory, own_names, config):
         found[model.peer_key(peer.id)] = peer
-    if options := {k: v for k, v in folder.options.items() if k != OPTIONS_VERSION}:
+    if options := {k: v for k, v in directory.options.items() if k != OPTIONS_VERSION}:
         found[model.GLOBAL_OPTIONS] = model.GlobalOptions(options=options)
-    for old in folder.volumes:
+    for old in directory.volumes:
         volume = volume_of(old)
         found[model.volume_key(volume.name)] = volume
         found |= rebalances.records(old, volume)
@@ -62,14 +62,16 @@ def state_of(found: Mapping[str, model.Record], order: Sequence[str] = ()) -> Ke
     return state
 
 
-def peers(folder: GlusterdFolder, own_names: Sequence[str], config: Config) -> Iterator[model.Peer]:
+def peers(
+    directory: GlusterdDirectory, own_names: Sequence[str], config: Config
+) -> Iterator[model.Peer]:
     """Yield the peers, this one first, each under the name that it was probed by.
 
     Bricks keep their own host names.
     """
-    named = names_in_bricks(folder)
-    others = {values["uuid"]: probed_names(values) for values in folder.peers.values()}
-    for peer_id, probed in {folder.own["UUID"]: own_names, **others}.items():
+    named = names_in_bricks(directory)
+    others = {values["uuid"]: probed_names(values) for values in directory.peers.values()}
+    for peer_id, probed in {directory.own["UUID"]: own_names, **others}.items():
         name, *more = dict.fromkeys([*probed, *named.get(peer_id, ())])
         yield model.Peer(
             id=peer_id,
@@ -79,7 +81,7 @@ def peers(folder: GlusterdFolder, own_names: Sequence[str], config: Config) -> I
             client_addresses=(join_address(name, config.client_port),),
             other_names=tuple(more),
             op_version_min=model.OP_VERSION_MIN,
-            op_version_max=max(folder.op_version, folder.op_version_max),
+            op_version_max=max(directory.op_version, directory.op_version_max),
         )
 
 
@@ -87,10 +89,10 @@ def probed_names(peer: Values) -> list[str]:
     return [value for key, value in peer.items() if key.startswith("hostname")]
 
 
-def names_in_bricks(folder: GlusterdFolder) -> Mapping[str, Iterable[str]]:
+def names_in_bricks(directory: GlusterdDirectory) -> Mapping[str, Iterable[str]]:
     """Map each peer id to the host names that its bricks use, most frequent first."""
     counts: dict[str, Counter[str]] = {}
-    for volume in folder.volumes:
+    for volume in directory.volumes:
         for brick in _listed(volume):
             counts.setdefault(brick["uuid"], Counter())[brick["hostname"]] += 1
     return {peer: [name for name, _ in names.most_common()] for peer, names in counts.items()}

@@ -67,7 +67,7 @@ class Over(msgspec.Struct, frozen=True):
 def run(config: Config, code: str) -> Over:
     """Take over this peer. `code` is the token from an earlier peer, or "" on the first.
 
-    Raises TakeoverRefused, JournalError, FolderError, ServiceError or CannotIssue.
+    Raises TakeoverRefused, JournalError, DirectoryError, ServiceError or CannotIssue.
     """
     state = config.state
     journal = journals.load(state)
@@ -79,7 +79,7 @@ def run(config: Config, code: str) -> Over:
             journal = _begin(config, journal, code)
         with stopped(state):
             journal = _go_over(config, journal)
-    back.complete_folder(state, journal)  # An `undo` may have been interrupted.
+    back.complete_directory(state, journal)  # An `undo` may have been interrupted.
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
     inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
@@ -116,7 +116,7 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
     if problems := check.problems(facts):
         told = "".join(f"\n{p.message}\n  {p.hint}" for p in problems)
         raise TakeoverRefused(f"this peer can't be taken over yet; nothing was changed.{told}")
-    peers, known = facts.peers or (), facts.folder
+    peers, known = facts.peers or (), facts.directory
     if not code and (over := [peer.name for peer in peers if peer.over]):
         raise TakeoverRefused(
             f"the takeover has already started on {', '.join(over)}: run `gd2 takeover run` "
@@ -153,7 +153,9 @@ def _resume_glusterd(journal: Journal) -> None:
         time.sleep(quorum.POLL_S)
 
 
-def _join(config: Config, journal: Journal, known: glusterd.GlusterdFolder, code: str) -> Journal:
+def _join(
+    config: Config, journal: Journal, known: glusterd.GlusterdDirectory, code: str
+) -> Journal:
     """Fetch the pool's keys. A former member of this pool keeps its log, as it may have voted."""
     state = config.state
     found = records.records(known, journal.pool, journal.own_names, config)

@@ -17,7 +17,7 @@ from gd2raft.config import CLIENT_PORT, FROM_GLUSTERD, PEER_PORT, Config, defaul
 from gd2raft.core.addresses import is_any
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.durable_files import write_durably
-from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.gluster import glusterd_directory
 from gd2raft.takeover import services
 
 PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
@@ -46,7 +46,7 @@ def _number(options: Mapping[str, str], name: str, default: int) -> int:
     try:
         return int(options.get(name, default))
     except ValueError:
-        raise folder.FolderError(
+        raise glusterd_directory.DirectoryError(
             f"{services.VOLFILE}: {name} is {options[name]!r}, but a number is needed; correct "
             "that option, and repeat this command"
         ) from None

@@ -30,7 +30,7 @@ class PeerOwner(msgspec.Struct, frozen=True):
 
 
 def owners(config: Config) -> list[PeerOwner]:
-    """Return the daemon of each peer, this peer first. Raises FolderError or JournalError."""
+    """Return the daemon of each peer, this peer first. Raises DirectoryError or JournalError."""
     journal = journals.load(config.state)
     known = glusterd.read(settings.workdir(settings.read()))
     runs = any(back.daemons(config.state)) and not services.glusterd_runs()

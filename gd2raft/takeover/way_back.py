@@ -20,7 +20,7 @@ from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.features.quota import conf_file as quota_conf
 from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.glusterd_directory import (
-    GlusterdFolder,
+    GlusterdDirectory,
     GlusterdVolume,
     Values,
     parse,
@@ -62,7 +62,7 @@ That changes the checksum, and a glusterd that has dropped them rejects one that
 """
 
 
-def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) -> Files:
+def files(view: model.View, known: GlusterdDirectory, left: Mapping[str, bytes]) -> Files:
     """Return the files to write and remove. The result is empty if nothing has changed.
 
     `left` holds each volume's quota.conf as glusterd left it. Even the order of its entries must be
@@ -94,24 +94,24 @@ def files(view: model.View, known: GlusterdFolder, left: Mapping[str, bytes]) ->
     discarded = NOT_IN_11 if me is not None and me.op_version_max >= GLUSTERFS_11 else ()
     for volume in volumes.values():
         old = before.get(volume.name)
-        folder = f"vols/{volume.name}"
+        directory = f"vols/{volume.name}"
         if old is None or old.info["volume-id"] != volume.id:
-            found[folder] = old = None
+            found[directory] = old = None
         last = latest.volumes.get(volume.id, VolumeVersion(Version(), Version(), {}))
         found |= _volume(view, volume, old, last, discarded) | _quota_sum(volume.name, old, last)
         if old is None or rebalances.id_of(old) != volume.job:
             state = rebalances.node_state(view, volume, known.own["UUID"])
-            found[f"{folder}/node_state.info"] = text_of(state).encode()
+            found[f"{directory}/node_state.info"] = text_of(state).encode()
         there = old.quota if old else b""
         quota = _quota_conf(quotas.limits(view, volume.name), left.get(volume.name, there))
         if volume.options.get(quotas.ON) == "on":
             quota = quota or quota_conf.HEADER
         if quota != there:
-            found[f"{folder}/quota.conf"] = quota
+            found[f"{directory}/quota.conf"] = quota
     return found
 
 
-def versions(known: GlusterdFolder, left: Mapping[str, bytes]) -> Versions:
+def versions(known: GlusterdDirectory, left: Mapping[str, bytes]) -> Versions:
     """Return the version numbers in this peer's directory. For `left`, see `files`."""
     options = dict(known.options)
     number = int(options.pop(OPTIONS_VERSION, "0"))
@@ -141,7 +141,7 @@ def _number(last: Version, content: object) -> int:
     return last.number + (last.digest != _digest(content))
 
 
-def _options(view: model.View, known: GlusterdFolder, last: Version) -> Files:
+def _options(view: model.View, known: GlusterdDirectory, last: Version) -> Files:
     options = dict(view.global_options())
     values = {**options, OPTIONS_VERSION: str(_number(last, options))}
     same = values == {OPTIONS_VERSION: "0", **known.options}
@@ -160,7 +160,7 @@ def _quota_sum(name: str, old: GlusterdVolume | None, last: VolumeVersion) -> Fi
     return {} if values == before else {f"vols/{name}/quota.cksum": text_of(values).encode()}
 
 
-def whole_folder(view: model.View, peer_id: str) -> Files:
+def whole_directory(view: model.View, peer_id: str) -> Files:
     """Return a complete working directory for a peer that never ran glusterd.
 
     The files are the same as on the other peers. If the pool has not recorded data that only their
@@ -170,7 +170,7 @@ def whole_folder(view: model.View, peer_id: str) -> Files:
     Volumes without a brick on this peer are omitted, and glusterd fetches them as after a probe. A
     glusterd that replaces a volume during startup may lose track of its self-heal daemon.
     """
-    nothing = GlusterdFolder(own={"UUID": peer_id}, peers={}, options={}, volumes=())
+    nothing = GlusterdDirectory(own={"UUID": peer_id}, peers={}, options={}, volumes=())
     found = files(view, nothing, {})
     pool = model.read(view.reader, glusterd_versions.KEY, Versions)
     for volume in view.volumes():
@@ -178,12 +178,12 @@ def whole_folder(view: model.View, peer_id: str) -> Files:
             name = f"vols/{volume.name}/info"
             found[name] = text_of({**parse((found[name] or b"").decode()), "version": "0"}).encode()
     foreign = [f"vols/{v.name}" for v in view.volumes() if peer_id not in v.peer_ids()]
-    below = tuple(f"{folder}/" for folder in foreign)
+    below = tuple(f"{directory}/" for directory in foreign)
     return {name: data for name, data in found.items() if not name.startswith(below)}
 
 
 def of_peer(
-    view: model.View, known: GlusterdFolder, left: Mapping[str, bytes], peer_id: str
+    view: model.View, known: GlusterdDirectory, left: Mapping[str, bytes], peer_id: str
 ) -> Files:
     """Return the files for a peer as `files` does, replacing a directory that is obsolete.
 
@@ -194,10 +194,10 @@ def of_peer(
         return files(view, known, left)
     past = ["options", *(f"peers/{name}" for name in known.peers)]
     past += [f"vols/{volume.name}" for volume in known.volumes]
-    return {**dict.fromkeys(past), **whole_folder(view, peer_id)}
+    return {**dict.fromkeys(past), **whole_directory(view, peer_id)}
 
 
-def _peers(view: model.View, known: GlusterdFolder) -> Files:
+def _peers(view: model.View, known: GlusterdDirectory) -> Files:
     """Return the files of the peers that joined, left or changed their name since the takeover."""
     now = {peer.id: peer for peer in view.peers() if peer.id != known.own["UUID"]}
     before = {values["uuid"]: name for name, values in known.peers.items()}
@@ -222,7 +222,7 @@ def _volume(
     number = _number(last.info, now)
     if old is not None and number == last.info.number and essence(volume_of(old)) == now:
         return _renumbered(old, last)
-    folder = f"vols/{volume.name}"
+    directory = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
     handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
     recorded = {k: v for k, v in {**NEW_VOLUME, **(last.unusual or {})}.items() if v is not None}
@@ -235,12 +235,12 @@ def _volume(
         name = _file_of(place)
         bricks[name] = before.get(name) or {"uuid": thin.peer_id or rebalances.NO_ID, **place}
         values |= {"thin_arbiter_count": "1", "ta-brick-0": name}
-    found: Files = {f"{folder}/info": text_of(values).encode()}
+    found: Files = {f"{directory}/info": text_of(values).encode()}
     for name, brick in bricks.items():
         new = {**NEW_BRICK, "real_path": brick["path"], "mount_dir": brick["path"]}
         if (merged := before.get(name, new) | brick) != before.get(name):
-            found[f"{folder}/bricks/{name}"] = text_of(merged).encode()
-    return found | {f"{folder}/bricks/{name}": None for name in before.keys() - bricks.keys()}
+            found[f"{directory}/bricks/{name}"] = text_of(merged).encode()
+    return found | {f"{directory}/bricks/{name}": None for name in before.keys() - bricks.keys()}
 
 
 def essence(volume: model.Volume) -> model.Volume:

@@ -27,7 +27,7 @@ def slow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     program.chmod(0o755)
     monkeypatch.setattr(glfsheal, "PLACES", (str(program),))
     monkeypatch.setattr(glfsheal, "TIMEOUT_S", 1.0)
-    monkeypatch.setattr(glfsheal, "LOG_FOLDER", str(tmp_path))
+    monkeypatch.setattr(glfsheal, "LOG_DIRECTORY", str(tmp_path))
     return SimpleNamespace(rundir=tmp_path, volfile=lambda volume: "")
 
 

@@ -65,7 +65,7 @@ def test_a_certificate_in_the_usual_folder_is_pointed_at(
 ) -> None:
     """GlusterFS has been compiled with another one."""
     files(tmp_path)
-    monkeypatch.setattr(tls_files, "USUAL_FOLDER", str(tmp_path))
+    monkeypatch.setattr(tls_files, "USUAL_DIRECTORY", str(tmp_path))
     looked_for = tls_files._default("pem")
     assert looked_for.endswith("/glusterfs.pem") and not Path(looked_for).exists()
     assert f"ln -s {tmp_path}/glusterfs.pem {looked_for}" in tls_files.trouble({"client.ssl": "on"})

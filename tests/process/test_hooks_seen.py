@@ -38,7 +38,7 @@ def test_where_the_kernel_tells_nothing_a_script_is_seen_by_the_times_of_the_fol
     listed_really, times_really = hooks._listed, hooks.Hooks._times
     monkeypatch.setattr(hooks, "_listed", listed)
     monkeypatch.setattr(hooks.Hooks, "_times", times)
-    monkeypatch.setattr(hooks.FolderWatch, "watch", lambda watch, folders: False)
+    monkeypatch.setattr(hooks.DirectoryWatch, "watch", lambda watch, folders: False)
     monkeypatch.setattr(hooks, "LOOK_EVERY_S", 0.01)
     folder = tmp_path / "hooks"
     post = folder / "1" / "start" / "post"

@@ -18,7 +18,7 @@ from waiting import until
 from bench.rig.sides import wait_for
 from gd2raft.daemon import event_loop
 from gd2raft.gluster.hooks import troubles
-from gd2raft.process.file_watch import FolderWatch
+from gd2raft.process.file_watch import DirectoryWatch
 from gd2raft.process.script_runner import OUTPUT_BYTES_MAX, Scripts
 
 NAME = "start/post"
@@ -250,7 +250,7 @@ def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Sc
 def test_a_new_script_is_seen_at_once(tmp_path: Path) -> None:
     async def scenario() -> None:
         seen = asyncio.Event()
-        watch = FolderWatch(seen.set)
+        watch = DirectoryWatch(seen.set)
         watch.watch([tmp_path, tmp_path / "missing"])
         try:
             (tmp_path / "S10new").write_text("")

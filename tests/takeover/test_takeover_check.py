@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from gd2raft import config
-from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.gluster import glusterd_directory
 from gd2raft.takeover import check, settings
 
 pytestmark = pytest.mark.fast
@@ -31,7 +31,7 @@ def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_pat
     (workdir / "vols/arb/info").write_text("")
     away = check.OtherPeer("id", "peer3", False, check.IN_CLUSTER)
     facts = check.Facts(
-        folder=folder.read(workdir), peers=(away,), geo_replication=("rep_far_copy",)
+        directory=glusterd_directory.read(workdir), peers=(away,), geo_replication=("rep_far_copy",)
     )
     told = {problem.code: problem.message for problem in check.problems(facts)}
     named = {
@@ -53,7 +53,9 @@ def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_pat
 def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> None:
     old, new = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", "auth.allow a"})}
     copies = {check.HERE: old, "peer2": new, "peer3": new}
-    (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
+    (problem,) = check.problems(
+        check.Facts(directory=glusterd_directory.read(RECORDED), peers=(), copies=copies)
+    )
     assert "auth.allow a" in problem.message and "peer2, peer3 is the newest" in problem.hint
 
 
@@ -71,7 +73,7 @@ def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: P
 
 def test_what_differs_from_the_peers_that_are_over_is_named_but_not_the_server_quorum() -> None:
     facts = check.Facts(
-        folder=folder.read(RECORDED),
+        directory=glusterd_directory.read(RECORDED),
         peers=(),
         copies={check.HERE: {"v": frozenset({"cluster.server-quorum-type none", "user.a 8"})}},
         pool_copies={
@@ -86,9 +88,9 @@ def test_what_differs_from_the_peers_that_are_over_is_named_but_not_the_server_q
 
 @pytest.mark.parametrize("pids", [(), (77,)])
 def test_volumes_are_to_be_restarted_only_if_bricks_share_a_process(pids: tuple[int, ...]) -> None:
-    known = folder.read(RECORDED)
+    known = glusterd_directory.read(RECORDED)
     known.options["cluster.brick-multiplex"] = "on"
-    (problem,) = check.problems(check.Facts(folder=known, peers=(), multiplexed=pids))
+    (problem,) = check.problems(check.Facts(directory=known, peers=(), multiplexed=pids))
     assert ("stop and start" in problem.hint) is bool(pids)
 
 
@@ -96,7 +98,7 @@ def test_volumes_are_to_be_restarted_only_if_bricks_share_a_process(pids: tuple[
 def test_what_glusterd_11_forgets_at_a_restart_is_no_difference(shown: str) -> None:
     restarted, older = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", shown})}
     facts = check.Facts(
-        folder=folder.read(RECORDED),
+        directory=glusterd_directory.read(RECORDED),
         peers=(),
         copies={check.HERE: older, "peer2": restarted},
         pool_copies={"peer3": restarted},
@@ -107,17 +109,19 @@ def test_what_glusterd_11_forgets_at_a_restart_is_no_difference(shown: str) -> N
 def test_allow_lists_that_differ_are_mended_by_one_command_that_locks_nobody_out() -> None:
     lists = {check.HERE: "10.*,b,c", "b": "10.*,a,c", "c": "10.*,a,b"}
     copies = {p: {"v": frozenset({"Started", f"auth.allow {hosts}"})} for p, hosts in lists.items()}
-    (problem,) = check.problems(check.Facts(folder=folder.read(RECORDED), peers=(), copies=copies))
+    (problem,) = check.problems(
+        check.Facts(directory=glusterd_directory.read(RECORDED), peers=(), copies=copies)
+    )
     assert "gluster volume set v auth.allow '10.*,a,b,c'\n" in problem.hint
 
 
 def test_a_brick_and_a_quota_daemon_that_do_not_run_are_noted() -> None:
-    known = folder.read(RECORDED)
+    known = glusterd_directory.read(RECORDED)
     started = [volume for volume in known.volumes if volume.name != "stopped"]
     everything = {"gluster/quotad", *(path for v in started for path in known.own_bricks(v))}
 
     def noted(*dead: str) -> dict[str, str]:
-        facts = check.Facts(folder=known, peers=(), running=frozenset(everything - {*dead}))
+        facts = check.Facts(directory=known, peers=(), running=frozenset(everything - {*dead}))
         return {notice.code: notice.message for notice in check.notices(facts)}
 
     assert noted() == {}
@@ -133,20 +137,26 @@ def test_the_owner_of_two_servers_learns_what_each_failure_means(
     over: bool, voter: str, learner: str
 ) -> None:
     other = check.OtherPeer("id", "peer2", True, check.IN_CLUSTER, over)
-    (notice,) = check.notices(check.Facts(folder=folder.read(RECORDED), peers=(other,)))
+    (notice,) = check.notices(
+        check.Facts(directory=glusterd_directory.read(RECORDED), peers=(other,))
+    )
     assert f"If {voter} fails, they are refused" in notice.message
     assert f"`gd2 cluster recover begin` on {learner}" in notice.message
     assert "tie-breaker" in notice.hint
-    assert not list(check.notices(check.Facts(folder=folder.read(RECORDED), peers=(other, other))))
+    assert not list(
+        check.notices(
+            check.Facts(directory=glusterd_directory.read(RECORDED), peers=(other, other))
+        )
+    )
 
 
 def test_a_volume_from_a_snapshot_is_refused_even_if_no_snapshot_is_left(tmp_path: Path) -> None:
     workdir = shutil.copytree(RECORDED, tmp_path / "glusterd")
     info = workdir / "vols/rep/info"
-    values = folder.parse(info.read_text())
+    values = glusterd_directory.parse(info.read_text())
     values["restored_from_snap"] = "0b7c1a52-6f0e-4d0a-9c57-3e1f5d2a8b90"
-    info.write_text(folder.text_of(values))
-    (problem,) = check.problems(check.Facts(folder=folder.read(workdir), peers=()))
+    info.write_text(glusterd_directory.text_of(values))
+    (problem,) = check.problems(check.Facts(directory=glusterd_directory.read(workdir), peers=()))
     assert problem.code == "from-snapshot"
     assert "volume rep was restored or cloned" in problem.message and "reboot" in problem.message
     assert "delete rep" in problem.hint

@@ -12,13 +12,13 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.volumes import jobs
 from gd2raft.features.quota import records as quotas
-from gd2raft.gluster import glusterd_directory as folder
+from gd2raft.gluster import glusterd_directory
 from gd2raft.gluster_cli.peers import names_of
 from gd2raft.takeover import rebalances, records, way_back
 
 pytestmark = pytest.mark.fast
 
-KNOWN = folder.read(Path(__file__).parent / "glusterd")
+KNOWN = glusterd_directory.read(Path(__file__).parent / "glusterd")
 
 
 def all_over() -> dict[str, model.Record]:
@@ -104,17 +104,19 @@ def test_a_peer_that_has_joined_again_goes_back_under_its_new_id(view: model.Vie
     peers = {**KNOWN.peers, "gone": {"uuid": "gone"}}
     stale = msgspec.structs.replace(KNOWN, own={**KNOWN.own, "UUID": "former"}, peers=peers)
     made = way_back.of_peer(view, stale, {}, me)
-    assert folder.parse((made["glusterd.info"] or b"").decode())["UUID"] == me
+    assert glusterd_directory.parse((made["glusterd.info"] or b"").decode())["UUID"] == me
     assert made["peers/gone"] is None
     written = {name for name, data in made.items() if data and name.startswith("peers/")}
     assert written == {f"peers/{name}" for name in KNOWN.peers}
 
 
 def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.View) -> None:
-    nothing = folder.GlusterdFolder(own=KNOWN.own, peers=KNOWN.peers, options={}, volumes=())
+    nothing = glusterd_directory.GlusterdDirectory(
+        own=KNOWN.own, peers=KNOWN.peers, options={}, volumes=()
+    )
     made = way_back.files(view, nothing, {})
     for old in KNOWN.volumes:
-        new = folder.parse((made[f"vols/{old.name}/info"] or b"").decode())
+        new = glusterd_directory.parse((made[f"vols/{old.name}/info"] or b"").decode())
         skip = {"version", "client-op-version", "sub_count", "cluster.server-quorum-type"}
         assert {k: v for k, v in new.items() if k not in skip} == {
             k: v for k, v in old.info.items() if k not in skip
@@ -122,7 +124,7 @@ def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.V
         for name, brick in old.bricks.items():
             text = made[f"vols/{old.name}/bricks/{name}"]
             local = {"listen-port", "brick-fsid"}
-            assert folder.parse((text or b"").decode()) == {
+            assert glusterd_directory.parse((text or b"").decode()) == {
                 k: "0" if k == "listen-port" else v
                 for k, v in brick.items()
                 if k not in local - {"listen-port"}
@@ -189,7 +191,7 @@ def test_glusterd_gets_addresses_as_bricks_read_them_if_its_files_can_hold_them(
 
 def test_a_newcomer_gets_only_the_volumes_that_it_has_bricks_of(view: model.View) -> None:
     for peer in view.peers():
-        files = way_back.whole_folder(view, peer.id)
+        files = way_back.whole_directory(view, peer.id)
         for volume in view.volumes():
             assert (f"vols/{volume.name}/info" in files) == (peer.id in volume.peer_ids())
 
@@ -218,5 +220,5 @@ def test_all_go_back_with_the_same_versions_though_some_glusterds_counted_on(sin
         "vols/arb/quota.cksum": counted.quota_sum,
         "options": later.options,
     }.items():
-        assert first[name] == second.get(name, folder.text_of(values).encode())
+        assert first[name] == second.get(name, glusterd_directory.text_of(values).encode())
     assert (b"\nversion=21\n" in (first["vols/arb/info"] or b"")) is (since == "changed")

@@ -19,10 +19,10 @@ from gd2raft.features.quota.commands.common import OBJECTS, PREFIX, USAGE
 from gd2raft.features.quota.crawl import FOLDER as CRAWLS
 from gd2raft.features.quota.crawl import Note, write_note
 from gd2raft.features.quota.records import Bound, QuotaLimit
-from gd2raft.gluster.glusterd_directory import GlusterdFolder, GlusterdVolume
+from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
 
 
-def records(directory: GlusterdFolder) -> dict[str, model.Record]:
+def records(directory: GlusterdDirectory) -> dict[str, model.Record]:
     """Return the records of all limits by key, omitting directories that no longer exist."""
     found: dict[str, model.Record] = {}
     for volume in directory.volumes:
@@ -41,7 +41,7 @@ def of(volume: GlusterdVolume, bricks: list[Path]) -> list[QuotaLimit]:
     return [limit for limit in found if limit is not None]
 
 
-def counted(state: Path, directory: GlusterdFolder) -> None:
+def counted(state: Path, directory: GlusterdDirectory) -> None:
     """Record that glusterd has crawled this peer's bricks, so that gd2raft does not repeat it."""
     for volume in directory.volumes:
         if volume.info.get(quotas.ON) == "on":

@@ -28,7 +28,7 @@ PLACES = (
     "/usr/lib/glusterfs/glfsheal",
     "/usr/local/libexec/glusterfs/glfsheal",
 )
-LOG_FOLDER = "/var/log/glusterfs"
+LOG_DIRECTORY = "/var/log/glusterfs"
 """The log directory that is compiled into glfsheal."""
 MEND_DISK = "free space on that disk or remount it read-write, or run the command on another peer"
 TIMEOUT_S = 20.0
@@ -95,9 +95,9 @@ async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int |
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
         raise QueryFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
-    if not can_log(f"{LOG_FOLDER}/glfsheal-{volume.name}.log"):
+    if not can_log(f"{LOG_DIRECTORY}/glfsheal-{volume.name}.log"):
         raise QueryFailed(
-            f"glfsheal cannot run because it cannot write its log in {LOG_FOLDER}", MEND_DISK
+            f"glfsheal cannot run because it cannot write its log in {LOG_DIRECTORY}", MEND_DISK
         )
     with _volfile(graph) as volfile:
         return await _run([*by_lines(), program, volume.name, *words, "volfile-path", volfile])

@@ -14,7 +14,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.gluster.machine_notices import unwritable
 
-FOLDER = "/var/run/gluster"
+DIRECTORY = "/var/run/gluster"
 """The compiled-in directory from which a process reads its dump options.
 
 Dumps are written there too, unless server.statedump-path is set.
@@ -32,14 +32,14 @@ async def dump(
     empty.
     """
     sections = [str(s) for s in arguments.get("sections", ())]
-    directory = volume.options.get(PATH_OPTION) or FOLDER
+    directory = volume.options.get(PATH_OPTION) or DIRECTORY
     await asyncio.to_thread(_check, directory)
     dumped = []
     for key in _keys(context, volume, arguments["what"]):
         status = context.processes.status(key)
         if not status.pid:
             continue
-        options = Path(FOLDER) / f"glusterdump.{status.pid}.options"
+        options = Path(DIRECTORY) / f"glusterdump.{status.pid}.options"
         await asyncio.to_thread(_write, options, sections)
         if context.processes.signal(key, signal.SIGUSR1):
             dumped.append({"key": key, "pid": status.pid})
@@ -53,7 +53,7 @@ async def dump(
 def _check(directory: str) -> None:
     """Raise QueryFailed if the directory is unusable, because a failed dump is not reported."""
     other = f"or set the option {PATH_OPTION} to another directory"
-    if directory != FOLDER and not os.path.isdir(directory):
+    if directory != DIRECTORY and not os.path.isdir(directory):
         raise QueryFailed(
             f"the statedump path {directory} is not a directory", f"create it, {other}"
         )
