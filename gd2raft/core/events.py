@@ -24,6 +24,8 @@ KEPT = 2000
 """The number of events that are kept."""
 SLACK = 100
 """How many events beyond KEPT may accumulate before the oldest are deleted."""
+DELETED_AT_ONCE = 4000
+"""About how many events one commit deletes, so that any backlog stays within a commit's limits."""
 NUMBER_MAX = (1 << 14) - 1
 VALUE_CHARS_MAX = 1000
 
@@ -163,7 +165,9 @@ def outdated(found: list[Listed]) -> list[Listed]:
     """
     if len(found) <= KEPT + SLACK:
         return []
-    return [each for each in found if each.place.revision < found[-KEPT].place.revision]
+    first_kept = found[-KEPT].place.revision
+    last_deleted = found[:DELETED_AT_ONCE][-1].place.revision
+    return [each for each in found if each.place.revision < min(first_kept, last_deleted + 1)]
 
 
 def text_of(event: Event) -> str:

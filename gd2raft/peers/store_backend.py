@@ -163,8 +163,14 @@ async def etcd_notices(store: PoolStore) -> list[methods.Notice]:
     """Return health notices about the etcd cluster behind this store."""
     from gd2raft.store.etcd.store import EtcdStore
 
-    full = isinstance(store, EtcdStore) and await store.is_full()
-    return [methods.Notice("ETCD_FULL", "", "etcd's database is full")] if full else []
+    if not isinstance(store, EtcdStore):
+        return []
+    if await store.is_full():
+        return [methods.Notice("ETCD_FULL", "", "etcd's database is full")]
+    if await store.lacks_compaction():
+        what = "etcd's history is not being compacted, so its database will fill up"
+        return [methods.Notice("ETCD_NOT_COMPACTED", "", what)]
+    return []
 
 
 async def forget(store: PoolStore, directory: Path) -> None:

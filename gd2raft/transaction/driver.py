@@ -42,6 +42,7 @@ from gd2raft.transaction.results import unavailable
 LOOK_EVERY_S = 0.5
 UNSEEN_S = 1.0
 """The driver stops waiting for a step when its peer has been offline for this long."""
+PRUNED_AT_ONCE_MAX = 1000
 COMMIT_TIMEOUT_S = 10.0
 UNKNOWN_STEP_TIMEOUT_S = 60.0
 
@@ -148,7 +149,8 @@ class Driver:
             return commit
         if self._results < 0 or self._results > RESULTS_KEPT + 100:
             items = sorted(self._store.list(model.RESULTS), key=lambda item: item[1].created)
-            old = tuple(key for key, _ in items[: max(0, len(items) - RESULTS_KEPT)])
+            surplus = min(max(0, len(items) - RESULTS_KEPT), PRUNED_AT_ONCE_MAX)
+            old = tuple(key for key, _ in items[:surplus])
             self._results = len(items) - len(old) + added
             return Commit(commit.expect, commit.put, (*commit.delete, *old))
         self._results += added

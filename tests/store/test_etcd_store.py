@@ -346,7 +346,10 @@ async def test_a_commit_of_more_keys_than_etcd_takes_is_refused_and_says_which_f
             )
         ).outcome == "done"
         for commit in (
-            Commit(put=tuple(Put(f"j{n}", b"") for n in range(200))),
+            Commit(
+                tuple(Expect(f"j{n}", ABSENT) for n in range(100)),
+                tuple(Put(f"j{n}", b"") for n in range(200)),
+            ),
             Commit(tuple(Expect(f"j{n}", ABSENT) for n in range(200))),
         ):
             with pytest.raises(TooLarge, match="--max-txn-ops"):

@@ -33,6 +33,7 @@ from gd2raft.store.etcd.messages import (
     compare,
     delete,
     look,
+    nested,
     put,
     read,
 )
@@ -43,6 +44,9 @@ ATTEMPT_S = 3.0
 RETRY_S = 0.1
 COMMITS_MAX = 256
 SESSION_TTL_S = 120
+TXN_OPS_DEFAULT = 128
+"""etcd's default for --max-txn-ops."""
+GROUP_OPS = 32
 SEALED = b"sealed"
 """The value of an answer key whose commit was not applied and never will be."""
 
@@ -217,7 +221,7 @@ class Commits:
                 put(mark, number(told), session.lease.id),
                 delete(layout.answer(session.id, 0), layout.answer(session.id, told + 1)),
             ]
-        return {"compare": checks, "success": changes, "failure": looks}
+        return {"compare": checks, "success": grouped(changes, len(looks)), "failure": looks}
 
     def seal(self, session: Session, sequence: int) -> dict[str, Any]:
         """Build a transaction that prevents any copy of the commit from being applied later."""
@@ -344,6 +348,23 @@ class _Attempts:
         return Result("conflict", head.mod_revision if head else 0, moved)
 
 
+def grouped(changes: list[dict[str, Any]], reads: int) -> list[dict[str, Any]]:
+    """Group many changes into nested transactions, so that they fit etcd's default limit.
+
+    etcd adds up the longest list at each level of nesting, and applies everything at one revision.
+    Two levels of groups hold the largest commit. Comparisons and their `reads` cannot be grouped,
+    so a commit with many of them needs a higher limit in any case.
+
+    >>> len(grouped([{}] * 128, 5)), len(grouped([{}] * 129, 5)), len(grouped([{}] * 8196, 5))
+    (128, 5, 9)
+    """
+    if len(changes) <= TXN_OPS_DEFAULT or reads + 2 * GROUP_OPS > TXN_OPS_DEFAULT:
+        return changes
+    while len(changes) > GROUP_OPS:
+        changes = [nested(changes[n : n + GROUP_OPS]) for n in range(0, len(changes), GROUP_OPS)]
+    return changes
+
+
 def first(answer: OneAnswer) -> KeyValue | None:
     return (
         answer.response_range.kvs[0]
@@ -367,6 +388,7 @@ def refused(error: Rejected) -> Exception:
     if NO_SPACE in error.text:
         return StoreFull(
             "etcd's database is full (see etcdctl alarm list). Compact and defragment it, or raise "
-            "its --quota-backend-bytes. Then run: etcdctl alarm disarm"
+            "its --quota-backend-bytes. Then run `etcdctl alarm disarm`. To prevent this, start "
+            "etcd with --auto-compaction-retention=1h"
         )
     return StoreError(f"etcd refused the commit: {error.text}")

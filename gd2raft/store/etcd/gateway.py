@@ -34,6 +34,7 @@ CALLS_MAX = 64
 """Maximum number of concurrent calls. Further calls wait until their deadline."""
 ANSWER_BYTES_MAX = 256 * 1024 * 1024
 """Limits the body of an answer, and each line of a watch."""
+ERROR_BYTES_MAX = 64 * 1024
 HEADERS = {"Content-Type": "application/json", "Accept-Encoding": "identity"}
 
 RANGE, TXN, WATCH = "/v3/kv/range", "/v3/kv/txn", "/v3/watch"
@@ -199,6 +200,9 @@ class Gateway:
                 async with asyncio.timeout(DIAL_TIMEOUT_S + silence_s):
                     request = self._request(number, WATCH, msgspec.json.encode(body))
                     response = await stack.enter_async_context(request)
+                    if response.status != 200:
+                        answer = await response.content.read(ERROR_BYTES_MAX)
+                        raise error_of(answer, response.status)
                 while True:
                     async with asyncio.timeout(silence_s):
                         line = await response.content.readline(max_line_length=ANSWER_BYTES_MAX)
@@ -255,6 +259,11 @@ def error_of(answer: bytes, status: int) -> EtcdError:
     try:
         error = decode(answer, ErrorAnswer)
     except msgspec.MsgspecError:
+        if status == 404:  # Nothing handled the request, so another member may be tried.
+            return NotSent(
+                "HTTP status 404: the endpoint does not serve etcd's JSON gateway. If etcd runs "
+                "with --config-file, add `enable-grpc-gateway: true` to that file and restart etcd"
+            )
         return Lost(
             f"unexpected HTTP status {status}: "
             "check that the endpoint is an etcd with its JSON gateway (3.3 or later)"

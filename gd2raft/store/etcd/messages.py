@@ -133,6 +133,11 @@ def delete(key: bytes, end: bytes = b"") -> dict[str, Any]:
     return {"request_delete_range": {"key": key, "range_end": end} if end else {"key": key}}
 
 
+def nested(operations: list[dict[str, Any]]) -> dict[str, Any]:
+    """Build a request that performs several others as part of the enclosing transaction."""
+    return {"request_txn": {"success": operations}}
+
+
 def look(key: bytes) -> dict[str, Any]:
     """Build a request that reads one key without its value."""
     return {"request_range": {"key": key, "keys_only": True}}

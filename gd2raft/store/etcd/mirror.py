@@ -1,8 +1,12 @@
 """This peer's in-memory copy of the pool's keys, which answers the Store's reads.
 
 The copy is loaded at one revision and then kept up to date by a watch. If the watch breaks, it
-resumes from the next revision at another endpoint. If etcd has compacted that revision in the
-meantime, the copy is reloaded and every reader of earlier changes gets Compacted.
+resumes at another endpoint. If etcd has compacted the copy's revision in the meantime, the copy is
+reloaded and every reader of earlier changes gets Compacted.
+
+A watch starts at the last revision that the copy already has, and skips that revision's events. On
+etcd 3.4, a watch that starts exactly at the compacted revision silently loses that revision's
+deletes (etcd-io/etcd#18089), so it must not start at a revision that the copy still needs.
 
 This module does not depend on commits or sessions.
 """
@@ -192,7 +196,7 @@ class Mirror(Worker):
     async def _watch(self) -> None:
         self._held = []
         parts = self._gateway.watch(
-            self._layout.state, self._layout.state_end, self._seen + 1, silence_s=WATCH_SILENCE_S
+            self._layout.state, self._layout.state_end, self._seen, silence_s=WATCH_SILENCE_S
         )
         async with contextlib.aclosing(parts):
             async for part in parts:
@@ -225,7 +229,7 @@ class Mirror(Worker):
         if part.fragment:
             return
         events, self._held = self._held, []
-        self._apply(events)
+        self._apply([event for event in events if event.kv.mod_revision > self._seen])
         if not part.created:
             self._seen = max(
                 self._seen, part.header.revision if not events else events[-1].kv.mod_revision

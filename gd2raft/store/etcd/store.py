@@ -37,6 +37,8 @@ from gd2raft.tasks import cancel_tasks, loop_time
 
 OUT_OF_RANGE = 11
 """The gRPC code that etcd returns for a compacted revision."""
+HISTORY_REVISIONS_MAX = 250_000
+"""A longer history suggests that nothing compacts etcd. Its default quota holds several times this."""
 
 log = structlog.get_logger("etcd")
 
@@ -198,6 +200,23 @@ class EtcdStore:
         except EtcdError:
             return False
         return any(one.alarm == "NOSPACE" for one in raised.alarms)
+
+    async def lacks_compaction(self) -> bool:
+        """Return whether etcd still keeps very old revisions, or False if it is unreachable.
+
+        The store never compacts etcd itself, because that also discards other programs' history.
+        """
+        old = self.revision - HISTORY_REVISIONS_MAX
+        if old < 1 or not self._answers:
+            return False
+        body = {"key": self._layout.head, "keys_only": True, "revision": old}
+        try:
+            await self._gateway.call(
+                RANGE, body, RangeAnswer, timeout_s=self._settings.health_timeout_s
+            )
+        except EtcdError:  # etcd rejects a read at a compacted revision.
+            return False
+        return True
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
