@@ -84,7 +84,7 @@ CODES = (
         "The etcd database that stores the pool is full. Configuration changes are refused, but "
         "the configuration can still be read.",
         "Compact and defragment etcd, or raise its --quota-backend-bytes. Then run "
-        "`etcdctl alarm disarm`.",
+        "`etcdctl alarm disarm`. To prevent this, start etcd with --auto-compaction-retention=1h.",
         "gd2 cluster status",
     ),
     Code(
@@ -432,6 +432,16 @@ CODES = (
         "gd2 webhook list",
     ),
     Code(
+        "ETCD_NOT_COMPACTED",
+        Severity.WARNING,
+        "The etcd that stores the pool keeps more than 250,000 old revisions. Without compaction "
+        "its database fills up, and configuration changes are then refused. gd2raft does not "
+        "compact etcd, because other programs may need its history.",
+        "Restart etcd's members one at a time with --auto-compaction-retention=1h, or with a "
+        "shorter time if that option is already set.",
+        "gd2 cluster status",
+    ),
+    Code(
         "HEAL_PENDING",
         Severity.INFO,
         "Files are waiting for self-heal. A copy or fragment missed changes while its brick was "
@@ -569,7 +579,7 @@ ASKED_MAX = 50
 ON_REQUEST = frozenset(
     {"HISTORY_DIVERGED", "SINGLE_COPY", "PEER_DETACHED"}
     | {"DISK_FULL", "ETCD_FULL", "PEER_STRANGER", "LOG_LOST", "CLIENT_NO_DAEMON", "JOB_FAILING"}
-    | {"TWO_SERVERS"}
+    | {"ETCD_NOT_COMPACTED", "TWO_SERVERS"}
     | {"PEER_UNREACHABLE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF", "MOUNT_FAILED", "CLOCK_SKEW"}
 )
 """Codes that require querying other peers. A scrape never does that, so metrics omit them."""
