@@ -1,4 +1,4 @@
-"""`python -m bench NAME [options]`: the benchmarks by name.
+"""Runs a benchmark by name: `python -m bench NAME [options]`.
 
 A benchmark is a module with `main(arguments) -> exit code`.
 """
@@ -13,81 +13,87 @@ from types import FrameType
 BENCHMARKS = {
     "commands": (
         "bench.commands.run",
-        "the commands that both have, against the real glusterd: where do we lose?",
+        "Compare the speed of management commands with glusterd.",
     ),
     "volfiles": (
         "bench.volfiles.run",
-        "random volumes, options and commands: volume info and volfiles equal to the real glusterd's",
+        "Compare volume info and volfiles with glusterd after random commands.",
     ),
     "options": (
         "bench.options.run",
-        "values of every option: does the real glusterd take the same, and can a volume be used with them?",
+        "Check that gd2raft accepts the same option values as glusterd, and that they work.",
     ),
     "sim": (
         "bench.simulation.sim",
-        "the store on a simulated clock, network and disk: thousands of lives, and bugs planted to be found",
+        "Test the store with a simulated clock, network and disk, including planted bugs.",
     ),
     "peers": (
         "bench.peers.run",
-        "a pool of many real daemons: forming, cost of commands, spread, deaths (--glusterd: of the real glusterd)",
+        "Measure a large pool of real daemons. With --glusterd, measure glusterd.",
     ),
     "observe": (
         "bench.observe.run",
-        "what an open dashboard and a scrape of every peer every 15 s cost a pool at rest",
+        "Measure what an open dashboard and a scrape every 15 s cost an idle pool.",
     ),
     "tree": (
         "bench.simulation.tree",
-        "10,000 peers, simulated: how a change and the news of a lost peer go through the tree",
+        "Simulate how changes and peer failures propagate among 10,000 peers.",
     ),
     "multiplex": (
         "bench.resources.multiplex",
-        "many bricks: a process for each, or one for all of them (the real glusterd can do both)",
+        "Compare one process per brick with brick multiplexing, using glusterd.",
     ),
     "takeover": (
         "bench.takeover.run",
-        "a cluster of real glusterds goes over to gd2raft and back under clients that write: what differs?",
+        "Migrate a glusterd cluster to gd2raft and back while clients write.",
     ),
     "reboot": (
         "bench.reboot.run",
-        "a rolling reboot under a writing client, beside the real glusterd: errors and the longest write",
+        "Measure client errors and stalls during a rolling reboot, compared with glusterd.",
     ),
     "gluster": (
         "bench.gluster.run",
-        "the stock command `gluster` on the real glusterd and on gd2raft: which answers differ?",
+        "Compare the output of the `gluster` command on glusterd and on gd2raft.",
     ),
-    "commit": ("bench.commit.run", "commits of three daemons with fsync, against etcd"),
-    "commit-path": ("bench.commit.commit_path", "where the time of one commit goes"),
+    "commit": (
+        "bench.commit.run",
+        "Compare commits on three daemons with etcd, both with fsync.",
+    ),
+    "commit-path": (
+        "bench.commit.commit_path",
+        "Break down the time of one commit.",
+    ),
     "growth": (
         "bench.peers.growth",
-        "real daemons among 10 to 10,000 simulated peers: what grows?",
+        "Measure how the load on real daemons grows from 10 to 10,000 simulated peers.",
     ),
     "volumes": (
         "bench.resources.many_volumes",
-        "a pool with 5,000 volumes beside one with a single volume",
+        "Compare a pool of 5,000 volumes with a pool of one volume.",
     ),
     "footprint": (
         "bench.resources.footprint",
-        "memory, start and installed size, beside glusterd and etcd",
+        "Compare memory use, start time and installed size with glusterd and etcd.",
     ),
     "life": (
         "bench.life.run",
-        "a volume with files is grown, balanced, shrunk and repaired under a writer and kill -9 of daemons",
+        "Expand, rebalance, shrink and repair a volume in use while daemons are killed.",
     ),
     "space": (
         "bench.space.run",
-        "volumes by size come, grow and go under kill -9 of daemons: do the records say what the disks say?",
+        "Check that device records match the disks when daemons are killed during provisioning.",
     ),
     "openapi": (
         "bench.openapi.run",
-        "schemathesis on both descriptions of REST: is it what it says?",
+        "Check the REST API against both OpenAPI descriptions with schemathesis.",
     ),
     "fuzz": (
         "bench.fuzz.run",
-        "malformed and oversized input: do the parsers scale linearly, and does a daemon survive?",
+        "Check that parsers scale linearly and daemons survive malformed or oversized input.",
     ),
     "chaos": (
         "bench.chaos.run",
-        "kills, cuts, slow links and broken disks on real daemons under load: is what was promised kept?",
+        "Check the guarantees under crashes, partitions, slow links and disk failures.",
     ),
 }
 
@@ -104,9 +110,9 @@ def main(arguments: list[str]) -> int:
             file=sys.stderr,
         )
         return 2
-    from bench.rig.sides import NotDone  # here: the list above needs no .venv
+    from bench.rig.sides import NotDone  # Imported late, so that listing needs no .venv.
 
-    signal.signal(signal.SIGTERM, _end)  # so that what a benchmark set up is taken down
+    signal.signal(signal.SIGTERM, _end)  # Let the benchmark clean up.
     try:
         return int(importlib.import_module(BENCHMARKS[arguments[0]][0]).main(arguments[1:]))
     except NotDone as error:

@@ -196,7 +196,7 @@ def test_without_root_one_line_says_which_packages_to_install(module, monkeypatc
     )
     assert module.ensure_debian_packages() == ["attr", "glusterfs-server"]
     assert capsys.readouterr().err.splitlines() == [
-        "dev: GlusterFS tests and the demo need more: as root, apt-get install attr glusterfs-server"
+        "dev: GlusterFS tests and the demo need more packages: as root, apt-get install attr glusterfs-server"
     ]
 
 
