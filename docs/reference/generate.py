@@ -163,7 +163,7 @@ def _values(option: Option) -> str:
     if option.type in ("bool", "str") and words:
         return "on, off" if option.type == "bool" else words
     limits = " ".join(
-        f"{word} {value:g}"
+        f"{word} {value:.15g}"
         for word, value in (("from", option.min), ("to", option.max))
         if value is not None
     )

@@ -92,6 +92,21 @@ def test_every_link_between_our_docs_leads_somewhere(path: Path) -> None:
     assert [target for target in targets if not (path.parent / target).exists()] == []
 
 
+@pytest.mark.fast
+def test_every_link_to_a_heading_finds_it() -> None:
+    def anchors(page: Path) -> set[str]:
+        headings = re.findall(r"^#+ (.*)", page.read_text(), re.M)
+        return {re.sub(r"[^\w\- ]", "", text.lower()).replace(" ", "-") for text in headings}
+
+    broken = [
+        f"{page.name}: {target}#{anchor}"
+        for page in (ROOT / "README.md", *DOCS.rglob("*.md"))
+        for target, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#([^)]+)\)", page.read_text())
+        if anchor not in anchors(page.parent / target if target else page)
+    ]
+    assert broken == []
+
+
 # run
 
 
