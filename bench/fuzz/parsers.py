@@ -15,6 +15,8 @@ from typing import Any, NamedTuple, cast
 
 from bench.rig.ours import token
 from gd2raft.commands.create_request import VolumeCreate
+from gd2raft.core import model
+from gd2raft.core.kv import KeyValueState
 from gd2raft.core.monitoring import gluster_events
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes import options
@@ -98,16 +100,24 @@ async def _query(data: bytes) -> None:
     call.timeout_s()
 
 
+def _header(data: bytes) -> str:
+    """Decode a header's value as aiohttp does."""
+    return data.decode(errors="surrogateescape")
+
+
 def _headers(data: bytes) -> None:
-    text = _text(data)
+    text = _header(data)
     hop = proxies.Sender("127.0.0.1", encrypted=False, private=True)
     proxies.sender_of(hop, dict.fromkeys(proxies.PROXY_HEADERS, text), local=True, http_1_0=False)
-    auth.claimed_user(sessions._token(text))
-    sessions.check_same_origin({"Origin": text, "Host": "peer"})
+    with contextlib.suppress(CommandError):
+        sessions.check_same_origin({"Origin": text, "Host": "peer"})
+    api = SimpleNamespace(secret=SECRET.encode, view=lambda: model.View(KeyValueState()))
+    call = SimpleNamespace(api=api, method="GET", headers={"Cookie": text})
+    sessions.authenticate(cast(Any, call))
 
 
 def _bearer(data: bytes) -> None:
-    header = "Bearer " + _text(data)
+    header = "Bearer " + _header(data)
     auth.claimed_user(header)
     with contextlib.suppress(CommandError):
         tokens.authenticate(header, tokens.Keys(), SECRET.encode(), "GET", "/volumes", 0.0)
@@ -204,7 +214,11 @@ PARSERS: Mapping[str, Parser] = {
         _headers,
         (CommandError,),
         HEADER_BYTES,
-        [b"a=b; gd2raft=e30.e30.AA", b'for="[::1]";proto=https, 10.0.0.1', b"https://[::1]:1"],
+        [
+            b"a=b; gd2raft=" + token(SECRET, "GET", "/").encode(),
+            b'for="[::1]";proto=https, 10.0.0.1',
+            b"https://[::1]:1",
+        ],
         TEXT_SHAPES,
     ),
     "token": Parser(

@@ -143,7 +143,7 @@ def _fuzz(daemon: Daemon, options: argparse.Namespace, findings: list[str]) -> d
     if daemon.peak_mb() - before_mb > GROWTH_MB_MAX:
         findings.append(f"memory grew from {before_mb} to {daemon.peak_mb()} MB")
     lines = daemon.log.read_text(errors="replace").split("Traceback (most recent call last)")[1:]
-    findings += [f"a traceback in the log:{text[:3000]}" for text in lines[:5]]
+    findings += [f"a traceback in the log:{text[:3000].splitlines()[0]}" for text in lines[:5]]
     memory = {"peak-mb-before": before_mb, "peak-mb-after": daemon.peak_mb()}
     return {"seed": options.seed, "cases": sent, **memory}
 
@@ -173,6 +173,7 @@ def _leave_unfinished(daemon: Daemon, findings: list[str]) -> None:
         b"POST /ui/session HTTP/1.1\r\nHost: x\r\nContent-Length: 1048576\r\n\r\n" + bytes(10**6),
         b"GET /ping HTTP/1.1\r\n" + b"X-Filler: %b\r\n" % (b"x" * 8000) * 60,
         frame(bytes(1 << 20))[:-1],
+        b"GET /ui/style.css HTTP/1.1\r\nHost: x\r\n\r\n" * 5000,  # The answers are never read.
     ):
         with contextlib.ExitStack() as stack:
             for _ in range(UPLOADS):

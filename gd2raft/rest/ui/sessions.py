@@ -149,7 +149,7 @@ def authenticate(call: Call) -> bool:
         if account is None:
             raise jwt.InvalidIssuerError(name)
         jwt.decode(token, account.secret, algorithms=["HS256"], audience=AUDIENCE, issuer=name)
-    except jwt.PyJWTError:
+    except Exception:  # PyJWT raises many kinds of error on malformed input, as in auth.py.
         raise auth.Unauthorized(
             "the session is over", hint=HINT, fields={"reason": "the session is over"}
         ) from None
