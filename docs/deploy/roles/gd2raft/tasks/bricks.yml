@@ -39,6 +39,6 @@
   check_mode: false
 
 - name: Mount the file system for bricks
-  ansible.builtin.command: mount {{ gd2raft_brick_folder }} # noqa: command-instead-of-module (the mount module is not in ansible-core, which is all that this role requires)
+  ansible.builtin.command: mount {{ gd2raft_brick_folder }} # noqa: command-instead-of-module (ansible-core has no mount module)
   when: gd2raft_findmnt.rc != 0
   changed_when: true

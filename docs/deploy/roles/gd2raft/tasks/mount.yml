@@ -6,5 +6,5 @@
     mode: "0755"
 
 - name: Mount the volume
-  ansible.builtin.command: mount {{ gd2raft_mount.path }} # noqa: command-instead-of-module (the mount module is not in ansible-core, which is all that this role requires)
+  ansible.builtin.command: mount {{ gd2raft_mount.path }} # noqa: command-instead-of-module (ansible-core has no mount module)
   changed_when: true

@@ -4,7 +4,9 @@
 - name: Check that the bundle exists
   ansible.builtin.assert:
     that: gd2raft_bundle is file
-    fail_msg: "gd2raft_bundle is '{{ gd2raft_bundle }}', which is not a file on the control machine. Build a bundle with ./dev bundle, or set gd2raft_bundle to an existing one."
+    fail_msg: >-
+      gd2raft_bundle is '{{ gd2raft_bundle }}', which is not a file on the control machine. Build a bundle with ./dev bundle, or set
+      gd2raft_bundle to an existing one.
     quiet: true
 
 - name: Install the Debian packages that the daemon needs

@@ -12,7 +12,9 @@
   any_errors_fatal: true
   ansible.builtin.assert:
     that: gd2raft_installed is not unreachable
-    fail_msg: "{{ inventory_hostname }} can't be reached, so nothing is removed. Bring it back online, or delete it from the inventory if it is permanently lost."
+    fail_msg: >-
+      {{ inventory_hostname }} can't be reached, so nothing is removed. Bring it back online, or delete it from the inventory if it is
+      permanently lost.
     quiet: true
 
 - name: Find the pool of this peer

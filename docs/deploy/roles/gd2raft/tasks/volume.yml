@@ -4,7 +4,9 @@
 - name: Check that no option value is a YAML boolean
   ansible.builtin.assert:
     that: gd2raft_volume.options | default({}) | dict2items | map(attribute='value') | select('boolean') | length == 0
-    fail_msg: "An option of the volume {{ gd2raft_volume.name }} is a YAML boolean. Write on, off, yes, no, true and false in quotes, so that GlusterFS receives them unchanged."
+    fail_msg: >-
+      An option of the volume {{ gd2raft_volume.name }} is a YAML boolean. Write on, off, yes, no, true and false in quotes, so that
+      GlusterFS receives them unchanged.
     quiet: true
   run_once: true
 
