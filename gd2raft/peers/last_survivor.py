@@ -170,8 +170,9 @@ async def _missing_changes(member: Member) -> tuple[bool, str]:
     if copy.complete_at:
         when = time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(copy.complete_at))
         return True, (
-            f"Acknowledged changes may be missing if {other} kept running after it lost contact. "
-            f"This peer has every change that was acknowledged until {when}."
+            f"Acknowledged changes may be missing if {other} kept running, or was started again, "
+            f"while this peer could not watch it. This peer has every change that was acknowledged "
+            f"until {when}."
         )
     return True, (
         f"Acknowledged changes may be missing. This peer has not been in sync with {other} since "

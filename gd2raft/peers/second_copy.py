@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections.abc import Callable
 from typing import Protocol
 
 from gd2raft.core.pool import feature_levels
 from gd2raft.membership import Membership
+from gd2raft.peers.elapsed import Moment
 from gd2raft.peers.exit_check import refuses_connections
 from gd2raft.replication.feed import Feed
 from gd2raft.replication.follower import Follower
@@ -29,7 +29,9 @@ from gd2raft.tasks import Worker, loop_time, wait_event
 
 CONFIRM_EVERY_S = 1.0
 CONFIRM_S = 5.0
-EXIT_POLL_S = 0.1
+EXIT_POLL_S, WATCH_S = 0.1, 0.5
+CLOCKS_EVERY_S = 0.1
+"""Reading the hardware clock is slow, so a burst of confirmations shares one reading."""
 SINGLE_COPY = "SINGLE_COPY"
 
 
@@ -54,7 +56,8 @@ class SecondCopy(Worker):
         self._wake = asyncio.Event()
         self._synced = 0
         self._confirms = False
-        self._promised_until = 0.0
+        self._promised_at: Moment | None = None  # The voter answers nothing alone for PROMISE_S.
+        self._clocks, self._clocks_due = Moment.now(), 0.0
         self.complete_at = 0.0
         """When this learner last had every answered change, in seconds since the epoch, or 0."""
         self.voter_exited = False
@@ -113,18 +116,19 @@ class SecondCopy(Worker):
             self._confirms = bool(self.other()) and not self._store.is_voter
             if not self._confirms:
                 self._store.write_lazily()
-                self.voter_exited, self.complete_at = False, 0.0
+                self.voter_exited, self.complete_at, self._promised_at = False, 0.0, None
                 await self._wake.wait()
             elif connection is not None:
                 await self._confirm(connection)
                 await wait_event(self._wake, CONFIRM_EVERY_S)
             else:
                 await self.watch_voter()
-                soon = loop_time() < self._promised_until
-                await wait_event(self._wake, EXIT_POLL_S if soon else CONFIRM_EVERY_S)
+                soon = self._promised_at is not None and not self.voter_exited
+                await wait_event(self._wake, EXIT_POLL_S if soon else WATCH_S)
 
     async def _confirm(self, connection: Connection) -> None:
-        self.voter_exited = False
+        if self.voter_exited:
+            self._end_promise()
         with contextlib.suppress(RpcError, TimeoutError, StoreError, StorageError):
             async with asyncio.timeout(CONFIRM_S):
                 index = await self._store.make_durable()
@@ -132,14 +136,34 @@ class SecondCopy(Worker):
                     # Otherwise this peer would not count the entries as committed after a power cut.
                     await asyncio.to_thread(self._sync_commit_index)
                     self._synced = index
-            sent_at, stored = loop_time(), methods.Stored(index)
+            sent_at, stored = self._recent_moment(), methods.Stored(index)
             reply = await connection.call(methods.FOLLOW_STORED, stored, timeout_s=CONFIRM_S)
             if reply.complete:
-                self._promised_until, self.complete_at = sent_at + PROMISE_S, time.time()
+                self._promised_at, self.complete_at = sent_at, sent_at.wall
 
     async def watch_voter(self) -> None:
-        """Update `voter_exited`. Only a refused connection proves that a daemon is not running."""
-        if self.voter_exited or loop_time() < self._promised_until:
-            refused = await refuses_connections(self._member.address_of(self.other()))
-            in_time = self.voter_exited or loop_time() < self._promised_until
-            self.voter_exited = refused and in_time
+        """Update `voter_exited`. Only a refused connection proves that a daemon is not running.
+
+        A daemon that starts makes the same promise as one that confirms, so each refusal renews it.
+        Once the promise has expired, for example while this process was paused, nothing renews it.
+        """
+        if self._promised_at is None:
+            return
+        tried_at = self._recent_moment()
+        refused = await refuses_connections(self._member.address_of(self.other()))
+        if not self._is_promised() or (self.voter_exited and not refused):
+            self._end_promise()
+        elif refused:
+            self.voter_exited, self._promised_at = True, tried_at
+
+    def _is_promised(self) -> bool:
+        return self._promised_at is not None and Moment.now().since(self._promised_at) < PROMISE_S
+
+    def _end_promise(self) -> None:
+        self.voter_exited, self._promised_at = False, None
+
+    def _recent_moment(self) -> Moment:
+        """Return the current moment or an earlier one, which can only shorten a promise."""
+        if loop_time() >= self._clocks_due:
+            self._clocks, self._clocks_due = Moment.now(), loop_time() + CLOCKS_EVERY_S
+        return self._clocks

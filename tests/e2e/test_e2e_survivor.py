@@ -62,6 +62,23 @@ def test_two_peers_both_store_a_change_before_it_is_acknowledged(make_pool: Make
     until(lambda: option(learner, "v", "user.a") == "2", "the learner catches up")
     until(lambda: "SINGLE_COPY" not in findings(voter), "both have every change again")
 
+    # A learner that was paused cannot know whether the voter ran in the meantime.
+    def may_be_missing() -> object:
+        return learner.gd2_done("--json", "cluster", "recover", "show").json[
+            "changes-may-be-missing"
+        ]
+
+    voter.kill(signal.SIGTERM)
+    assert may_be_missing() is False
+    learner.process.send_signal(signal.SIGSTOP)
+    set_option(voter.start().ready(), "v", "user.e", "5")
+    voter.kill(signal.SIGTERM)
+    learner.process.send_signal(signal.SIGCONT)
+    assert may_be_missing() is True
+    voter.start().ready()
+    until(lambda: option(learner, "v", "user.e") == "5", "the learner catches up again")
+    pool.whole()
+
     # The voter is the survivor.
     learner.kill()
     assert begin(voter)["needed"] is False

@@ -15,8 +15,9 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 PROMISE_S = 3.0
-"""After a confirmation the voter answers nothing on its own for this long, unless the learner has
-exited. A learner that sees the voter exit within this time knows that it has every answered commit.
+"""After its start and after each confirmation, the voter answers nothing on its own for this long,
+unless the learner has exited. A learner that sees the voter exit within this time, and from then on
+finds it down at shorter intervals, knows that it has every answered commit.
 """
 STALLED_S = 6.0
 """A learner that is online but confirms nothing for this long is not waited for until it catches
@@ -45,7 +46,7 @@ class Mirror:
         self._now = now
         self._held: deque[_Held] = deque()
         self._timer: asyncio.TimerHandle | None = None
-        self._promised_until = -math.inf
+        self._promised_until = now() + PROMISE_S
         self._must_reach: int | None = None  # by a stalled learner, to be waited for again
 
     @property
