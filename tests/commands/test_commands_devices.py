@@ -324,6 +324,15 @@ def test_a_device_with_bricks_is_not_removed() -> None:
     assert len(devices.all_devices(pool.view())) == 2 and len(spaces(pool)) == 2
 
 
+def test_a_forced_removal_keeps_a_volume_group_that_still_has_bricks() -> None:
+    pool = equipped(provisioner="lvm", extent=4 << 20)
+    removal = {"peer": host(1), "device": "/disk", "force": True}
+    assert pool.plan("device-remove", **removal).after[0][0].kind == "device.drop"
+    volume = pool_after(pool, sized(replica=3))
+    assert pool.do("volume-delete", None, volume=volume.name).outcome == "done"
+    assert not pool.plan("device-remove", **removal).after
+
+
 def test_a_peer_with_devices_is_not_detached_but_by_force() -> None:
     pool = equipped()
     assert refused(pool, "peer-remove", peer=host(2)).code == "has-devices"

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import pytest
 from kit.machine import Loopback
@@ -20,6 +20,7 @@ from kit.waiting import until
 MIB, GIB = 1 << 20, 1 << 30
 WAIT_S = 90.0
 IMAGES = Path("/dev/shm")
+T = TypeVar("T")
 
 assert "User Mode Linux" in Path("/proc/cpuinfo").read_text(), "these tests need their guest"
 
@@ -28,6 +29,11 @@ def sh(script: str) -> str:
     done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True)
     assert done.returncode == 0, f"{script}: {done.stderr}"
     return done.stdout.strip()
+
+
+def eventually(condition: Callable[[], T], what: str) -> T:
+    """Poll rarely, because the daemon and LVM share one slow CPU with the test."""
+    return until(condition, what, WAIT_S, every=0.5)
 
 
 def new_disk(number: int, size: int) -> str:
@@ -41,8 +47,7 @@ def new_disk(number: int, size: int) -> str:
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
     """It is never stopped, because the guest's power is cut."""
     peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
-    peer.altered("import gd2raft.devices.manager as m; m.RETRY_S = 3.0", after_imports=True)
-    until(peer.start().answers, "the daemon answers", WAIT_S)
+    eventually(peer.start().answers, "the daemon answers")
     return peer
 
 
@@ -73,7 +78,7 @@ def findings(peer: Peer) -> dict[str, str]:
 
 
 def finding(peer: Peer, code: str) -> str:
-    return until(lambda: findings(peer).get(code, ""), f"health reports {code}", WAIT_S)
+    return eventually(lambda: findings(peer).get(code, ""), f"health reports {code}")
 
 
 def brick_of(peer: Peer, volume: str) -> Any:
@@ -124,7 +129,7 @@ def test_thin_pools_are_trimmed_and_watched_and_snapshots_outlive_their_volume(p
     )
     assert used_percent() > 20
     peer.must("POST", f"{url}/resync")
-    until(lambda: "a brick was trimmed" in peer.log.read_text(), "the brick is trimmed", WAIT_S)
+    eventually(lambda: "a brick was trimmed" in peer.log.read_text(), "the brick is trimmed")
     assert used_percent() < 10
 
     occupy("held", 800 * MIB)
@@ -136,12 +141,12 @@ def test_thin_pools_are_trimmed_and_watched_and_snapshots_outlive_their_volume(p
     assert "did not create (classic)" in peer.call("DELETE", "/v1/volumes/thin").message
     assert not peer.volumes()
     sh(f"lvremove -f {group}/classic")
-    until(lambda: "(mine)" in finding(peer, "SPACE_NOT_FREED"), "the pool is kept", WAIT_S)
+    eventually(lambda: "(mine)" in finding(peer, "SPACE_NOT_FREED"), "the pool is kept")
     read = f"mount -o ro,nouuid /dev/{group}/mine /mnt; cat /mnt/file; umount /mnt"
     assert sh(read) == "precious" and peer.get(url)["size"]["used"] >= GIB
 
     sh(f"lvremove -f {group}/mine")
-    until(lambda: not peer.get(url)["bricks"], "the space is freed", WAIT_S)
+    eventually(lambda: not peer.get(url)["bricks"], "the space is freed")
     free = int(sh(f"vgs --noheadings --units b --nosuffix -o vg_free {group}"))
     assert peer.get(url)["size"]["free"] == free
 
@@ -157,16 +162,16 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
     bricks = [brick_of(peer, name)["pid"] for name in ("good", "bad")]
     peer.kill()
     sh(f"kill -9 {bricks[0]} {bricks[1]}")
-    until(lambda: not any(os.path.exists(f"/proc/{pid}/cwd") for pid in bricks), "bricks exit")
+    eventually(lambda: not any(os.path.exists(f"/proc/{pid}/cwd") for pid in bricks), "bricks exit")
     sh(f"umount {good_mount} {mount}; vgchange -an {good_group}")
     sh(f"dmsetup suspend {group}-brick_{mount.name}")
 
-    until(peer.start().answers, "the daemon answers", WAIT_S)
-    until(lambda: brick_of(peer, "good")["online"], "the good brick starts", WAIT_S)
+    eventually(peer.start().answers, "the daemon answers")
+    eventually(lambda: brick_of(peer, "good")["online"], "the good brick starts")
     assert f"volume bad on device {bad}" in finding(peer, "BRICK_NOT_MOUNTED")
     assert "volume bad" in finding(peer, "BRICK_OFFLINE")
     sh(f"dmsetup resume {group}-brick_{mount.name}")
-    until(lambda: brick_of(peer, "bad")["online"], "the other brick starts", WAIT_S)
+    eventually(lambda: brick_of(peer, "bad")["online"], "the other brick starts")
 
     peer.must("POST", "/v1/volumes/bad/stop")
     sh(f"umount {mount}; vgchange -an {group}; losetup -d {bad}")
@@ -177,5 +182,5 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
     assert bad in finding(peer, "DEVICE_MISSING")
 
     sh(f"losetup /dev/loop6 {IMAGES}/5")
-    until(lambda: not peer.get(url)["bricks"], "the space is freed", WAIT_S)
+    eventually(lambda: not peer.get(url)["bricks"], "the space is freed")
     assert sh(f"lvs --noheadings {group}") == ""
