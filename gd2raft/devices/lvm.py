@@ -81,8 +81,9 @@ class Lvm:
         """Remove the brick's volume and pool, except for what other logical volumes depend on."""
         await mounts.unmount(part.mount)
         volumes = await lvm_report.volumes([part.device])
-        if not volumes:  # The group is either empty or absent.
-            await _present(part.device, part.device_path)
+        # LVM also lists nothing for a missing disk, and that disk may have returned since.
+        if not volumes and (await _present(part.device, part.device_path))[0].lv_count:
+            raise DeviceAway(f"the disk of device {part.device_path} was missing a moment ago")
         for name in (command_lines.thin_volume(part), command_lines.thin_pool(part)):
             if dependents := [volume.lv_name for volume in volumes if volume.depends_on(name)]:
                 raise _in_use(part, name, dependents)

@@ -47,6 +47,7 @@ def new_disk(number: int, size: int) -> str:
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
     """It is never stopped, because the guest's power is cut."""
     peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
+    peer.altered("import gd2raft.devices.manager as m; m.RETRY_S = 2.0", after_imports=True)
     eventually(peer.start().answers, "the daemon answers")
     return peer
 
@@ -164,11 +165,13 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
     sh(f"kill -9 {bricks[0]} {bricks[1]}")
     eventually(lambda: not any(os.path.exists(f"/proc/{pid}/cwd") for pid in bricks), "bricks exit")
     sh(f"umount {good_mount} {mount}; vgchange -an {good_group}")
-    sh(f"dmsetup suspend {group}-brick_{mount.name}")
+    # Without --nolockfs, the mount would fail instead of hanging.
+    sh(f"dmsetup suspend --nolockfs {group}-brick_{mount.name}")
 
     eventually(peer.start().answers, "the daemon answers")
     eventually(lambda: brick_of(peer, "good")["online"], "the good brick starts")
-    assert f"volume bad on device {bad}" in finding(peer, "BRICK_NOT_MOUNTED")
+    hanging = finding(peer, "BRICK_NOT_MOUNTED")
+    assert f"volume bad on device {bad}" in hanging and "failed with" not in hanging
     assert "volume bad" in finding(peer, "BRICK_OFFLINE")
     sh(f"dmsetup resume {group}-brick_{mount.name}")
     eventually(lambda: brick_of(peer, "bad")["online"], "the other brick starts")

@@ -90,6 +90,22 @@ def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
 
 
 @pytest.mark.fast
+def test_a_disk_that_returns_between_two_queries_does_not_count_as_empty(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def while_missing(devices: list[str]) -> list[lvm_report.Volume]:
+        return []
+
+    async def after_its_return(devices: list[str]) -> list[lvm_report.Disk]:
+        return [lvm_report.Disk("/dev/sdb", f"vg_{DEVICE}", 4 * GIB, 4 * MIB, lv_count=2)]
+
+    monkeypatch.setattr(lvm_report, "volumes", while_missing)
+    monkeypatch.setattr(lvm_report, "disks", after_its_return)
+    with pytest.raises(DeviceAway):
+        asyncio.run(Lvm().unmake(LVM))
+
+
+@pytest.mark.fast
 def test_a_disk_must_be_one(tmp_path: Path) -> None:
     with pytest.raises(ProvisionFailed, match="is a directory, not a block device") as caught:
         check_disk(str(tmp_path))
