@@ -20,6 +20,7 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring.conditions import stored
 from gd2raft.core.volumes import heal_sources
 from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
@@ -77,13 +78,35 @@ async def _behind(
     marks = partial(marks_on, context, list({b.peer_id for b in subvol.bricks}), volume, number)
     found = await marks()
     if subvol.type is model.SubvolumeType.REPLICATE:
-        return heal_sources.replicas_behind(subvol, leaving, found), found
+        doubted = _doubts(context.view(), subvol)
+        return heal_sources.replicas_behind(subvol, leaving, found, doubted), found
     gfids = list({gfid for one in found.values() for gfid in one.versions})
     now = await marks(gfids=gfids)
     if confirm and heal_sources.fragments_behind(subvol, leaving, found, now):
         await asyncio.sleep(IN_FLIGHT_S)
         now = await marks(gfids=gfids)
     return heal_sources.fragments_behind(subvol, leaving, found, now), now
+
+
+def _doubts(view: model.View, subvol: model.Subvolume) -> dict[str, str]:
+    """Return by brick id why the pool's state suggests that a replica has missed writes."""
+    if subvol.type is not model.SubvolumeType.REPLICATE:
+        return {}
+    sources = {
+        condition.brick
+        for peer_id in {brick.peer_id for brick in subvol.bricks}
+        for condition in stored(view, peer_id).found
+        if condition.code == "HEAL_PENDING"
+    } & {brick.id for brick in subvol.bricks}
+    doubts = {}
+    for brick in subvol.bricks:
+        peer = view.peer(brick.peer_id)
+        # The record of a maintenance stays until the peer's bricks have been seen healed.
+        if peer and peer.maintenance and not peer.maintenance.keep_bricks:
+            doubts[brick.id] = "was stopped for maintenance and has not been seen healed since"
+        elif sources and brick.id not in sources:
+            doubts[brick.id] = "was still waiting for self-heal at the last report"
+    return doubts
 
 
 def _refusal(
@@ -118,9 +141,12 @@ def _refusal(
         else f"with all bricks online, run `gd2 volume heal {name}` and repeat this command when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
+    doubts = _doubts(view, subvol)
+    unconfirmed = heal_sources.unconfirmed(subvol, found, doubts)
+    reasons = "".join(f"; {named(b)} {doubts[b.id]}" for b in behind if b.id in unconfirmed)
     return StepFailed(
         f"volume {name} still needs {', '.join(map(named, leaving))}, because some of that data "
-        f"may be missing on {', '.join(map(named, behind))}",
+        f"may be missing on {', '.join(map(named, behind))}{reasons}",
         hint=f"{'; '.join(first)}. If the disk has failed permanently, the data that only it had "
         "is lost. To accept that, " + _without_it(name, subvol, with_peer=with_peer),
     )

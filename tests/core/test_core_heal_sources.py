@@ -30,6 +30,23 @@ def test_one_whole_replica_has_to_stay(found: Found, behind: str) -> None:
     assert [b.id for b in replicas_behind(subvol, ["a"], found)] == list(behind)
 
 
+@pytest.mark.parametrize(
+    ("found", "doubted", "behind"),
+    [
+        ({"b": Marks()}, "b", "bc"),
+        ({"a": Marks(lost=True), "b": Marks(), "c": Marks()}, "bc", "bc"),
+        ({"b": Marks(), "c": Marks()}, "b", ""),
+        ({"a": Marks(), "b": Marks()}, "b", ""),
+        ({"a": Marks(), "b": Marks(), "c": Marks()}, "abc", ""),
+    ],
+)
+def test_a_replica_that_was_out_of_service_needs_a_witness(
+    found: Found, doubted: str, behind: str
+) -> None:
+    subvol = Subvolume(type=SubvolumeType.REPLICATE, bricks=BRICKS, replica_count=3)
+    assert [b.id for b in replicas_behind(subvol, ["a"], found, set(doubted))] == list(behind)
+
+
 def versions(digits: str) -> Found:
     return {
         name: Marks(versions={} if digit == "-" else {"file": (int(digit), 0)})

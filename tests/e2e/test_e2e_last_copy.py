@@ -6,6 +6,7 @@ import os
 import shutil
 
 import pytest
+from kit.backups import findings, power_off
 from kit.network import reaches_all
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
@@ -111,3 +112,39 @@ def test_a_forced_peer_replace_neither_drops_nor_overrules_the_last_whole_copy(
         return (behind / "new").read_text() == "new"
 
     until(healed, "the other copy is as the one that was kept", every=0.5)
+
+
+@pytest.mark.parametrize("maintenance", [True, False])
+def test_a_copy_that_is_known_to_have_missed_writes_does_not_silently_become_the_only_one(
+    make_pool: MakePool, maintenance: bool
+) -> None:
+    pool = make_pool(2)
+    lost, survivor = pool.peers
+    survivor.altered(
+        "import gd2raft.steps.brick_redundant as step; step.HEAL_S = 0", after_imports=True
+    )
+    pool.start().form()
+    pool.made("v", replica=2, options=NO_SPINNING)
+    mount = pool.mount("v")
+    reaches_all(mount.path, "old", [peer.brick_folder("v") for peer in pool.peers])
+    if maintenance:
+        lost.gd2_done("peer", "maintenance", survivor.address, "enter", "--wait")
+    else:
+        volume(lost, "heal v disable")
+        power_off(survivor)
+    (mount.path / "new").write_text("new")
+    mount.detach()
+    if not maintenance:
+        survivor.start().ready()
+        pool.whole()
+        until(lambda: "HEAL_PENDING" in findings(survivor), "the survivor knows of the heal")
+    power_off(lost)
+    survivor.gd2_done("cluster", "recover", "begin")
+    if maintenance:
+        survivor.gd2_done("peer", "maintenance", survivor.address, "exit")
+
+    remove = f"remove-brick v replica 1 {lost.brick('v')} force"
+    refusal = refused(survivor, remove)
+    assert ("stopped for maintenance" if maintenance else "waiting for self-heal") in refusal
+    assert "add accept-loss" in refusal
+    volume(survivor, f"{remove} accept-loss")

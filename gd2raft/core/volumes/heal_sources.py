@@ -7,7 +7,7 @@ compared with the versions that the other bricks had a moment earlier.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 import msgspec
 
@@ -42,16 +42,31 @@ def is_lost(brick: Brick, found: Found) -> bool:
     return brick.id in found and found[brick.id].lost
 
 
-def replicas_behind(subvol: Subvolume, leaving: Sequence[str], found: Found) -> list[Brick]:
+def replicas_behind(
+    subvol: Subvolume, leaving: Sequence[str], found: Found, doubted: Collection[str] = ()
+) -> list[Brick]:
     """Return the remaining replicas if none is known to be complete, and otherwise nothing.
 
     Files are not compared individually, because a mark on a directory covers everything below it.
+    `doubted` has the ids of the bricks that may have missed writes. Such a brick has no record of
+    that, so it counts as complete only if the marks of the other bricks can be read.
     """
     kept = staying(subvol, leaving)
     witnesses = [found[b.id] for b in subvol.bricks if b not in kept and b.id in found]
     pending = {brick for marks in witnesses for brick in marks.pending}
     whole = {brick for brick, marks in found.items() if not marks.lost} - pending
+    whole -= unconfirmed(subvol, found, doubted)
     return [] if any(b.id in whole and not b.reset for b in kept) else kept
+
+
+def unconfirmed(subvol: Subvolume, found: Found, doubted: Collection[str]) -> set[str]:
+    """Return the `doubted` bricks if no brick that would know what they missed can be read."""
+    readable = [b for b in subvol.bricks if b.id in found and not found[b.id].lost]
+    if len(readable) == len(subvol.bricks) or any(
+        b.id not in doubted and not b.reset for b in readable
+    ):
+        return set()
+    return {b.id for b in readable if b.id in doubted}
 
 
 def fragments_behind(
