@@ -101,12 +101,20 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
     ]
     more = len(findings) - FINDINGS_SHOWN_MAX
     lines = [
-        f"{paint('bad', f'not healthy, {len(findings)} found')}: {count}",
+        f"{paint('bad', f'not healthy, {tally(findings)} found')}: {count}",
         "",
         table(["Code", "What", "Since"], rows, paint),
     ]
     lines += [f"... and {more} more (--json shows all)"] if more > 0 else []
     return "\n".join([*lines, *quiet, "", "What to do:", *advice(findings)])
+
+
+def tally(findings: list[dict[str, Any]]) -> str:
+    """Count notices separately, because they do not make the pool unhealthy."""
+    notices = sum(f["severity"] == "info" for f in findings)
+    if not notices:
+        return str(len(findings))
+    return f"{counted(len(findings) - notices, 'problem')} and {counted(notices, 'notice')}"
 
 
 def advice(findings: list[dict[str, Any]]) -> Iterator[str]:

@@ -65,6 +65,14 @@ def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
     assert not gd2("health", "--json", peers=peer).err
 
 
+def test_an_unhealthy_pool_counts_problems_and_notices_separately(gd2, peer):
+    found = [finding("DISK_FULL", "node1"), finding("PLAIN_HTTP", "it is open", severity="info")]
+    peer.answers["GET /v1/health"] = (200, health_of(*found))
+    told = gd2("health", peers=peer)
+    assert told.out.startswith("not healthy, 1 problem and 1 notice found:")
+    assert re.search(r"^PLAIN_HTTP +it is open", told.out, re.MULTILINE)
+
+
 def test_check_tells_it_by_the_exit_code(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(finding("DISK_FULL", "node1")))
     assert gd2("health", "--check", peers=peer).code == 1
