@@ -134,9 +134,11 @@ class HealthNotices:
             methods.Notice(LOG_LOST, peer_id, cut(self._lost_text(peer_id, lost)))
             for peer_id, lost in sorted(self._lost.items())
         ]
+        missing = self._member.missing()  # A peer may have been replaced since the last check.
         found += [
             methods.Notice(PEER_STRANGER, peer_id, cut(text))
             for peer_id, text in sorted(self._other_services.items())
+            if peer_id in missing
         ]
         return found[:NOTICES_MAX]
 

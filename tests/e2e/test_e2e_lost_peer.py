@@ -119,6 +119,7 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
     )
     command = told[0].partition("gd2 peer replace ")[2].split()
     others[0].gd2_done("peer", "replace", *command)
+    assert "PEER_STRANGER" not in others[0].gd2_done("health").out
     pool.whole()
     until(
         lambda: others[1].gd2_done("--json", "health").json["healthy"],

@@ -73,6 +73,7 @@ def test_a_fresh_daemon_at_the_address_of_a_missed_peer_is_told_with_the_command
     assert peer == "b" and "a fresh daemon of another pool (peer x, pool another)" in what
     assert what.endswith("gd2 peer replace node2 host2:24008")
     scene.missing = {}
+    assert scene.health_notices.notices() == [], "the advice ends before the next check"
     assert scene.look() == []
 
 
