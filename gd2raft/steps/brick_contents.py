@@ -17,19 +17,26 @@ HISTORY = ("trusted.afr.", "trusted.ec.", "trusted.glusterfs.dht", "trusted.glus
 """Prefixes of the attributes that describe a brick's place in its former set and volume."""
 
 
-def check_empty(path: str, *, strict: bool) -> None:
-    """Raise StepFailed if the directory has files. With `strict`, GlusterFS's own also count."""
+def check_empty(path: str, *, strict: bool, reset: bool = False) -> None:
+    """Raise StepFailed if the directory has files. With `strict`, GlusterFS's own also count.
+
+    `reset` means that reset-brick is bringing the brick back, and could keep its data instead.
+    """
     with explained(path):
         found = user_entry(path) or _leftover(path)
         if strict and not found:
             found = next((name for name in _names(path) if name != "lost+found"), "")
     if found:
+        other = (
+            "; if the brick still has its own data, use commit force"
+            if reset
+            else ", or specify another directory"
+        )
         raise _not_empty(
             path,
             found,
             "self-heal would trust its contents",
-            "empty it, including hidden files, or specify another directory; to bring back a reset "
-            "brick that still has its own data, use commit force",
+            f"move the directory away or empty it, including hidden files{other}",
         )
 
 

@@ -57,6 +57,7 @@ class Known(msgspec.Struct, frozen=True):
     fresh: bool
     devices: list[str] = []
     joining: bool = False
+    reset: bool = False
 
 
 async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
@@ -69,6 +70,7 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
         elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
+        reset=not arguments.keep and (context.peer_id, arguments.path) in in_use,
         devices=[device.path for device in devices.of_peer(view, context.peer_id)],
     )
     return await in_thread(_prepare, context, arguments, known)
@@ -94,7 +96,7 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
     if arguments.keep and os.path.isdir(path) and brick_paths.volume_id_of(path) == ours:
         empty = False
     if empty:
-        brick_contents.check_empty(path, strict=not arguments.force)
+        brick_contents.check_empty(path, strict=not arguments.force, reset=known.reset)
     elif joining:
         brick_contents.check_no_former_files(path)
     brick_paths.check_place(
