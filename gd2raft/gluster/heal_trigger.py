@@ -15,9 +15,8 @@ import asyncio
 import structlog
 
 from gd2raft.core import model
-from gd2raft.gluster.diagnostics.self_heal import indexed
 from gd2raft.membership import Membership
-from gd2raft.process import ProcessManager
+from gd2raft.process import ProcessManager, heal_index
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 
@@ -68,7 +67,7 @@ class HealTrigger:
         for brick in volume.bricks():
             if brick.peer_id == self._membership.peer_id:
                 try:
-                    total += indexed(brick.path)
+                    total += heal_index.count(volume, brick)
                 except OSError:
                     continue  # A lost disk has nothing to heal from.
         return total

@@ -15,7 +15,8 @@ import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.process import heal_index
 from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
@@ -36,7 +37,7 @@ class WatchedBrick(NamedTuple):
     `online` matters because the index exists only after the brick has run. `lists_writes` is true
     if the index also lists files that are merely being written, as in a complete dispersed
     subvolume. `reported` holds the gfids of the volume's files that were reported as being in
-    split-brain.
+    split-brain. `members` names the bricks of its set, as `heal_index.members_of` returns them.
     """
 
     path: str
@@ -44,6 +45,7 @@ class WatchedBrick(NamedTuple):
     options: Mapping[str, str]
     online: bool
     lists_writes: bool
+    members: frozenset[str]
     reported: frozenset[str] = frozenset()
 
 
@@ -73,7 +75,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     comparable = 0 < len(before.due) < INDEX_READ_MAX  # No names are known after a restart.
     same_heal = before.heals and not (brick.lists_writes and comparable)
     due = {}
-    for name in _index_of(brick.path):
+    for name in _index_of(brick):
         if same_heal or before.due.get(name) == HEALING:
             due[name] = HEALING
         elif not brick.lists_writes:
@@ -82,7 +84,11 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
             due[name] = HEALING
         else:  # A file enters the index before the write changes its ctime.
             due[name] = max(now + left_s, before.due.get(name, now + LOCK_S))
-    split = any(os.path.lexists(f"{brick.path}/{INDEX}/{gfid}") for gfid in brick.reported)
+    split = bool(due) and any(
+        os.path.lexists(f"{brick.path}/{INDEX}/{gfid}")
+        and not heal_index.is_obsolete(brick.path, gfid, brick.members)
+        for gfid in brick.reported
+    )
     return Disk(percent, any(at <= now for at in due.values()), due, split)
 
 
@@ -112,11 +118,9 @@ def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
     return 0.0
 
 
-def _index_of(path: str) -> list[str]:
+def _index_of(brick: WatchedBrick) -> list[str]:
     """Return the first gfids in the brick's index of changes that other bricks have missed."""
     try:
-        with os.scandir(f"{path}/{INDEX}") as entries:
-            names = (entry.name for entry in entries if is_entry(entry.name))
-            return list(itertools.islice(names, INDEX_READ_MAX))
+        return list(itertools.islice(heal_index.pending(brick.path, brick.members), INDEX_READ_MAX))
     except OSError:
         return []

@@ -21,7 +21,7 @@ from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
-from gd2raft.process import ProcessManager
+from gd2raft.process import ProcessManager, heal_index
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
 SHARE_MAX = 0.05
@@ -209,4 +209,7 @@ class LocalWatch:
             if brick in subvol.bricks
         )
         online = self._processes.status(brick.path).online
-        return WatchedBrick(brick.path, volume.name, volume.options, online, lists_writes, reported)
+        members = heal_index.members_of(volume, brick)
+        return WatchedBrick(
+            brick.path, volume.name, volume.options, online, lists_writes, members, reported
+        )

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from pathlib import Path
 
 from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
@@ -18,7 +17,9 @@ from gd2raft.commands.step_kinds import (
     LeaveBrick,
     StopJob,
 )
-from gd2raft.steps.replica_mark import listed
+from gd2raft.core import model
+from gd2raft.process import heal_index
+from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEALED_S, HEALED_POLL_S = 4.0, 0.5
@@ -63,9 +64,13 @@ async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
     Self-heal first gets HEALED_S seconds to remove entries that are already healed.
     """
     deadline = asyncio.get_running_loop().time() + HEALED_S
-    while waiting := await asyncio.to_thread(listed, Path(arguments.path)):
-        volume = context.view().volume(arguments.volume)
-        if volume is not None and volume.kind == "disperse":  # Its index also lists files in use.
+    volume = context.view().volume(arguments.volume)
+    assert volume is not None, "the volume is locked"
+    brick = next(
+        b for b in volume.bricks() if (b.peer_id, b.path) == (context.peer_id, arguments.path)
+    )
+    while waiting := await asyncio.to_thread(_listed, volume, brick):
+        if volume.kind == "disperse":  # Its index also lists files in use.
             return await context.pending_heals(volume)
         if asyncio.get_running_loop().time() > deadline:
             break
@@ -73,6 +78,13 @@ async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
             await context.heal(arguments.volume)
         await asyncio.sleep(HEALED_POLL_S)
     return waiting
+
+
+def _listed(volume: model.Volume, brick: model.Brick) -> int:
+    """Return the number of files that another copy lacks, or lacked until a moment ago."""
+    with explained(brick.path), contextlib.suppress(FileNotFoundError):
+        return heal_index.count(volume, brick)
+    return 0
 
 
 async def leave(context: StepContext, arguments: LeaveBrick) -> Facts:

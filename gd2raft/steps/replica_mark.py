@@ -14,7 +14,6 @@ from __future__ import annotations
 import asyncio
 import os
 import uuid
-from pathlib import Path
 
 from gd2raft.commands.step_kinds import (
     FILL_REPLICA,
@@ -24,8 +23,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
 )
 from gd2raft.gluster import pending_marks
-from gd2raft.gluster.diagnostics.self_heal import indexed
-from gd2raft.steps.brick_paths import explain, explained, volume_id_of
+from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
@@ -101,19 +99,6 @@ def _begun(arguments: MarkReplica) -> bool:
 def _mark(arguments: MarkReplica) -> None:
     with explained(arguments.path):
         pending_marks.mark(arguments.path, arguments.clients)
-
-
-def listed(brick: Path) -> int:
-    """Return the number of entries in the brick's self-heal index.
-
-    These are files that another copy lacks, or lacked until a moment ago.
-    """
-    try:
-        return indexed(str(brick))
-    except FileNotFoundError:
-        return 0
-    except OSError as error:
-        raise explain(str(brick), error) from error
 
 
 def _unmark(arguments: MarkReplica, volume_id: bytes) -> None:

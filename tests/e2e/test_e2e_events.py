@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
 import socket
 import threading
 import time
@@ -356,6 +357,12 @@ def test_a_daemons_restart_neither_ends_nor_renews_what_is_wrong(make_pool: Make
         (peer.machine.seen(disk) / "filler").write_bytes(bytes(37 << 20))
         pool.start().made("v", peers=(0, 0))
         assert peer.get("/v1/volumes/v/status")["size"]["capacity"] == 40 << 20, "one disk"
+        peer.must("POST", "/v1/volumes/v/stop")
+        peer.must("DELETE", "/v1/volumes/v")
+        for name in ("v", "v-1"):
+            shutil.rmtree(peer.machine.seen(peer.brick_folder(name)))
+        pool.made("v", peers=(0, 0), replica=2)  # Only a replica can have pending heals.
+        peer.gd2_done("volume", "heal", "v", "disable")
         pids, gone = pool.online("v"), peer.machine.seen(peer.brick_folder("v-1"))
         until(lambda: len(since()) == 2, "both bricks are full")
         gone.rename(gone.with_name("gone"))

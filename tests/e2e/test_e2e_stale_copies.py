@@ -12,7 +12,7 @@ from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import until
 from test_e2e_repair import kill_machine
 
-from gd2raft.gluster.diagnostics.self_heal import indexed
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -77,7 +77,9 @@ def refused(peer: Peer, line: str, words: str) -> None:
 
 def is_healed(pool: Pool, name: str) -> bool:
     pool[0].gd2("volume", "heal", name)
-    return not any(indexed(str(peer.brick_folder(name))) for peer in pool.peers)
+    return not any(
+        is_entry(e.name) for p in pool.peers for e in (p.brick_folder(name) / INDEX).iterdir()
+    )
 
 
 def test_a_former_brick_joins_no_set_until_it_is_emptied(pool: Pool) -> None:
@@ -88,6 +90,7 @@ def test_a_former_brick_joins_no_set_until_it_is_emptied(pool: Pool) -> None:
     taken = "is already part of a volume"
     refused(peer, f"add-brick v replica 3 {brick}", taken)
     refused(peer, f"add-brick v replica 3 {brick} force", taken)
+    assert "commit" not in volume(peer, f"add-brick v replica 3 {brick} force").err
     refused(peer, f"add-brick v {brick} {pool[1].brick('v-new')} force", taken)
     refused(peer, f"replace-brick v {pool[1].brick('v')} {brick} commit force", taken)
     assert files(directory) == OLD

@@ -67,7 +67,7 @@ ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
     ("brick_emptied.py", "search"),
-    ("brick_leave.py", "listed"),
+    ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),
     ("notes.py", "work"),  # of transactions that are over
 }

@@ -13,12 +13,17 @@ from gd2raft.observe import brick_disk
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
 from gd2raft.observe.brick_pulse import FILE, OPTION, Pulse, pulse_of
 
+MEMBERS = frozenset({"v-client-0", "v-client-1"})
+
 
 @pytest.mark.parametrize(("lists_writes", "heals"), [(False, "01110"), (True, "00100")])
 def test_a_file_waits_to_be_healed_when_no_write_explains_it(
     tmp_path: Path, lists_writes: bool, heals: str
 ) -> None:
-    brick, index = WatchedBrick(str(tmp_path), "v", {}, True, lists_writes), tmp_path / INDEX
+    brick, index = (
+        WatchedBrick(str(tmp_path), "v", {}, True, lists_writes, MEMBERS),
+        tmp_path / INDEX,
+    )
     index.mkdir(parents=True)
     told, seen = "", Disk()
     for now, name in ((0, "a"), (0.3, "a"), (20, "a"), (21, "b"), (22, "xattrop-base")):
@@ -37,7 +42,7 @@ def test_a_fragment_waits_at_once_unless_its_marks_are_those_of_a_write(
     tmp_path: Path, folder: bool, dirty: int, heals: bool
 ) -> None:
     brick, handle = (
-        WatchedBrick(str(tmp_path), "v", {}, True, True),
+        WatchedBrick(str(tmp_path), "v", {}, True, True, MEMBERS),
         tmp_path / ".glusterfs/ab/cd/abcd",
     )
     (tmp_path / INDEX / "abcd").mkdir(parents=True)
@@ -46,6 +51,30 @@ def test_a_fragment_waits_at_once_unless_its_marks_are_those_of_a_write(
     os.setxattr(handle, "trusted.ec.dirty", struct.pack(">qq", dirty, 1))
     first = look_at(brick, Disk(), 0.0)
     assert first.heals == look_at(brick, first, 3600.0).heals == heals, "however long the write is"
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="trusted attributes need root")
+@pytest.mark.parametrize(
+    ("members", "marked", "heals"),
+    [
+        (MEMBERS, ["v-client-2"], False),
+        (MEMBERS, ["v-client-2", "v-client-1"], True),
+        (MEMBERS, ["v-client-2", "dirty"], True),
+        (frozenset(), ["v-client-1", "dirty"], False),
+    ],
+)
+def test_marks_against_removed_bricks_do_not_count(
+    tmp_path: Path, members: frozenset[str], marked: list[str], heals: bool
+) -> None:
+    brick = WatchedBrick(str(tmp_path), "v", {}, True, False, members, frozenset({"abcd"}))
+    handle = tmp_path / ".glusterfs/ab/cd/abcd"
+    (tmp_path / INDEX / "abcd").mkdir(parents=True)
+    handle.mkdir(parents=True)
+    os.setxattr(handle, "trusted.afr.v-client-0", bytes(12))
+    for name in marked:
+        os.setxattr(handle, f"trusted.afr.{name}", struct.pack(">III", 1, 0, 0))
+    disk = look_at(brick, look_at(brick, Disk(), 0.0), 1.0)
+    assert (disk.heals, disk.split) == (heals, heals)
 
 
 def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
@@ -58,7 +87,7 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
             brick_disk, "os", SimpleNamespace(statvfs=lambda _: disk, scandir=os.scandir)
         )
 
-    told, seen, brick = [], Disk(), WatchedBrick(str(tmp_path), "v", {}, True, False)
+    told, seen, brick = [], Disk(), WatchedBrick(str(tmp_path), "v", {}, True, False, MEMBERS)
     for share in (0.5, 0.89, 0.9, 0.89, 0.87, 0.89):
         used(share)
         seen = look_at(brick, seen, 0.0)
@@ -85,7 +114,7 @@ def test_a_brick_hangs_from_its_third_missed_health_check_until_the_next(
         if written:
             (tmp_path / FILE).touch()
             os.utime(tmp_path / FILE, (written, written))
-        brick = WatchedBrick(str(tmp_path), "v", {OPTION: interval}, True, False)
+        brick = WatchedBrick(str(tmp_path), "v", {OPTION: interval}, True, False, MEMBERS)
         pulse = pulse_of(brick, pulse, now)
         told += str(int(pulse.hangs))
     assert told == hangs

@@ -16,11 +16,12 @@ from typing import Any
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.process.heal_index import file_of
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
@@ -108,13 +109,8 @@ def _indexed(brick: str) -> Iterator[str]:
 
 def _attribute(brick: str, gfid: str, name: str) -> bytes | None:
     """Return an extended attribute: empty if it is not set, or None if the file is missing."""
-    handle = f"{brick}/{handle_of(gfid)}"
     try:
-        # A directory's handle is a symbolic link through its parent's handle, and the chain may be
-        # longer than the kernel follows. All other handles are hard links.
-        if os.lstat(handle).st_nlink == 1:
-            handle = os.path.realpath(handle)
-        return os.getxattr(handle, name, follow_symlinks=False)
+        return os.getxattr(file_of(brick, gfid), name, follow_symlinks=False)
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.process import heal_index
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -30,17 +29,13 @@ async def count(
     for brick in context.bricks(volume):
         try:
             async with asyncio.timeout(COUNT_TIMEOUT_S):
-                found[brick.id] = {"entries": await asyncio.to_thread(indexed, brick.path)}
+                entries = await asyncio.to_thread(heal_index.count, volume, brick)
+            found[brick.id] = {"entries": entries}
         except TimeoutError:
             found[brick.id] = {"error": "its disk does not respond"}
         except OSError as error:
             found[brick.id] = {"error": f"{brick.path}: {error.strerror}"}
     return found
-
-
-def indexed(path: str) -> int:
-    """Return the number of entries in the brick's index."""
-    return sum(is_entry(entry.name) for entry in os.scandir(os.path.join(path, INDEX)))
 
 
 async def statistics(

@@ -1,0 +1,66 @@
+"""Reads a brick's self-heal index from its disk. All functions block.
+
+GlusterFS keeps a file in the index after the brick that missed its change has been removed from the
+volume. Such an entry is obsolete and is left out here. A self-heal daemon drops it eventually, but a
+volume that has only one copy left has no such daemon.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+
+EXAMINED_MAX = 5000
+"""The marks of this many entries are read. Any further entries are assumed to need healing."""
+_AFR = "trusted.afr."
+_AGAINST_BRICK = re.compile(r".+-client-\d+")
+
+
+def members_of(volume: model.Volume, own: model.Brick) -> frozenset[str]:
+    """Return the names under which marks refer to the bricks of a brick's replica or disperse set."""
+    return frozenset(
+        volume.pending_name(brick)
+        for subvol in volume.subvols
+        if own in subvol.bricks and subvol.type is not model.SubvolumeType.DISTRIBUTE
+        for brick in subvol.bricks
+    )
+
+
+def pending(path: str, members: frozenset[str]) -> Iterator[str]:
+    """Yield the gfids of the files that a member of the set may lack. Raises OSError."""
+    with os.scandir(f"{path}/{INDEX}") as entries:
+        gfids = (entry.name for entry in entries if is_entry(entry.name)) if members else ()
+        for number, gfid in enumerate(gfids):
+            if number >= EXAMINED_MAX or not is_obsolete(path, gfid, members):
+                yield gfid
+
+
+def count(volume: model.Volume, brick: model.Brick) -> int:
+    """Return the number of files that another brick of the set may lack. Raises OSError."""
+    return sum(1 for _ in pending(brick.path, members_of(volume, brick)))
+
+
+def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
+    """Return whether a file has marks, and all of them are against bricks that have left the set."""
+    try:
+        file = file_of(path, gfid)
+        marked = [
+            name.removeprefix(_AFR)
+            for name in os.listxattr(file, follow_symlinks=False)
+            if name.startswith(_AFR) and any(os.getxattr(file, name, follow_symlinks=False))
+        ]
+    except OSError:
+        return False
+    return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
+
+
+def file_of(path: str, gfid: str) -> str:
+    """Return a path to the file with this gfid. Use it without following links. Raises OSError."""
+    handle = f"{path}/{handle_of(gfid)}"
+    # A directory's handle is a symbolic link through its parent's handle, and the chain may be
+    # longer than the kernel follows. All other handles are hard links.
+    return os.path.realpath(handle) if os.lstat(handle).st_nlink == 1 else handle
