@@ -89,7 +89,7 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @when_changed(
-    "26e96d38b238cbab",
+    "fc0a8dc04d47da3e",
     "requirements.lock",
     "docs/install-bundle.md",
     "gd2raft/daemon/systemd.py",
