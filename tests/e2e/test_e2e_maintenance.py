@@ -138,7 +138,18 @@ def test_a_pool_of_two_hands_the_vote_over_and_keeps_accepting_changes(make_pool
             assert "can be stopped" in status.out and not peer.brick_pids()
             writer.more()
             peer.gd2_done("peer", "maintenance", peer.address, "exit", "--wait")
+            assert "VOLUME_DEGRADED" not in codes(peer, "findings")
     assert all(writer.is_on(peer.brick_folder("v")) for peer in pool.peers)
+
+    # A brick that is being reset stays offline, so its peer is not healed.
+    brick, maintenance = second.brick("v"), ("peer", "maintenance", second.address)
+    first.gd2_done("volume", "reset-brick", "v", brick, "start")
+    first.gd2_done(*maintenance, "enter", "--wait")
+    unhealed = first.gd2(*maintenance, "exit", "--wait", "for", "2s")
+    assert unhealed.code == 1 and f"reset-brick v {brick} {brick} commit" in unhealed.err
+    assert "fully healed" not in first.gd2_done(*maintenance, "status").out
+    first.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+    assert "fully healed" in first.gd2_done(*maintenance, "exit", "--wait").out
 
 
 def test_a_dispersed_volume_is_healed_under_a_writing_client(make_pool: MakePool) -> None:

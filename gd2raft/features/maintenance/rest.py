@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from datetime import UTC, datetime
 from typing import Literal
 
 from gd2raft.commands import lookup, shrink
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.features.maintenance import obstacles
-from gd2raft.features.maintenance.facts import started_volumes
+from gd2raft.features.maintenance.facts import Fault, started_volumes
 from gd2raft.features.maintenance.guard import judge_bricks
-from gd2raft.features.maintenance.healing import unhealed
 from gd2raft.features.maintenance.survey import Surveyor, sets_with
 from gd2raft.features.maintenance.verdict import (
     NO_QUORUM,
@@ -197,17 +198,37 @@ async def _heals(call: Call, peer: model.Peer) -> list[Pending]:
         return [Pending(what=f"peer {peer.name} is offline", waiting_helps=False, do=do)]
     survey = await Surveyor.of_call(call).around_peers({peer.id})
     view, found = call.view(), []
-    for volume, brick, fault in unhealed(view, survey, peer.id):
-        do = obstacles.heal_blocker(view, volume) if fault.copy is Copy.STALE else ""
-        do = do if fault.passing else "See `gd2 health`."
-        found.append(
-            Pending(
-                what=f"volume {volume.name}: {obstacles.described(view, brick, fault)}",
-                waiting_helps=not do,
-                do=do,
-                volume=volume.name,
-                brick=brick_name(view, brick),
-                entries=fault.entries,
-            )
-        )
+    for volume in started_volumes(view, [peer.id]):
+        faults = _in_health(view, volume) | survey.faults_of(view, volume)
+        own = [b for b in volume.bricks() if b.peer_id == peer.id and b.id in faults]
+        found += [_pending(view, volume, brick, faults[brick.id]) for brick in own]
     return found
+
+
+def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
+    """Return the bricks that `gd2 health` reports as incomplete. It lags behind a survey."""
+    stored = (c for peer_id in volume.peer_ids() for c in conditions.stored(view, peer_id).found)
+    sources = {condition.brick for condition in stored if condition.code == "HEAL_PENDING"}
+    down = conditions.lost_bricks(view, volume.bricks())
+    copies = redundancy.copies_of(volume, down, set(volume.peer_ids()), sources)
+    why = "is still reported as incomplete by `gd2 health`"
+    return {brick: Fault(copy, why, passing=True) for brick, copy in copies.items()}
+
+
+def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: Fault) -> Pending:
+    name = brick_name(view, brick)
+    if brick.reset:
+        quoted = shlex.quote(name)
+        do = f"Finish the reset with `gd2 volume reset-brick {volume.name} {quoted} {quoted} commit`."
+    elif not fault.passing:
+        do = "See `gd2 health`."
+    else:
+        do = obstacles.heal_blocker(view, volume) if fault.copy is Copy.STALE else ""
+    return Pending(
+        what=f"volume {volume.name}: {obstacles.described(view, brick, fault)}",
+        waiting_helps=not do,
+        do=do,
+        volume=volume.name,
+        brick=name,
+        entries=fault.entries,
+    )
