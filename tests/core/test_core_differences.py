@@ -8,6 +8,7 @@ import pytest
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.pool.differences import discarded
+from gd2raft.core.records import Maintenance
 
 pytestmark = pytest.mark.fast
 
@@ -49,6 +50,17 @@ def test_peers_volumes_bricks_and_options_are_described() -> None:
         "volume v: brick b:/v is removed",
         "volume v: option x changes from 1 to its default",
         "volume new is added",
+    ]
+
+
+def test_a_change_to_a_peer_is_described_by_its_effect() -> None:
+    serving = state(peer("a"))
+    away = state(msgspec.structs.replace(peer("a"), maintenance=Maintenance(since=1.0)))
+    assert discarded(serving, away) == ["peer a returns to maintenance, and its bricks stop"]
+    assert discarded(away, serving) == ["peer a leaves maintenance, and its bricks start"]
+    assert discarded(serving, state(msgspec.structs.replace(peer("a"), zone="z", tls_key="k"))) == [
+        "peer a: the zone changes from none to z",
+        "peer a: what is recorded about its version, key, aliases or hooks changes",
     ]
 
 

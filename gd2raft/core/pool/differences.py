@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+import msgspec
+
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Items, Versioned
@@ -11,6 +13,14 @@ from gd2raft.core.pool.housekeeping import HOUSEKEEPING
 
 _DESCRIBED = (model.VOLUMES, model.BRICKS, model.PEERS, model.GLOBAL_OPTIONS)
 _GUARD = b"1"
+_PEER_SETTINGS = {
+    "name": "name",
+    "hostname": "host name",
+    "addresses": "peer address",
+    "client_addresses": "client address",
+    "zone": "zone",
+    "state": "state of its devices",
+}
 
 
 def discarded(lost: Mapping[str, Versioned], kept: Mapping[str, Versioned]) -> list[str]:
@@ -32,10 +42,38 @@ def _of_peers(old: model.View, new: model.View) -> Iterator[str]:
         if (other := new.peer(peer.id)) is None:
             yield f"peer {peer.name} is no longer a member"
         elif other != peer:
-            yield f"the record of peer {peer.name} is replaced"
+            yield from _of_peer(peer, other)
     for peer in new.peers():
         if old.peer(peer.id) is None:
             yield f"peer {peer.name} becomes a member"
+
+
+def _of_peer(before: model.Peer, after: model.Peer) -> Iterator[str]:
+    what = f"peer {before.name}"
+    if after.in_maintenance and not before.in_maintenance:
+        stop = ", and its bricks stop" if after.bricks_suspended else ""
+        yield f"{what} returns to maintenance{stop}"
+    elif before.in_maintenance and not after.in_maintenance:
+        start = ", and its bricks start" if before.bricks_suspended else ""
+        yield f"{what} leaves maintenance{start}"
+    elif before.bricks_suspended != after.bricks_suspended:
+        verb = "stop" if after.bricks_suspended else "start"
+        yield f"{what} stays in maintenance, but its bricks {verb}"
+    elif before.maintenance != after.maintenance:
+        yield f"{what}: the record of its last maintenance changes, which stops no brick"
+    for field, label in _PEER_SETTINGS.items():
+        if (old := getattr(before, field)) != (new := getattr(after, field)):
+            yield f"{what}: the {label} changes from {_shown(old)} to {_shown(new)}"
+    if (before.tags, before.metadata) != (after.tags, after.metadata):
+        yield f"{what}: its tags or metadata change"
+    fields = (*_PEER_SETTINGS, "maintenance", "tags", "metadata")
+    described = {field: getattr(before, field) for field in fields}
+    if msgspec.structs.replace(after, **described) != before:
+        yield f"{what}: what is recorded about its version, key, aliases or hooks changes"
+
+
+def _shown(value: str | tuple[str, ...]) -> str:
+    return (value if isinstance(value, str) else ", ".join(value)) or "none"
 
 
 def _of_volumes(old: model.View, new: model.View) -> Iterator[str]:
