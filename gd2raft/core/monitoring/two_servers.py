@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Finding
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes.availability import usable
 
@@ -33,12 +34,15 @@ def notice(view: model.View, voters: Sequence[str]) -> Iterator[Finding]:
 def _outages(view: model.View, peers: Sequence[model.Peer]) -> Iterator[str]:
     started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
     needs_both = server_quorum.needed(2, view.global_options().get(server_quorum.RATIO)) > 1
+    bricks = [brick for volume in started for brick in volume.bricks()]
+    suspended = {peer.id for peer in peers if peer.bricks_suspended}
+    down = lost_bricks(view, bricks) | {b.id for b in bricks if b.reset or b.peer_id in suspended}
     for peer in peers if started else ():
+        without = down | {brick.id for brick in bricks if brick.peer_id == peer.id}
         lost = [
             volume.name
             for volume in started
-            if (needs_both and server_quorum.asks(volume))
-            or not usable(volume, {b.id for b in volume.bricks() if b.peer_id == peer.id})
+            if (needs_both and server_quorum.asks(volume)) or not usable(volume, without)
         ]
         more = f" and {len(lost) - NAMED_MAX} more" if lost[NAMED_MAX:] else ""
         yield (

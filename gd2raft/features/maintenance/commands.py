@@ -15,7 +15,7 @@ from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import listed
 from gd2raft.features.maintenance.facts import Survey
-from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
+from gd2raft.features.maintenance.verdict import Stop, Verdict, accept_advice, judge
 
 OBSTACLES_NAMED = 5
 
@@ -55,7 +55,7 @@ def plan_enter(view: View, request: PeerMaintenanceEnter, ids: Ids) -> Plan:
     stop = Stop({peer.id}, view.online, request.keep_bricks, request.accept)
     verdict = judge(view.glance, request.survey, stop)
     if not verdict.ok and not request.force:
-        raise _refusal(peer, verdict)
+        raise _refusal(peer, verdict, request.accept)
     return _stored(view, peer, Maintenance(since=ids.now, keep_bricks=request.keep_bricks))
 
 
@@ -73,9 +73,12 @@ def _stored(view: View, peer: model.Peer, maintenance: Maintenance) -> Plan:
     )
 
 
-def _refusal(peer: model.Peer, verdict: Verdict) -> Refused:
+def _refusal(peer: model.Peer, verdict: Verdict, accepted: list[str]) -> Refused:
     reasons = listed([obstacle.what for obstacle in verdict.obstacles], OBSTACLES_NAMED, "; ")
     first = next((o for o in verdict.obstacles if not o.waiting_helps), verdict.obstacles[0])
+    do = first.do.removesuffix(accept_advice([first.volume]))
+    if first.acceptable:
+        do += accept_advice([*accepted, *(o.volume for o in verdict.obstacles if o.acceptable)])
     prospect = (
         "This is temporary, so try again later."
         if verdict.waiting_helps
@@ -83,7 +86,7 @@ def _refusal(peer: model.Peer, verdict: Verdict) -> Refused:
     )
     return Refused(
         f"peer {peer.name} cannot be stopped now: {reasons}",
-        hint=f"{prospect} {first.do}",
+        hint=f"{prospect} {do}",
         code="not-ok-to-stop",
         fields={"waiting-helps": str(verdict.waiting_helps).lower()},
     )

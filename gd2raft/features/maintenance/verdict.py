@@ -81,8 +81,12 @@ def has_one_voter(view: model.View) -> bool:
 def _with_accept(obstacle: Obstacle) -> Obstacle:
     if not obstacle.acceptable:
         return obstacle
-    do = f"{obstacle.do} To accept the outage, add `accept {obstacle.volume}`."
-    return msgspec.structs.replace(obstacle, do=do)
+    return msgspec.structs.replace(obstacle, do=obstacle.do + accept_advice([obstacle.volume]))
+
+
+def accept_advice(volumes: Sequence[str]) -> str:
+    """Return the sentence that ends the advice for an acceptable obstacle."""
+    return f" To accept the outage, add `accept {','.join(dict.fromkeys(volumes))}`."
 
 
 def _of_volumes(

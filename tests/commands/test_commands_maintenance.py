@@ -1,0 +1,89 @@
+"""The checks of ok-to-stop that rest on the stored state, and the advice that follows from them."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+from moves_kit import bricks, ended, job, started
+from pool_kit import Pool, peer_id
+
+from gd2raft.core import model
+from gd2raft.core.monitoring import two_servers
+from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.features.maintenance import commands
+from gd2raft.features.maintenance.facts import Survey, revision_of
+from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
+
+pytestmark = pytest.mark.fast
+
+
+def pool_of(peers: int) -> Pool:
+    pool = Pool(peers)
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    return pool
+
+
+def complete(pool: Pool) -> Survey:
+    """Return a survey that found every brick complete."""
+    view = pool.view()
+    return Survey(volumes={volume.name: revision_of(view, volume) for volume in view.volumes()})
+
+
+def verdict(pool: Pool, *numbers: int, accept: tuple[str, ...] = ()) -> Verdict:
+    stop = Stop({peer_id(n) for n in numbers}, pool.online, accept=accept)
+    return judge(pool.view(), complete(pool), stop)
+
+
+def test_a_running_job_keeps_the_peers_of_its_volume_until_it_has_ended() -> None:
+    pool = pool_of(5)
+    started(pool, *bricks(1, 2, 3, 4), replica=2)
+    assert pool.do("rebalance-start", volume="v").outcome == "done"
+    found = verdict(pool, 2, accept=("v",))
+    (obstacle,) = found.obstacles
+    assert (obstacle.reason, obstacle.brick, found.waiting_helps) == ("job", "node2:/b/2", True)
+    assert "rebalance" in obstacle.what and job(pool).id in obstacle.do
+    assert verdict(pool, 5).ok
+    ended(pool)
+    assert verdict(pool, 2).ok
+
+
+def test_a_replica_set_keeps_either_both_bricks_or_its_thin_arbiter() -> None:
+    pool = pool_of(4)
+    started(pool, *bricks(1, 2, 3), replica=2, thin_arbiter=1)
+    assert verdict(pool, 2).ok and verdict(pool, 3).ok
+    (together,) = verdict(pool, 2, 3).obstacles
+    assert (together.reason, together.brick) == ("client-quorum", "node2:/b/2")
+    assert verdict(pool, 2, 3, accept=("v",)).ok
+    for offline, stopping in ((3, 2), (2, 3)):
+        pool.online = {peer_id(n) for n in range(1, 5) if n != offline}
+        (obstacle,) = verdict(pool, stopping, accept=("v",)).obstacles
+        assert "thin arbiter" in obstacle.what
+        assert verdict(pool, 4).ok
+
+
+@pytest.mark.parametrize(("accept", "advised"), [([], "q,v"), (["v"], "v,q")])
+def test_a_refusal_advises_to_accept_every_volume_without_redundancy(
+    accept: list[str], advised: str
+) -> None:
+    pool = pool_of(2)
+    started(pool, *bricks(1))
+    pool.volume("q", *bricks(1, name="q"), force=True)
+    pool.do("volume-start", volume="q")
+    request = commands.PeerMaintenanceEnter(peer="node1", accept=accept, survey=complete(pool))
+    with pytest.raises(Refused) as refused:
+        commands.plan_enter(pool.view(), request, pool.ids())
+    assert refused.value.hint.count("`accept") == 1 and f"`accept {advised}`" in refused.value.hint
+    request = msgspec.structs.replace(request, accept=advised.split(","))
+    assert commands.plan_enter(pool.view(), request, pool.ids()).changes
+
+
+def test_the_notice_for_two_servers_counts_the_bricks_that_maintenance_has_stopped() -> None:
+    pool = pool_of(2)
+    started(pool, *bricks(1, 2), replica=2)
+    (notice,) = two_servers.notice(pool.view(), [peer_id(2)])
+    assert "Without node2, all volumes stay available." in notice.what
+    assert pool.do("peer-maintenance-enter", peer="node1", force=True).outcome == "done"
+    (notice,) = two_servers.notice(pool.view(), [peer_id(2)])
+    assert "Without node2, clients lose access to v." in notice.what
+    assert "Without node1, all volumes stay available." in notice.what
