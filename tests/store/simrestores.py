@@ -102,6 +102,8 @@ class RestoreSim(Sim):
     def _partner(self, peer: Peer) -> Partner:
         if len(self.peers) != 2:
             return Partner.NONE
+        if peer.store is not None and any(other.store is None for other in self.peers.values()):
+            peer.store.mirror.partner_exited()  # The port of a stopped daemon refuses connections.
         return Partner.ONLINE if self._reachable(peer) else Partner.OFFLINE
 
     def _resume(self, peer: Peer, store: RaftStore) -> None:
