@@ -18,7 +18,7 @@ from urllib.parse import quote, urlencode
 from gd2cli import to_https, token
 from gd2cli.problems import OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
-from gd2cli.tls_problems import CA_FILE, NO_CACERT, OLD_AUTHORITY, UNTRUSTED
+from gd2cli.tls_problems import NO_CACERT, OLD_AUTHORITY, UNTRUSTED, WHICH_CA
 from gd2cli.wire import (
     CLOSED,
     HANGS,
@@ -309,7 +309,7 @@ class _Attempt:
         if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
             hint = "nothing was sent; bricks and clients are not affected"
         if any(text.startswith((NO_CACERT, EXPOSED)) for _, text in lines):
-            hint = f"give --cacert a copy of {CA_FILE}"
+            hint = f"give --cacert {WHICH_CA}"
         return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
 
 

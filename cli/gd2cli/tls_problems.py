@@ -9,6 +9,8 @@ import time
 UNTRUSTED = "its certificate "
 NO_CACERT = "--cacert "
 CA_FILE = "tls/services/ca.pem from the state directory of a peer"
+IF_OWN = "If the server has its own certificate (cert-file or a reverse proxy)"
+WHICH_CA = f"a copy of {CA_FILE}. {IF_OWN}, give the CA that issued it instead"
 OLD_AUTHORITY = (
     "the pool has a new certificate authority, and a detached machine may have the key of the "
     f"old one that you still trust; replace your copy with {CA_FILE}"
@@ -27,15 +29,20 @@ def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
         )
     elif error.verify_code == EXPIRED:
         why = (
-            f"has expired according to this machine's clock ({now}). The daemon renews it "
-            "automatically, so check the peer's clock and search its log for `certificate`"
+            f"has expired according to this machine's clock ({now}). If the clock is right, "
+            "renew the certificate of the peer's cert-file or of the reverse proxy. The daemon "
+            "renews only the pool's certificate; for that one, check the peer's clock and search "
+            "its log for `certificate`"
         )
     elif error.verify_code in (OTHER_HOST, OTHER_ADDRESS):
-        why = f"is not for {host}: use a name or address that `gd2 peer list` shows for the peer"
+        why = (
+            f"is not for {host}: use a name or address that `gd2 peer list` shows for the peer. "
+            f"{IF_OWN}, use a name that its certificate lists"
+        )
     else:
         why = (
             f"was issued by an authority that is not trusted here ({error.verify_message}): give "
-            f"--cacert a copy of {CA_FILE}"
+            f"--cacert {WHICH_CA}"
         )
     return UNTRUSTED + why
 

@@ -82,7 +82,8 @@ COMMANDS = {
     "list": Spec(Grammar(""), "List the URLs that events are sent to.", list_all),
     "test": Spec(
         USAGE,
-        f"Send a test event to a URL from the peer that receives this command.\n\n{HOW}",
+        "Send a test event to a URL from the peer that receives this command. If the URL was "
+        f"added before, its stored CA and credentials apply unless you give others.\n\n{HOW}",
         test,
     ),
 }

@@ -149,9 +149,14 @@ class Loop:
                 f"{directory} can't be a device: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
                 hint="use a directory on a disk with more free space",
             )
-        if wanted.size and not SIZE_MIN <= size <= free:
+        if size < SIZE_MIN:
             raise ProvisionFailed(
-                f"a device of {shown(wanted.size)} is not possible in {directory}: {shown(free)} are free there, at least {shown(SIZE_MIN)} are needed",
+                f"a device of {shown(wanted.size)} is too small: the minimum is {shown(SIZE_MIN)}",
+                hint="give a larger size, or omit the size to use all free space",
+            )
+        if size > free:
+            raise ProvisionFailed(
+                f"a device of {shown(wanted.size)} is not possible in {directory}: only {shown(free)} are free there",
                 hint="omit the size to use all free space",
             )
         write_mark(directory, Mark(wanted.device, self._peer_id))

@@ -432,6 +432,7 @@ def test_who_goes_on_in_clear_after_a_bad_certificate_is_told(gd2, peer, monkeyp
         result = gd2("volume", "list", "--insecure", peers=where)
         assert result.code == exit_code and why in result.err
         assert f"sent without TLS: https://{where}: its certificate" in result.err
+        assert ("reverse proxy" in " ".join(result.err.split())) == (code != 9)
 
 
 def test_no_thread_outlives_its_exchange(peer, monkeypatch):

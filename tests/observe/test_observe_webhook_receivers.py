@@ -83,7 +83,7 @@ def test_a_receiver_with_a_private_ca_is_trusted_only_with_the_option(tmp_path: 
         await server.start_server(ssl=server_context(str(file)))
         async with server:
             url = str(server.make_url("/"))
-            with pytest.raises(NotTaken, match="CERTIFICATE_VERIFY_FAILED"):
+            with pytest.raises(NotTaken, match=r"not trusted .*`ca FILE`"):
                 await send(Webhook(url=url))
             for ca in (ISSUED.authority, ISSUED.certificate):
                 await send(WebhookAdd(url=url, ca=ca).webhook())

@@ -93,8 +93,10 @@ def test_an_address_may_try_again_after_waiting() -> None:
     assert (limit.wait_s("a", 100.0), limit.wait_s("a", 106.0)) == (6.0, 0.0)
 
 
-@pytest.mark.parametrize("other", ['prefs={"a": [1, 2]}', "name=a b", "flag", 'open="'])
-def test_cookies_of_other_applications_are_ignored(rest: Rest, other: str) -> None:
+@pytest.mark.parametrize(
+    "other", ['prefs={"a": [1, 2]}', "name=a b", "flag", 'open="', "gd2raft=stale"]
+)
+def test_stale_cookies_and_those_of_other_applications_are_ignored(rest: Rest, other: str) -> None:
     ours = rest.ask("POST", "/ui/session", LOGIN, token=None).headers["set-cookie"].split(";")[0]
     for cookies in (f"{other}; {ours}", f"{ours}; {other}"):
         assert rest.get("/v1/peers", token=None, headers={"Cookie": cookies}).status == 200

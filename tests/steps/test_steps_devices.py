@@ -213,11 +213,12 @@ def test_a_folder_is_measured_with_what_its_own_files_have_and_never_as_another_
 
 @pytest.mark.fast
 def test_a_folder_that_can_not_be_a_device_is_refused(folder: Path) -> None:
-    for size, said in ((1 << 50, "1024 TiB"), (10, "10 bytes")):
-        with pytest.raises(
-            ProvisionFailed,
-            match=f"a device of {said} is not possible .* are free there, at least 1 GiB are needed",
-        ) as caught:
+    for size, said in (
+        (1 << 50, "1024 TiB is not possible .* only .* are free there"),
+        (100 * MIB, "100 MiB is too small: the minimum is 1 GiB"),
+        (10, "10 bytes is too small: the minimum is 1 GiB"),
+    ):
+        with pytest.raises(ProvisionFailed, match=f"a device of {said}$") as caught:
             set_up(folder, size=size)
         assert "omit the size" in caught.value.hint
     with pytest.raises(

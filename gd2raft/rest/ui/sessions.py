@@ -19,7 +19,7 @@ import jwt
 import msgspec
 
 from gd2raft.core.security.login_limit import LoginLimit
-from gd2raft.core.users import NOTHING
+from gd2raft.core.users import NOTHING, Access
 from gd2raft.rest import auth
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply, TooOften
@@ -29,6 +29,8 @@ from gd2raft.rest.v1 import accounts
 from gd2raft.tasks import loop_time
 
 COOKIE = "gd2raft"
+COOKIES_MAX = 8
+"""Only this many cookies with our name are verified, which bounds the cost of a request."""
 AUDIENCE = "dashboard"
 SESSION_S = 12 * 3600
 HINT = "log in at /ui"
@@ -141,22 +143,29 @@ def authenticate(call: Call) -> bool:
     """
     headers = call.headers
     bearer = headers.get("Authorization", "").lower().startswith("bearer")
-    if bearer or (token := _token(headers.get("Cookie", ""))) is None:
+    if bearer or not (tokens := _tokens(headers.get("Cookie", ""))):
         return False
-    name = auth.claimed_user(token)
-    account = accounts.account_of(call.api, name)
-    try:
-        if account is None:
-            raise jwt.InvalidIssuerError(name)
-        jwt.decode(token, account.secret, algorithms=["HS256"], audience=AUDIENCE, issuer=name)
-    except Exception:  # PyJWT raises many kinds of error on malformed input, as in auth.py.
+    sessions = (_session(call, token) for token in tokens[:COOKIES_MAX])
+    if (session := next(filter(None, sessions), None)) is None:
         raise auth.Unauthorized(
             "the session is over", hint=HINT, fields={"reason": "the session is over"}
-        ) from None
+        )
     if call.method not in ("GET", "HEAD"):
         check_same_origin(headers)
-    call.user, call.access = name, account.access
+    call.user, call.access = session
     return True
+
+
+def _session(call: Call, token: str) -> tuple[str, Access] | None:
+    """Return the session's user and access rights, or None if the token is not valid."""
+    name = auth.claimed_user(token)
+    if (account := accounts.account_of(call.api, name)) is None:
+        return None
+    try:
+        jwt.decode(token, account.secret, algorithms=["HS256"], audience=AUDIENCE, issuer=name)
+    except Exception:  # PyJWT raises many kinds of error on malformed input, as in auth.py.
+        return None
+    return name, account.access
 
 
 def check_same_origin(headers: Mapping[str, str]) -> None:
@@ -181,14 +190,16 @@ def check_same_origin(headers: Mapping[str, str]) -> None:
         )
 
 
-def _token(cookies: str) -> str | None:
-    """Find our cookie among those of other applications, which may have any syntax.
+def _tokens(cookies: str) -> list[str]:
+    """Find our cookies among those of other applications, which may have any syntax.
 
-    >>> _token('prefs={"a": 1}; flag; gd2raft=x.y.z')
-    'x.y.z'
+    A browser sends several with the same name if they were set for different paths or domains.
+
+    >>> _tokens('prefs={"a": 1}; flag; gd2raft=x.y.z; gd2raft=old')
+    ['x.y.z', 'old']
     """
     pairs = (cookie.strip().partition("=") for cookie in cookies.split(";"))
-    return {name: value.strip('"') for name, equals, value in pairs if equals}.get(COOKIE)
+    return [value.strip('"') for name, equals, value in pairs if equals and name == COOKIE]
 
 
 def _cookie(user: str, secret: bytes) -> str:

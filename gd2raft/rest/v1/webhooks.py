@@ -19,6 +19,7 @@ import jwt
 import msgspec
 
 from gd2raft.commands.webhook_add import WebhookAdd
+from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.events import Event, Listed, Place
 from gd2raft.core.monitoring import health_checks, webhooks
@@ -43,6 +44,10 @@ class NotTaken(Exception):
 
 class Rejected(NotTaken):
     """A receiver refused an event, and would refuse the same event again."""
+
+
+class Untrusted(NotTaken):
+    """A receiver's certificate could not be verified."""
 
 
 class Sender:
@@ -83,6 +88,12 @@ class Sender:
                     raise kind(f"the receiver responded with HTTP {status}")
         except aiohttp.ClientHttpProxyError as error:  # Its text may contain the proxy's password.
             raise NotTaken(f"the proxy responded with HTTP {error.status}") from None
+        except aiohttp.ClientConnectorCertificateError as error:
+            why = getattr(error.certificate_error, "verify_message", error.certificate_error)
+            raise Untrusted(
+                f"the receiver's certificate is not trusted ({why}); for a self-signed "
+                "certificate or a private CA, give the webhook `ca FILE`"
+            ) from None
         except TimeoutError:
             raise NotTaken(f"no response within {SEND_S:g} s") from None
         except (aiohttp.ClientError, OSError, ValueError) as error:
@@ -152,21 +163,35 @@ async def list_webhooks(call: Call) -> Reply:
 async def test_webhook(call: Call) -> Reply:
     """Send a test event to a URL from this peer.
 
-    Real events are sent by the leader.
+    If the URL is a webhook of the pool, its stored CA and credentials apply unless the request
+    gives others. Real events are sent by the leader.
     """
     request = await call.parsed(WebhookAdd)
     request.check_body()
     event = Event(name=TEST, at=time.time(), peer_id=call.api.peer_id)
     # With the pool's id, a receiver would drop this revision's real event as a duplicate.
     message = body_of(uuid.uuid4().hex, Listed(Place(call.api.revision()), event))
-    async with Sender(request.webhook()) as sender:
+    async with Sender(_completed(request.webhook(), call.view())) as sender:
         try:
             await sender.send(message)
         except NotTaken as error:
+            hint = (
+                "FILE is the PEM certificate of the receiver or of its CA; the receiver's "
+                "certificate must also be unexpired and match the host in the URL"
+                if isinstance(error, Untrusted)
+                else "check that this peer can reach the URL and that the receiver answers a "
+                "POST with status 200"
+            )
             raise Failed(
                 f"{request.url} did not accept the test event: {error}",
-                hint="check that this peer can reach the URL and that the receiver answers a "
-                "POST with status 200",
+                hint=hint,
                 code="not-taken",
             ) from None
     return Reply()
+
+
+def _completed(given: Webhook, view: model.View) -> Webhook:
+    """Take the settings that a test omits from the stored webhook with the same URL."""
+    stored = model.read(view.reader, webhooks.WEBHOOKS + given.url, Webhook) or given
+    credentials = given if given.token or given.secret else stored
+    return msgspec.structs.replace(credentials, ca=given.ca or stored.ca)
