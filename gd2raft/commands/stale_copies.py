@@ -39,7 +39,7 @@ def comparisons(
     ids, steps = {brick.id for brick in returning}, []
     for subvol in volume.subvols:
         members = [
-            _member(view, volume, brick, returning=brick.id in ids, successor=successor)
+            member_of(view.glance, volume, brick, returning=brick.id in ids, successor=successor)
             for brick in subvol.bricks
             if brick.id in ids or (brick.peer_id in view.online and not brick.reset)
         ]
@@ -54,13 +54,18 @@ def comparisons(
     return tuple(steps)
 
 
-def _member(
-    view: View, volume: model.Volume, brick: model.Brick, *, returning: bool, successor: str
+def member_of(
+    view: model.View,
+    volume: model.Volume,
+    brick: model.Brick,
+    *,
+    returning: bool,
+    successor: str = "",
 ) -> Member:
     return Member(
         peer_id=successor if returning and successor else brick.peer_id,
         path=brick.path,
-        name=brick_name(view.glance, brick),
+        name=brick_name(view, brick),
         client=volume.pending_name(brick),
         arbiter=brick.type is model.BrickType.ARBITER,
         returning=returning,

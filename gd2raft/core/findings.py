@@ -272,10 +272,22 @@ CODES = (
         "gd2 volume start {volume} force",
     ),
     Code(
+        "BRICK_STALE",
+        Severity.WARNING,
+        "After its peer crashed or was restored from a backup, a brick differs from another copy, "
+        "and self-heal has no record of the difference. The brick keeps running, so clients can "
+        "read old data from it ([restored bricks](../operate/recovery.md#restored-bricks)).",
+        "Stop the brick with `gd2 volume reset-brick VOLUME BRICK start`, move its directory "
+        "away, and run `gd2 volume reset-brick VOLUME BRICK BRICK commit`. Self-heal then fills "
+        "the brick. If the finding names two bricks that may be older, repair only the one whose "
+        "machine was restored.",
+    ),
+    Code(
         "VOLUME_DEGRADED",
         Severity.WARNING,
         "Clients can use a volume, but a copy of its data is missing or out of date. A brick is "
-        "offline, its peer is offline, or self-heal has not finished. Another failure could make "
+        "offline, its peer is offline, self-heal has not finished, or the brick is in doubt after "
+        "a crash or a restore. Another failure could make "
         "files inaccessible. The finding shows how many files are known to need healing. That "
         "number can rise while self-heal enters new directories. Writes in progress do not count.",
         "Bring offline bricks back or replace them. Self-heal then runs automatically, and "

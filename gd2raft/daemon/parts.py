@@ -33,6 +33,7 @@ from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.controllers import key_rotation, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
+from gd2raft.daemon.controllers.restored_bricks import RestoredBricks
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.history_rpc import HistoryRpc
@@ -376,8 +377,10 @@ class Parts:
 
     def _make_controllers(self) -> None:
         evacuation = Evacuation(pending=self.queries.pending_heals, heal=self.queries.launch_heal)
+        self.restored = RestoredBricks(self.context, self.switch.boot_token)
         own = (
             evacuation.controller(),
+            self.restored.controller(),
             HealAfterRestart(self.queries).controller(),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.gluster.certificates),
@@ -414,6 +417,7 @@ class Parts:
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.glusterd_info.on_events, model.CLUSTER),
             Listener.of(self.hooks.on_events, model.RESULTS),
+            Listener.of(self.restored.on_events, model.VOLUMES),
             Listener.of(self._peers_changed, model.PEERS),
             Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),
@@ -421,6 +425,7 @@ class Parts:
         if watches := self.features.watches:
             self._listeners.append(Listener.of(self.gluster.features_changed, *watches))
         self.workers: list[Worker] = [
+            self.restored,
             self.gluster,
             self.hooks,
             self.quorum,

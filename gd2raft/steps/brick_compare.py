@@ -8,19 +8,24 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
 from gd2raft.core.volumes import copy_comparison
-from gd2raft.core.volumes.copy_comparison import Difference, Listing, Member
+from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 COMPARE_S = 20.0
 CONFIRM_PATHS_MAX = 100
+
+Read = Callable[..., Awaitable[Listings]]
+"""Lists the bricks of a set. It takes the arguments of the query brick-listing."""
 
 
 async def do(context: StepContext, arguments: CompareBricks) -> Facts:
@@ -52,30 +57,34 @@ async def _first_difference(
 ) -> Difference | None:
     deadline = time.monotonic() + COMPARE_S
     while len(pages) > 1 and any(member.returning for member in pages):
-        suspects = copy_comparison.suspects(pages)
-        for start in range(0, len(suspects), CONFIRM_PATHS_MAX):
-            paths = suspects[start : start + CONFIRM_PATHS_MAX]
-            if (difference := await _confirm(context, arguments, pages, paths)) is not None:
-                return difference
-            if time.monotonic() > deadline:
-                return None
+        read = partial(_read, context, arguments, pages)
+        if (difference := await difference_in(read, pages, deadline)) is not None:
+            return difference
         end = copy_comparison.common_end(pages)
         if end is None or time.monotonic() > deadline:
             return None
-        pages = await _read(context, arguments, pages, after=end)
+        pages = await read(after=end)
     return None
 
 
-async def _confirm(
-    context: StepContext, arguments: CompareBricks, members: Iterable[Member], paths: list[str]
+async def difference_in(
+    read: Read, pages: Listings, deadline: float = math.inf
 ) -> Difference | None:
+    """Return the first confirmed difference among the paths that all pages cover."""
+    suspects = copy_comparison.suspects(pages)
+    for start in range(0, len(suspects), CONFIRM_PATHS_MAX):
+        difference = await confirm(read, suspects[start : start + CONFIRM_PATHS_MAX])
+        if difference is not None or time.monotonic() > deadline:
+            return difference
+    return None
+
+
+async def confirm(read: Read, paths: list[str]) -> Difference | None:
     """Return an unexplained difference that two readings agree on, since clients may be writing."""
     wanted = copy_comparison.with_parents(paths)
-    found = await _read(context, arguments, members, paths=wanted)
-    if not (differences := copy_comparison.unexplained(found, paths)):
+    if not (differences := copy_comparison.unexplained(await read(paths=wanted), paths)):
         return None
-    again = await _read(context, arguments, members, paths=wanted)
-    lasting = copy_comparison.unexplained(again, paths)
+    lasting = copy_comparison.unexplained(await read(paths=wanted), paths)
     return next((difference for difference in differences if difference in lasting), None)
 
 

@@ -18,7 +18,9 @@ OF_PROCESSES = frozenset(
     {"BRICK_OFFLINE", "SERVICE_OFFLINE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF"}
 )
 """The codes that are also expected while maintenance keeps the peer's bricks stopped."""
-OF_COPIES = frozenset({"PEER_OFFLINE", "BRICK_OFFLINE", "BRICK_HANGS", "HEAL_PENDING"})
+OF_COPIES = frozenset(
+    {"PEER_OFFLINE", "BRICK_OFFLINE", "BRICK_HANGS", "BRICK_STALE", "HEAL_PENDING"}
+)
 """The codes that are causes of VOLUME_DEGRADED."""
 
 

@@ -114,6 +114,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
             found += _of_volume(view, volume, down, failed)
             copies = redundancy.copies_of(volume, down.keys(), seen.online, sources)
             found += redundancy.degraded(view, volume, copies, seen.pending_heals)
+            found += redundancy.stale_bricks(view, volume)
             found += _of_volume_tls(volume)
             found += _of_unknown_bricks(volume, down, seen, said)
     found = [finding if finding.since else _dated(finding, said) for finding in found]

@@ -1,4 +1,4 @@
-"""Findings about lost redundancy: degraded volumes and failed disks."""
+"""Findings about lost redundancy: degraded volumes, stale bricks and failed disks."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Finding, brick_name
-from gd2raft.core.volumes import availability
+from gd2raft.core.volumes import availability, suspect_copies
 from gd2raft.core.volumes.availability import Copies, Copy, Level
 from gd2raft.core.wording import counted
 
@@ -45,6 +45,12 @@ def degraded(
     view: model.View, volume: model.Volume, copies: Copies, pending: Mapping[str, int]
 ) -> Iterator[Finding]:
     """Report a usable volume that lacks a copy. `pending` counts heal entries by brick id."""
+    suspects = {
+        brick.id: suspect_copies.describe(view, volume, suspect)
+        for brick, suspect in suspect_copies.of_volume(view, volume)
+        if availability.copy_of(brick, copies) in (Copy.COMPLETE, Copy.STALE)
+    }
+    copies = {**copies, **dict.fromkeys(suspects, Copy.STALE)}
     lacking = availability.incomplete(volume, copies)
     lost = {b.id for b in lacking if availability.copy_of(b, copies) is not Copy.STALE}
     # Without enough bricks, VOLUME_OFFLINE or VOLUME_UNKNOWN applies instead.
@@ -53,7 +59,8 @@ def degraded(
     ):
         return
     parts = [
-        f"brick {brick_name(view, brick)} {_STATES[availability.copy_of(brick, copies)]}"
+        f"brick {brick_name(view, brick)} "
+        + (suspects.get(brick.id) or _STATES[availability.copy_of(brick, copies)])
         for brick in lacking[:NAMED_MAX]
     ]
     if lacking[NAMED_MAX:]:
@@ -62,6 +69,15 @@ def degraded(
     progress = f" ({counted(left, 'file')} left to heal)" if left else ""
     what = f"volume {volume.name} is degraded: {', '.join(parts)}{progress}"
     yield Finding("VOLUME_DEGRADED", what, About.VOLUME, volume.name, volume=volume.name)
+
+
+def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
+    """Report the bricks that differ from another copy without the knowledge of self-heal."""
+    for brick, suspect in suspect_copies.of_volume(view, volume):
+        if suspect.path and not brick.reset:
+            name, why = brick_name(view, brick), suspect_copies.describe(view, volume, suspect)
+            what = f"volume {volume.name}: brick {name} {why}"
+            yield Finding("BRICK_STALE", what, About.BRICK, name, brick.peer_id, volume.name)
 
 
 def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> str:

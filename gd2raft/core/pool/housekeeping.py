@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions, webhooks
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, suspect_copies
 
 HOUSEKEEPING = (
     model.EVENTS,
@@ -17,6 +17,7 @@ HOUSEKEEPING = (
     model.RESULTS,
     model.LEFTOVERS,
     conditions.FOUND,
+    suspect_copies.SUSPECTS,
     webhooks.REACHED,
     jobs.RESULTS,
 )

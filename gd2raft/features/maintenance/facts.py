@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes import availability, heal_sources
+from gd2raft.core.volumes import availability, heal_sources, suspect_copies
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.heal_sources import Found, Marks
 
@@ -67,6 +67,12 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
             seen = self.faults.get(brick.id) if examined else unknown
             if fault := _stored_fault(view, brick) or seen:
                 found[brick.id] = fault
+        for brick, suspect in suspect_copies.of_volume(view, volume):
+            why, fault = suspect_copies.describe(view, volume, suspect), found.get(brick.id)
+            if suspect.path and (fault is None or fault.copy is not Copy.OFFLINE):
+                found[brick.id] = Fault(Copy.STALE, why, passing=False)
+            elif fault is None:
+                found[brick.id] = Fault(Copy.UNKNOWN, why, passing=True)
         return found
 
 

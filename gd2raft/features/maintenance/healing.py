@@ -55,7 +55,7 @@ class Healing:
             await self._remove_record()
             return INTERVAL_S
         for volume, brick, fault in left:
-            if fault.copy is Copy.STALE:
+            if fault.copy is Copy.STALE and fault.passing:
                 await self._start_heal(volume, brick)
         faults = [fault for _, _, fault in left]
         stalled = bool(faults) and faults == self._last

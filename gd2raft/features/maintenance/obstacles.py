@@ -126,7 +126,7 @@ def _prospect(
     remaining = next(availability.shortages(alone, copies_of(lasting), leaving), None)
     if remaining is not None:
         if remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
-            return False, blocker
+            return False, blocker or "Repair the stale brick first. See `gd2 health`."
         return False, "Bring the other bricks and their peers back first. See `gd2 health`."
     for brick in shortage.lacking:
         if (peer := view.peer(brick.peer_id)) is not None and peer.in_maintenance:
