@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import os
 import ssl
+from datetime import datetime, timedelta
+from pathlib import Path
 
 import structlog
+
+EXPIRES_SOON = timedelta(weeks=3)
 
 log = structlog.get_logger("certificates")
 
@@ -21,6 +25,35 @@ def server_context(certificate_file: str, key_file: str | None = None) -> ssl.SS
 def _refuse_passphrase() -> str:
     """Keep OpenSSL from waiting for a passphrase on the terminal."""
     raise ValueError("the key is protected by a passphrase")
+
+
+def problem(certificate_file: str, key_file: str, now: datetime) -> str:
+    """Return why the files need the administrator's attention, or "" if they do not."""
+    from cryptography import x509  # Imported late, because most daemons never need it.
+
+    try:
+        Path(key_file).stat()  # OpenSSL's error does not name the missing file.
+        certificate = x509.load_pem_x509_certificate(Path(certificate_file).read_bytes())
+        server_context(certificate_file, key_file)
+    except (OSError, ValueError) as error:
+        return (
+            f"cert-file {certificate_file} and key-file {key_file} cannot be used "
+            f"({_reason(error)}), so HTTPS uses the previous certificate or the pool's"
+        )
+    begins, ends = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    if now < begins:
+        return f"cert-file {certificate_file} is not valid before {begins:%Y-%m-%d %H:%M} UTC"
+    # A short-lived certificate is normally renewed when a third of its lifetime is left.
+    if ends - now < min(EXPIRES_SOON, (ends - begins) / 4):
+        verb = "expired" if ends < now else "expires"
+        return f"cert-file {certificate_file} {verb} on {ends:%Y-%m-%d %H:%M} UTC"
+    return ""
+
+
+def _reason(error: OSError | ValueError) -> str:
+    if isinstance(error, OSError) and error.filename:
+        return f"{error.filename}: {error.strerror}"
+    return "both must be in PEM format, and the key must match and have no passphrase"
 
 
 class OwnCertificate:

@@ -343,6 +343,15 @@ CODES = (
         "gd2 volume get {volume} ssl.own-cert",
     ),
     Code(
+        "HTTPS_CERTIFICATE",
+        Severity.WARNING,
+        "A peer's own certificate for HTTPS (cert-file and key-file) is missing, unusable, expired "
+        "or about to expire. The warning begins three weeks before the expiry, or in the last "
+        "quarter of the certificate's lifetime if that is shorter.",
+        "Install a valid certificate and its key in the files that the finding names. The daemon "
+        "does not renew this certificate, but it loads changed files without a restart.",
+    ),
+    Code(
         "DEVICE_FAILED",
         Severity.WARNING,
         "A device that is marked `failed` still has bricks. The finding names their volumes and "
@@ -438,7 +447,9 @@ CODES = (
         "WEBHOOK_FAILING",
         Severity.WARNING,
         "A webhook has rejected an event or failed to answer for at least 30 seconds. The leader "
-        "retries every minute and sends the missed events once the receiver is back.",
+        "retries every minute and sends the waiting events once the receiver is back. Events that "
+        "the receiver rejected with a 4xx status (except 407, 408, 425 and 429) are skipped and "
+        "are not sent again.",
         "Restore the receiver and check with `gd2 webhook test URL` that the voters can reach it. "
         "If it is no longer needed, run `gd2 webhook remove URL`.",
         "gd2 webhook list",

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.network import health_says
 from kit.peer import BIN, REST_PORT, Peer
 from kit.pool import MakePool
 from kit.waiting import until
@@ -104,7 +105,9 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
     key.write_text("half of a renewal")
     assert shown(peer) == first
     assert "cannot use cert-file and key-file" in peer.log.read_text()
+    health_says(peer, "HTTPS_CERTIFICATE", str(key), "cannot be used")
     site_certificate(peer)
+    until(lambda: "HTTPS_CERTIFICATE" not in str(peer.get("/v1/health")), "the warning ends")
     assert shown(peer) == ssl.PEM_cert_to_DER_cert(certificate.read_text()) != first
 
     # The longest chain that a peer ever presents is accepted with its oldest and its newest CA.

@@ -16,11 +16,12 @@ from gd2raft.certificates.orders import Order, fill
 from gd2raft.certificates.own_certificate import server_context
 from gd2raft.commands.webhook_add import WebhookAdd
 from gd2raft.core import events, model
+from gd2raft.core.findings import BY_NAME
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
 from gd2raft.core.plan import Refused
 from gd2raft.observe import delivery
-from gd2raft.rest.v1.webhooks import NotTaken, Sender, proxy_for
+from gd2raft.rest.v1.webhooks import TEMPORARY, NotTaken, Sender, proxy_for
 from gd2raft.store.memory import MemoryStore
 from gd2raft.takeover import webhooks as of_glusterd
 
@@ -65,6 +66,11 @@ def test_a_rejected_event_does_not_hold_back_later_ones(
 
     asyncio.run(play())
     assert taken == expected
+
+
+def test_the_health_advice_names_the_statuses_that_are_retried() -> None:
+    means = BY_NAME["WEBHOOK_FAILING"].means
+    assert "skipped" in means and all(str(status) in means for status in TEMPORARY)
 
 
 async def send(webhook: Webhook) -> None:

@@ -1,13 +1,17 @@
 """The problems that this peer reports about itself: its machine (gluster/machine_notices.py), its
-devices and its failing background tasks. A hanging disk is reported and does not delay the answer.
+devices, its own HTTPS certificate and its failing background tasks. A hanging disk is reported and
+does not delay the answer.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+from datetime import UTC, datetime
 from pathlib import Path
 
 from gd2raft import tasks
+from gd2raft.certificates import own_certificate
 from gd2raft.config import Config
 from gd2raft.core.wording import some
 from gd2raft.devices.manager import Storage
@@ -20,6 +24,7 @@ from gd2raft.rpc.fields import cut
 
 LOOK_S = 0.5
 TASK_FAILING = "TASK_FAILING"
+HTTPS_CERTIFICATE = "HTTPS_CERTIFICATE"
 SERVER_QUORUM_LOST = "SERVER_QUORUM_LOST"
 
 
@@ -41,6 +46,8 @@ class Machine:
             "state (localstatedir)": config.localstatedir,
         }
         self._hooksdir = Path(config.hooksdir)
+        self._cert_file, self._key_file = config.cert_file, config.key_file
+        self._certificate_problem = ""
         self._pool = pool
         self._processes = processes
         self._quorum = quorum
@@ -53,7 +60,9 @@ class Machine:
             machine.look, view, peer, directories, self._serving(), self._hooksdir
         )
         try:
-            found = await asyncio.wait_for(looking, LOOK_S)
+            found, _ = await asyncio.gather(
+                asyncio.wait_for(looking, LOOK_S), self._check_certificate()
+            )
         except TimeoutError:
             text = (
                 f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
@@ -65,7 +74,20 @@ class Machine:
         if problem := self._quorum.problem():
             text = f"peer {peer.name if peer else me} {problem}"
             found.append(machine.MachineNotice(SERVER_QUORUM_LOST, text))
+        if self._certificate_problem:
+            text = f"peer {peer.name if peer else me}: {self._certificate_problem}"
+            found.append(machine.MachineNotice(HTTPS_CERTIFICATE, text))
         return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
+
+    async def _check_certificate(self) -> None:
+        """Check cert-file and key-file. If that is slow, the previous result remains."""
+        if not self._cert_file:
+            return
+        checking = asyncio.to_thread(
+            own_certificate.problem, self._cert_file, self._key_file, datetime.now(UTC)
+        )
+        with contextlib.suppress(TimeoutError):
+            self._certificate_problem = await asyncio.wait_for(checking, LOOK_S)
 
     def _serving(self) -> list[machine.Serving]:
         """Return the online processes, except rebalances, which remove their sockets when done."""
