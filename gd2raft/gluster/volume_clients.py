@@ -61,7 +61,7 @@ async def mounted_from(
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
     said = (await client.status(volume, path, StatusOf.CLIENTS)).output
-    return {host for host, name in _clients(said) if not is_service(name)}
+    return {host for host, name in clients_in(said) if not is_service(name)}
 
 
 async def _connected(
@@ -72,7 +72,7 @@ async def _connected(
         reply = await client.status(volume.name, brick.path, StatusOf.CLIENTS)
     except BrickOpFailed:
         return None
-    return None if reply.op_ret else _clients(reply.output)
+    return None if reply.op_ret else clients_in(reply.output)
 
 
 async def _refused(
@@ -86,7 +86,7 @@ async def _refused(
     return {client: cause for client, cause in found.items() if client in asked}
 
 
-def _clients(said: Mapping[str, str]) -> list[tuple[str, str]]:
+def clients_in(said: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return each client's address and process name. IPv6 addresses arrive without brackets."""
     return [
         (canonical(end.rpartition(":")[0]), said.get(key.replace(".hostname", ".name"), ""))

@@ -11,8 +11,9 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.maintenance import commands
-from gd2raft.features.maintenance.facts import Survey, revision_of
+from gd2raft.features.maintenance.facts import BrickReport, Survey, revision_of, subvolume_faults
 from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
 
 pytestmark = pytest.mark.fast
@@ -87,3 +88,23 @@ def test_the_notice_for_two_servers_counts_the_bricks_that_maintenance_has_stopp
     (notice,) = two_servers.notice(pool.view(), [peer_id(2)])
     assert "Without node2, clients lose access to v." in notice.what
     assert "Without node1, all volumes stay available." in notice.what
+
+
+@pytest.mark.parametrize(
+    ("online_s", "mounts", "hosts", "waits"),
+    [(1, 3, 2, False), (1, 2, 2, True), (10, 2, 2, False), (10, 2, 1, True), (40, 0, 0, False)],
+)
+def test_a_new_brick_waits_briefly_for_connections_and_longer_for_client_machines(
+    online_s: float, mounts: int, hosts: int, waits: bool
+) -> None:
+    volume = started(pool_of(2), *bricks(1, 2), replica=2)
+    old, new = volume.bricks()
+    reports = {
+        old.id: BrickReport(online=True, online_s=900, mounts=3, hosts=2, marks=Marks()),
+        new.id: BrickReport(
+            online=True, online_s=online_s, mounts=mounts, hosts=hosts, marks=Marks()
+        ),
+    }
+    later = {brick: Marks() for brick in reports}
+    faults = subvolume_faults(volume, volume.subvols[0], reports, {}, later)
+    assert list(faults) == ([new.id] if waits else [])

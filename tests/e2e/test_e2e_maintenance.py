@@ -152,6 +152,18 @@ def test_a_pool_of_two_hands_the_vote_over_and_keeps_accepting_changes(make_pool
     assert "fully healed" in first.gd2_done(*maintenance, "exit", "--wait").out
 
 
+def test_the_old_connections_of_an_idle_mount_are_not_waited_for(make_pool: MakePool) -> None:
+    pool = make_pool(2).start().form()
+    pool.made("v", peers=[0], options=NO_SPINNING)
+    first, second = pool.peers
+    (pool.mount("v").path / "file").write_text("data")
+    first.gd2_done("volume", "add-brick", "v", "replica", "2", second.brick("v"), "force")
+    maintenance = ("peer", "maintenance", second.address)
+    first.gd2_done(*maintenance, "enter", "--wait")
+    first.gd2_done(*maintenance, "exit", "--wait", "for", "25s")  # Less than RECONNECT_S.
+    assert (second.brick_folder("v") / "file").read_text() == "data"
+
+
 def test_a_dispersed_volume_is_healed_under_a_writing_client(make_pool: MakePool) -> None:
     pool = make_pool(3).start().form()
     pool.made("v", disperse=3, options=NO_SPINNING)

@@ -13,13 +13,16 @@ from gd2raft.core.volumes.heal_sources import Found, Marks
 
 RECONNECT_S = 30.0
 """How long after a brick's start its missing clients are expected. A client retries every 3 s."""
+RETRIES_S = 7.0
+"""How long further connections from machines that have already reconnected are expected."""
 
 
 class BrickReport(msgspec.Struct, frozen=True, kw_only=True):
     """What a peer reports about one of its bricks.
 
     running: The process exists, even if it is still starting or already stopping.
-    mounts: The number of connected clients, or None if the brick did not report them.
+    mounts: The number of client connections, or None if the brick did not report them.
+    hosts: The number of addresses from which these connections come.
     entries: The number of entries that the brick lists for self-heal.
     marks: None if the disk did not respond.
     """
@@ -29,6 +32,7 @@ class BrickReport(msgspec.Struct, frozen=True, kw_only=True):
     error: str = ""
     online_s: float = 0.0
     mounts: int | None = None
+    hosts: int = 0
     entries: int = 0
     marks: Marks | None = None
 
@@ -111,7 +115,6 @@ def subvolume_faults(
     marks = marks_of(reports)
     stale = heal_sources.stale_bricks(subvol, marks, later)
     entries = max((report.entries for report in reports.values()), default=0)
-    mounts = max((report.mounts or 0 for report in reports.values()), default=0)
     unheard = [brick for brick in subvol.bricks if brick.id not in marks.keys() & later.keys()]
     found = {}
     for brick in subvol.bricks:
@@ -128,10 +131,21 @@ def subvolume_faults(
             why = "may be stale; this cannot be checked while the other bricks do not answer"
             passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
             found[brick.id] = Fault(Copy.UNKNOWN, why, passing)
-        elif report.online_s < RECONNECT_S and (report.mounts or 0) < mounts:
+        elif any(_lacks_clients(report, other) for other in reports.values()):
             why = "has just started, and not all clients have reconnected to it"
             found[brick.id] = Fault(Copy.JOINING, why, passing=True)
     return found
+
+
+def _lacks_clients(report: BrickReport, other: BrickReport) -> bool:
+    """Return whether a brick still expects clients that another brick of its set has.
+
+    An idle mount keeps the connections of its previous graph, which may not contain this brick. A
+    difference in connections alone can therefore last forever.
+    """
+    if report.hosts < other.hosts:
+        return report.online_s < RECONNECT_S
+    return report.online_s < RETRIES_S and (report.mounts or 0) < (other.mounts or 0)
 
 
 def _process_fault(report: BrickReport) -> Fault | None:

@@ -15,6 +15,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance.facts import BrickReport
 from gd2raft.gluster.diagnostics import heal_marks, self_heal
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.volume_clients import clients_in
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_TIMEOUT_S = 5.0
@@ -59,14 +60,18 @@ async def _subvolume(
             running=bool(status.pid) or status.state == "starting",
             error=status.last_error,
             online_s=time.time() - status.since if status.online else 0.0,
-            mounts=connected,
+            mounts=None if connected is None else len(connected),
+            hosts=len(set(connected or ())),
             entries=counts.get(brick.id, {}).get("entries", 0),
             marks=marks.get(brick.id),
         )
     return found
 
 
-async def _mounts(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> int | None:
+async def _mounts(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick
+) -> list[str] | None:
+    """Return the client's address for each connection, or None if the brick does not answer."""
     with contextlib.suppress(QueryFailed):
         reply = await context.operate(
             brick.path,
@@ -75,8 +80,8 @@ async def _mounts(context: FeatureContext, volume: model.Volume, brick: model.Br
             down="the brick is not online",
         )
         if reply.op_ret == 0:
-            names = (name for key, name in reply.output.items() if key.endswith(".name"))
-            return sum(not is_service(name, context.services) for name in names)
+            clients = clients_in(reply.output)
+            return [host for host, name in clients if not is_service(name, context.services)]
     return None
 
 
