@@ -23,7 +23,8 @@ PROSE = re.compile(
 )
 """Where a sentence goes on after a command that has no backticks around it."""
 SAMPLES = {
-    word: ["v", "on", "node1:/b"] for word in ("...", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
+    word: ["v", "on", "node1:/b"]
+    for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
 }
 """One of them has to fit where the advice leaves a gap."""
 
