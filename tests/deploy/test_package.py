@@ -22,7 +22,7 @@ from test_playbook import INSTALL_S
 PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 when_packaging_changed = when_changed(
-    "690d28f58418054e", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
+    "27c5708ea5abc441", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
 )
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
