@@ -32,7 +32,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
 
-LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0"}
+LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0", 5: "0.7.0"}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
@@ -118,8 +118,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
-    >>> marks("0.6.0")
-    ('feature-level=4', 'version=0.6.0')
+    >>> marks("0.7.0")
+    ('feature-level=5', 'version=0.7.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
