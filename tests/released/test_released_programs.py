@@ -27,7 +27,7 @@ def test_what_a_release_promised_to_programs_is_kept(release: Release) -> None:
 def test_what_other_packages_import_is_there(release: Release) -> None:
     for line in sorted(release.promises()):
         if line.startswith("from "):
-            _, module, _, name = line.split()
+            _, module, _, name, *_ = line.split()  # The line may end with "as ALIAS".
             found = importlib.import_module(module)
             assert hasattr(found, name) or importlib.import_module(f"{module}.{name}"), line
 
