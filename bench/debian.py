@@ -39,6 +39,8 @@ SERVER_PACKAGES = (
     "nftables",
     "xfsprogs",
     "openssl",
+    "openssh-server",
+    "rsync",
 )
 NOT_INSTALLED = re.compile("(contourpy|fonttools|matplotlib|mypy|numpy|pillow|ruff|selenium)==")
 """Of requirements.lock: large, and neither the product nor its tests with bricks need them."""

@@ -1,0 +1,1 @@
+"""Geo-replication between two real pools: the rig, the comparison of trees, and the benchmark."""

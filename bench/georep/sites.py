@@ -1,0 +1,200 @@
+"""Two real pools on one network, each managed by gd2raft or by the real glusterd.
+
+    with sites(GD2RAFT, GLUSTERD) as (primary, secondary):
+        primary.volume("v")
+        secondary.volume("w")
+        ...
+        trees.until_equal(primary.mount("v"), secondary.mount("w"))
+
+Both daemons use their default paths, so `gd2` and `gluster` need no options. Every server runs
+sshd, but no server can log in to another until `machine.allow_login` is called.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from bench.georep import machine
+from bench.rig.namespaces import Host, Rig
+from bench.rig.sides import wait_for
+
+GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
+PROGRAMS = Path(sys.executable).parent
+COMMAND_S = 180.0
+LOG_TAIL_CHARS = 3000
+
+Done = subprocess.CompletedProcess[str]
+
+
+class Site:
+    """One pool. In every method, `at` is the index of a server in `hosts`."""
+
+    def __init__(self, daemon: str, hosts: Sequence[Host], client: Host, rig: Rig) -> None:
+        self.daemon = daemon
+        self.hosts = list(hosts)
+        """The servers, including spare ones that have not joined the pool."""
+        self.peers = self.hosts[:1]
+        self.client = client
+        """The machine that mounts volumes. Both sites share it."""
+        self.rig = rig
+
+    def gluster(self, *words: str, at: int = 0, check: bool = True) -> Done:
+        return self.run("gluster", "--mode=script", *words, at=at, check=check)
+
+    def gd2(self, *words: str, at: int = 0, check: bool = True) -> Done:
+        return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
+
+    def run(self, *command: str | Path, at: int = 0, check: bool = True) -> Done:
+        return self.hosts[at].run(command, timeout_s=COMMAND_S, check=check)
+
+    def probe(self, at: int) -> None:
+        """Add a server to the pool."""
+        self.gluster("peer", "probe", self.hosts[at].name)
+        self.peers.append(self.hosts[at])
+        self.until_connected()
+        if len(self.peers) == 2:  # The first peer is known only by its address until now.
+            self.gluster("peer", "probe", self.hosts[0].name, at=at)
+
+    def brick(self, name: str, at: int = 0) -> str:
+        return f"{self.hosts[at].name}:{machine.BRICKS}/{name}"
+
+    def volume(self, name: str, *, replicated: bool = True) -> None:
+        """Create and start a volume with one brick on each peer."""
+        bricks = [self.brick(name, self.hosts.index(peer)) for peer in self.peers]
+        shape = ["replica", str(len(bricks))] if replicated and len(bricks) > 1 else []
+        self.gluster("volume", "create", name, *shape, *bricks, "force")
+        self.gluster("volume", "start", name)
+
+    def mount(self, volume: str) -> Path:
+        """Mount the volume on the client once, and return the path at which we see it."""
+        target = self.client.folder / f"{self.hosts[0].name}-{volume}"
+        if not target.exists():
+            target.mkdir()
+            source = f"{','.join(peer.name for peer in self.peers)}:/{volume}"
+            options = "attribute-timeout=0,entry-timeout=0"
+            self.client.run(["mount", "-t", "glusterfs", "-o", options, source, target])
+        return self.client.path(str(target))
+
+    def start_daemon(self, at: int) -> None:
+        """Start the daemon without waiting for it."""
+        command = [PROGRAMS / GD2RAFT] if self.daemon == GD2RAFT else [GLUSTERD, "--no-daemon"]
+        self.hosts[at].popen(command)
+
+    def kill_daemon(self, at: int) -> None:
+        """Kill only the daemon. Its bricks and monitors keep running."""
+        host = self.hosts[at]
+        machine.kill(host, self._daemon_pids(host))
+        wait_for(f"the daemon on {host.name} is gone", lambda: not self._daemon_pids(host))
+
+    def power_off(self, at: int) -> None:
+        machine.power_off(self.hosts[at])
+
+    def power_on(self, at: int) -> None:
+        machine.start_sshd(self.hosts[at])
+        self.start_daemon(at)
+        self.until_answers(at)
+
+    def reboot(self, at: int) -> None:
+        self.power_off(at)
+        self.power_on(at)
+
+    def take_over(self) -> None:
+        """Replace glusterd with gd2raft on every peer."""
+        code: list[str] = []
+        self.daemon = GD2RAFT
+        for at in map(self.hosts.index, self.peers):
+            answer = json.loads(self.gd2("--json", "takeover", "run", *code, at=at).stdout)
+            code = code or [answer["code"]]
+            if not answer["started"]:
+                self.start_daemon(at)
+            self.until_answers(at)
+        self.until_connected()
+
+    def go_back(self) -> None:
+        """Undo the takeover on every peer."""
+        self.daemon = GLUSTERD
+        for at in map(self.hosts.index, reversed(self.peers)):
+            self.gd2("takeover", "undo", at=at)
+            self.until_answers(at)
+        self.until_connected()
+
+    def until_answers(self, at: int) -> None:
+        what = f"{self.daemon} on {self.hosts[at].name} answers"
+        wait_for(what, lambda: self._connected(at) > 0, COMMAND_S, every=0.3)
+
+    def until_connected(self) -> None:
+        waiting = [self.hosts.index(peer) for peer in self.peers]
+
+        def all_connected() -> bool:
+            waiting[:] = [at for at in waiting if self._connected(at) < len(self.peers)]
+            return not waiting
+
+        wait_for("every peer sees the others", all_connected, COMMAND_S, every=0.3)
+
+    def logs(self) -> str:
+        """Return the ends of the logs of the daemons, sshd and gsyncd."""
+        patterns = ("*.log", "log/glusterd.log", "log/gd2raft/gd2raft.log", "log/**/gsyncd*.log")
+        files = [file for host in self.hosts for p in patterns for file in host.folder.glob(p)]
+        texts = {file: file.read_text(errors="replace")[-LOG_TAIL_CHARS:] for file in files}
+        return "\n".join(f"--- {file}\n{text}" for file, text in texts.items() if text)
+
+    def _connected(self, at: int) -> int:
+        """Return how many peers the server sees, counting itself, or 0 if it does not answer."""
+        if not self.hosts[at].path("/run/glusterd.socket").exists():
+            return 0
+        # The variable saves the start of Python with which `gluster` looks for gsyncd.
+        done = self.run("env", "PYTHON=/bin/true", "gluster", "peer", "status", at=at, check=False)
+        return 0 if done.returncode else 1 + done.stdout.count("Peer in Cluster (Connected)")
+
+    def _daemon_pids(self, host: Host) -> list[int]:
+        found = host.processes().items()
+        return [pid for pid, argv in found if self.daemon in (Path(w).name for w in argv[:2])]
+
+
+@contextlib.contextmanager
+def sites(
+    *daemons: str,
+    peers: Sequence[int] = (),
+    spare: Sequence[int] = (),
+    release: int | None = None,
+    keep: bool = False,
+) -> Iterator[list[Site]]:
+    """Start one pool for each daemon. If the block raises, the logs are added to the exception.
+
+    `peers` and `spare` give, for each site, the servers in the pool (default 1) and the servers
+    that run a daemon but have not joined (default 0). `release` selects a Debian release.
+    `keep` leaves the rig's directory in place.
+    """
+    sizes = list(peers or [1] * len(daemons))
+    counts = [size + more for size, more in zip(sizes, spare or [0] * len(sizes), strict=True)]
+    with Rig(sum(counts) + 1, keep=keep) as rig:
+        *servers, client = rig.hosts
+        free = iter(servers)
+        made = [
+            Site(daemon, [next(free) for _ in range(count)], client, rig)
+            for daemon, count in zip(daemons, counts, strict=True)
+        ]
+        try:
+            _start(made, sizes, release)
+            yield made
+        except Exception as error:
+            error.add_note("\n".join(site.logs() for site in made))
+            raise
+
+
+def _start(made: Sequence[Site], sizes: Sequence[int], release: int | None) -> None:
+    for site in made:
+        for at, host in enumerate(site.hosts):
+            machine.furnish(host, release)
+            site.start_daemon(at)
+            machine.start_sshd(host)
+    for site, size in zip(made, sizes, strict=True):
+        for at in range(len(site.hosts)):
+            site.until_answers(at)
+        for at in range(1, size):
+            site.probe(at)
