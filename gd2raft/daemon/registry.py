@@ -48,6 +48,7 @@ class Registry:
         services = index("service", lambda f: ((s.key, s) for s in f.services))
         volfiles = index("volfile prefix", lambda f: ((v.prefix, v) for v in f.volfiles))
         records = index("key prefix", lambda f: ((r.prefix, r) for r in f.records))
+        sections = index("pool file key", lambda f: (((type(s), s.key), s) for s in f.pool_file))
         replies = index("reply kind", lambda f: f.replies.items())
 
         self.step_kinds = {name: step.kind for name, step in self.steps.items()}
@@ -57,6 +58,7 @@ class Registry:
         self.services = (*VOLUME_SERVICES, *self.feature_services)
         self.volfiles = tuple(volfiles.values())
         self.records = tuple(records.values())
+        self.sections = tuple(sections.values())
         self.admission = tuple(entry for f in features for entry in f.admission)
         self.controllers = tuple(entry for f in features for entry in f.controllers)
         self.endpoints = (

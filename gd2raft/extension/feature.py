@@ -11,6 +11,7 @@ from gd2raft.core.amend import Amend
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
+from gd2raft.core.pool_file import Section
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
 from gd2raft.gluster.diagnostics.query import Query
@@ -33,6 +34,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     amend: Mapping[str, Amend] = {}
     """Changes to the plans of other commands, by command name."""
     health: Sequence[HealthCheck] = ()
+    pool_file: Sequence[Section] = ()
+    """The keys that it adds to the file of `gd2 apply`."""
 
     # These parts run on the peer that received the request.
     admission: Sequence[Admission] = ()
