@@ -10,10 +10,10 @@ import structlog
 from gd2raft.core import model
 from gd2raft.core.volumes import volume_services
 from gd2raft.feature_context import FeatureContext
-from gd2raft.process import ProgramSpec, ServiceSpec
+from gd2raft.process import BrickSpec, ProgramSpec, ServiceSpec
 from gd2raft.sunrpc.backend import GetspecReply
 
-Spec = ServiceSpec | ProgramSpec
+Spec = BrickSpec | ServiceSpec | ProgramSpec
 
 log = structlog.get_logger("gluster")
 
@@ -24,7 +24,8 @@ class Service(volume_services.VolumeService, frozen=True, kw_only=True):
     processes: Callable[[FeatureContext], Iterable[Spec]]
     """Returns the processes that should run now. The daemon starts, adopts, restarts and stops them.
 
-    The name of a process is the service's `key`, with a suffix if a volume has several. The
+    The name of a process is the service's `key`, with a suffix if a volume has several. A
+    `BrickSpec` serves a directory that is not a volume's brick, and is named by its path. The
     function is called often and must not block. On a peer with bricks it is called after every change of
     a volume.
     """
@@ -69,7 +70,9 @@ class FeatureServices:
         for service in self._services:
             try:
                 specs, own = list(service.processes(self._context)), service.key.partition("{")[0]
-                if not own or not all(spec.name.startswith(own) for spec in specs):
+                if not own or not all(
+                    isinstance(spec, BrickSpec) or spec.name.startswith(own) for spec in specs
+                ):
                     raise ValueError(f"the names of a service's processes must start with {own!r}")
                 self._specs[service.key] = specs
             except Exception:  # the bricks must start regardless

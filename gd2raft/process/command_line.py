@@ -164,8 +164,10 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
     fixed = (*_server(spec.host, spec.port_of_daemon), "--volfile-id", spec.name, "-p", pid_file)
     options = (word for option in spec.xlator_options for word in ("--xlator-option", option))
     client_pid = (f"--client-pid={spec.client_pid}",) if spec.client_pid else ()
+    sign_in_name = spec.name.replace("/", "-") if spec.server else ""
     arguments = (
         *fixed,
+        *(_listening(spec, sign_in_name) if spec.server else ()),
         "-S",
         socket,
         "-l",
@@ -179,9 +181,9 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
     )
     return Launch(
         key=spec.name,
-        program="glusterfs",
-        sign_in_name="",
-        bind_address="",
+        program="glusterfsd" if spec.server else "glusterfs",
+        sign_in_name=sign_in_name,
+        bind_address=spec.bind_address,
         pid_file=pid_file,
         socket=socket,
         log_file=log_file,
@@ -189,6 +191,23 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
         identity=arguments,
         once=spec.once,
     )
+
+
+def _listening(spec: ServiceSpec, sign_in_name: str) -> tuple[str, ...]:
+    options = [f"{spec.server}.listen-port={_PORT}"]
+    if spec.bind_address:
+        options.append(f"{spec.server}.transport.socket.bind-address={spec.bind_address}")
+    words = (word for option in options for word in ("--xlator-option", option))
+    return ("--brick-name", sign_in_name, "--brick-port", _PORT, *words)
+
+
+def key_of_signed_in(name: str) -> str:
+    """Return the key of the process that signs in with this name.
+
+    >>> key_of_signed_in("/bricks/b-1"), key_of_signed_in("snapd-my-volume")
+    ('/bricks/b-1', 'snapd/my-volume')
+    """
+    return name if name.startswith("/") else name.replace("-", "/", 1)
 
 
 def _program(spec: ProgramSpec, places: Places) -> Launch:

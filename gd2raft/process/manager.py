@@ -19,7 +19,7 @@ from pathlib import Path
 from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.process import procfs, programs
-from gd2raft.process.command_line import CommandLine, Launch, Places, launch_of
+from gd2raft.process.command_line import CommandLine, Launch, Places, key_of_signed_in, launch_of
 from gd2raft.process.handle import open_verified
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
@@ -119,7 +119,7 @@ class ProcessManager:
     async def follow(
         self,
         bricks: Collection[BrickSpec],
-        services: Collection[ServiceSpec | ProgramSpec],
+        services: Collection[BrickSpec | ServiceSpec | ProgramSpec],
         *,
         stop_others: bool = True,
         stop: Collection[str] = (),
@@ -210,7 +210,7 @@ class ProcessManager:
 
         Return False unless it is our process for this brick and port, and the brick is wanted.
         """
-        supervisor = self._supervisors.get(brick_path)
+        supervisor = self._supervisors.get(key_of_signed_in(brick_path))
         if supervisor is None:
             line = procfs.command_line_of(pid)
             if line and line.brick_name == brick_path and self._places.owns(line.pid_file):
@@ -233,7 +233,7 @@ class ProcessManager:
         return False
 
     def signed_out(self, brick_path: str) -> None:
-        if supervisor := self._supervisors.get(brick_path):
+        if supervisor := self._supervisors.get(key_of_signed_in(brick_path)):
             supervisor.signed_out()
 
     def volfile_served(self, volfile_id: str) -> None:
@@ -245,7 +245,7 @@ class ProcessManager:
 
     def port_of(self, brick_path: str) -> int:
         """Return the brick's port, or 0 if it is not online."""
-        return self.status(brick_path).port
+        return self.status(key_of_signed_in(brick_path)).port
 
     def status(self, key: str) -> ProcessStatus:
         """Return the status of a brick by its path, or of a service by its name."""

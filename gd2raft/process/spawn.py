@@ -58,7 +58,7 @@ def spawn(
         return running
     if launch.foreign:
         return _spawn_program(launch)
-    if launch.sign_in_name:
+    if launch.sign_in_name.startswith("/"):
         _check_brick(launch.sign_in_name)
     program = find_program(launch.program)
     _make_directories(launch, places)

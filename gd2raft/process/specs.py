@@ -35,6 +35,11 @@ class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
     extra: tuple[str, ...] = ()
     """Additional arguments for glusterfsd."""
 
+    @property
+    def name(self) -> str:
+        """Return the key of the process, as the other specs do."""
+        return self.brick_path
+
 
 class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
     """A service on this peer: shd, quotad, bitd, scrub or rebalance.
@@ -56,6 +61,12 @@ class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
     """Additional arguments, such as --global-timer-wheel."""
     once: bool = False
     """True for a one-shot service such as rebalance, which is not restarted after exit code 0."""
+    server: str = ""
+    """The protocol/server xlator of a service that clients connect to. Such a service gets a port
+    and signs in like a brick, under `name` with "-" in place of "/".
+    """
+    bind_address: str = ""
+    """The address on which `server` listens, or empty for all addresses of this machine."""
 
 
 class ProgramSpec(msgspec.Struct, frozen=True, kw_only=True):

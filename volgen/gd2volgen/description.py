@@ -84,6 +84,9 @@ class Description(_Record, frozen=True):
     `origin` is set for a clone. It is the source volume's name, which the bricks keep using in
     their attributes (trusted.afr.NAME-client-INDEX).
 
+    `snapshot` is set for the volume that serves a snapshot. It is the snapshot's name, and
+    `snapshot_of` is the name of the volume of which it was taken.
+
     While bricks switch to or from TLS one at a time (`BrickDescription.tls`), the client graph gets
     a new name at each step. A client would keep its old connections if only options changed.
     """
@@ -111,6 +114,12 @@ class Description(_Record, frozen=True):
     """The op-version of the target GlusterFS: 100000 for 10, and 110000 for 11."""
     quota_version: Count = 0
     origin: Annotated[
+        str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")
+    ] = ""
+    snapshot: Annotated[
+        str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_.-]*)?$")
+    ] = ""
+    snapshot_of: Annotated[
         str, Meta(max_length=NAME_MAX, pattern=r"^([A-Za-z0-9_][A-Za-z0-9_-]*)?$")
     ] = ""
     workdir: Path = "/var/lib/glusterd"

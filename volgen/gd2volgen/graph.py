@@ -54,9 +54,13 @@ class _Maker:
         self.facts = facts | {"certificates"} if certified else facts
         if description.op_version >= GLUSTERFS_11:
             self.facts |= {"glusterfs-11"}
+        if description.snapshot:
+            self.facts |= {"snapshot"}
         self.words = {
             "volume": description.name,
-            "origin": description.origin or description.name,
+            "snapshot": description.snapshot,
+            "clients": description.snapshot_of or description.name,
+            "origin": description.origin or description.snapshot_of or description.name,
             "id": description.id,
             "username": description.username,
             "password": description.password,
@@ -158,7 +162,7 @@ class _Maker:
     # ---- the blocks below the stack, in every graph that connects to bricks
 
     def client(self, brick: BrickDescription) -> Block:
-        name = f"{self.description.name}-client-{brick.index}"
+        name = f"{{clients}}-client-{brick.index}"
         words = {"host": brick.host, "path": brick.path}
         return self.block("protocol/client", name, (), words, tls_facts(brick))
 
@@ -198,7 +202,7 @@ class _Maker:
 
     def _pending(self, client: str) -> str:
         """Return the name that bricks use for this client in their extended attributes."""
-        return self.words["origin"] + client.removeprefix(self.description.name)
+        return self.words["origin"] + client.removeprefix(self.words["clients"])
 
     def _thin_arbiter_client(self, number: int, subvol: Subvol) -> Block:
         """Build the thin arbiter's client, which is numbered as the subvolume's last brick."""
@@ -207,7 +211,7 @@ class _Maker:
         words = {"host": subvol.thin_arbiter.host, "path": subvol.thin_arbiter.path}
         return self.block(
             "protocol/client",
-            f"{{volume}}-ta-{index}",
+            f"{{clients}}-ta-{index}",
             (),
             words,
             frozenset({"thin-arbiter-client"}),

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
 
 
 class VolumeService(msgspec.Struct, frozen=True):
@@ -41,7 +42,7 @@ class VolumeService(msgspec.Struct, frozen=True):
     def has(self, volume: model.Volume) -> bool:
         """Return whether the service must run on each peer of the volume while it is started."""
         if self.option:
-            return volume.options.get(self.option) == "on"
+            return bool(truth(volume.options.get(self.option, "off")))
         return self.needed_by is not None and self.needed_by(volume)
 
 
