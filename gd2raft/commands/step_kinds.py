@@ -50,6 +50,12 @@ class CheckBrick(Arguments, frozen=True, kw_only=True):
     forced: bool = False
 
 
+class StartBricks(Arguments, frozen=True, kw_only=True):
+    """Run this peer's bricks of a volume that is not marked as started yet. The undo stops them."""
+
+    volume: str
+
+
 class HoldBrick(Arguments, frozen=True, kw_only=True):
     """Stop a brick's process and keep it stopped until the transaction ends."""
 
@@ -295,6 +301,14 @@ CHECK_BRICK = StepKind(
     timeout_s=30,
     traceless=True,
     missed="brick {path} was not checked beforehand",
+)
+START_BRICKS = StepKind(
+    "bricks.start",
+    StartBricks,
+    undoable=True,
+    timeout_s=40,
+    missed="its bricks of volume {volume} may not be running yet",
+    left="its bricks of volume {volume} may still be running",
 )
 HOLD_BRICK = StepKind(
     "brick.hold",

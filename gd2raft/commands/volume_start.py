@@ -1,4 +1,4 @@
-"""volume start: check each brick on its peer, mark the volume as started and run the bricks."""
+"""volume start: check each brick on its peer, run the bricks and mark the volume as started."""
 
 from __future__ import annotations
 
@@ -6,14 +6,18 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.hooked import around
-from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
+from gd2raft.commands.step_kinds import CHECK_BRICK, START_BRICKS, CheckBrick, StartBricks
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool.feature_levels import enabled
 
 
 class VolumeStart(Request, frozen=True, kw_only=True):
-    """`force_start_bricks` also works on a started volume, like glusterd's force."""
+    """`force_start_bricks` is glusterd's force.
+
+    It also works on a started volume, and it leaves the volume started if a brick fails.
+    """
 
     volume: str
     force_start_bricks: bool = False
@@ -41,16 +45,28 @@ def plan_start(view: View, request: VolumeStart, ids: Ids) -> Plan:
         for b in volume.bricks()
         if not b.reset
     )
+    run = () if request.force_start_bricks else run_bricks(view, volume)
     started = msgspec.structs.replace(
         volume, state=model.VolumeState.STARTED, starts=volume.starts + 1
     )
     return Plan(
         locks=(f"volume/{volume.name}",),
-        before=(check,) if check else (),
+        before=tuple(filter(None, (check, run))),
         changes=(plan.put(view, model.volume_key(volume.name), started),),
         after=(follow_on_peers(volume),),
         result={"volume": volume.name},
         hook=around("start", volume),
+    )
+
+
+def run_bricks(view: View, volume: model.Volume) -> plan.Barrier:
+    """Return the steps that run the bricks first, so that a failure leaves the volume as it was."""
+    if not enabled(view, "undoable-start"):
+        return ()
+    return tuple(
+        START_BRICKS.at(peer_id, StartBricks(volume=volume.name), must=False)
+        for peer_id in volume.peer_ids()
+        if peer_id in view.online
     )
 
 

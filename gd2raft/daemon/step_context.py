@@ -72,10 +72,14 @@ class DaemonStepContext:
         # Methods that are delegated unchanged to other components.
         self.view = daemon.pool.view
         self.follow_volume = daemon.gluster.follow_volume
+        self.cancel_start = daemon.gluster.cancel_start
         self.unhold_brick = daemon.gluster.unhold
         self.brick_online = daemon.gluster.brick_online
         self.release_brick = daemon.gluster.release_brick
         self.run_hooks = daemon.hooks.before
+
+    async def start_bricks(self, volume: str, timeout_s: float) -> list[str]:
+        return await self._daemon.gluster.start_early(volume, self.transaction, timeout_s)
 
     async def hold_brick(self, path: str, timeout_s: float) -> list[str]:
         return await self._daemon.gluster.hold(path, self.transaction, timeout_s)

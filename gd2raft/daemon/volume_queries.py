@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -17,6 +18,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
 from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
@@ -47,6 +49,20 @@ class VolumeQueries:
         self._context = context
         self._processes = context.processes
         self._queries: dict[str, Query | DiskQuery] = {q.name: q for q in DISK_QUERIES}
+        self.add(
+            Query(
+                volfile_delivery.QUERY,
+                partial(volfile_delivery.answer, gluster),
+                volfile_delivery.Wanted,
+                members_only=True,
+            ),
+            Query(
+                client_statedump.QUERY,
+                partial(client_statedump.answer, gluster),
+                client_statedump.Client,
+                members_only=True,
+            ),
+        )
 
     def add(self, *queries: Query) -> None:
         """Answer these queries from now on. Raises BadExtension if a name is taken."""

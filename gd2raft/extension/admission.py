@@ -38,8 +38,10 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """
     explain: Callable[[FeatureContext, Any, Failed], Awaitable[None]] | None = None
     """Runs after the command has failed, and may improve the hint of the error."""
-    finish: Callable[[FeatureContext, Any], Awaitable[None]] | None = None
-    """Runs after the command has succeeded, before the client gets its answer."""
+    finish: Callable[[FeatureContext, Any], Awaitable[Iterable[str] | None]] | None = None
+    """Runs after the command has succeeded, before any client gets its answer. It may return
+    warnings.
+    """
     warnings: Callable[[FeatureContext, Any], Awaitable[Iterable[str]]] | None = None
     """Returns warnings about a command that has succeeded. Empty strings are dropped. The hook is
     skipped for clients that cannot show warnings, such as `gluster`.

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
 import structlog
 
 import gd2volgen
@@ -89,6 +90,8 @@ class DesiredProcesses:
         self._seen = UNSEEN
         self.held: dict[str, str] = {}
         """Maps the path of each brick that a transaction keeps stopped to that transaction."""
+        self.starting: dict[str, str] = {}
+        """Maps each volume whose bricks run ahead of its start to the transaction that starts it."""
         self.released: set[str] = set()
         """Bricks that were removed from their volume and no longer need to run for its clients."""
 
@@ -106,10 +109,15 @@ class DesiredProcesses:
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
         """Return the bricks and services that should be running on this peer now."""
         view = self._membership.view()
-        started = self.started()
-        self._quorum.decide(started)
+        started, starting = self.started(), self._starting_parts(view)
+        self._quorum.decide([*started, *(part.volume for part in starting)])
         leaving = self._leaving(view)
-        bricks: list[BrickSpec] = []
+        bricks = [
+            spec
+            for part in starting
+            for brick, spec in part.bricks
+            if self._may_run(view, part.volume, brick)
+        ]
         services: list[ServiceSpec] = []
         for part in self._busy.values():
             volume = part.volume
@@ -133,6 +141,19 @@ class DesiredProcesses:
             )
             bricks = []
         return bricks, services + self._inherited_heals(view)
+
+    def _starting_parts(self, view: model.View) -> list[_Part]:
+        """Return the parts of the volumes that are being started, as they will be afterwards."""
+        parts = []
+        for name, transaction in list(self.starting.items()):
+            volume = view.volume(name)
+            ended = view.reader.get(model.TRANSACTIONS + transaction) is None
+            if ended or volume is None or volume.state is model.VolumeState.STARTED:
+                del self.starting[name]
+            else:
+                started = msgspec.structs.replace(volume, state=model.VolumeState.STARTED)
+                parts.append(self._part(view, started))
+        return parts
 
     def _update(self, view: model.View) -> None:
         """Recompute the parts of the volumes that have changed.

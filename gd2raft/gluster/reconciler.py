@@ -259,8 +259,7 @@ class Reconciler(Worker):
 
         If `bricks` is given, other bricks of the volume are not awaited.
         """
-        await self.follow()
-        await self._refresh({volume}, False)
+        await self.notify(volume)
         found = self._membership.view().volume(volume)
         if found is not None and found.state is model.VolumeState.STARTED:
             mine = [
@@ -277,6 +276,32 @@ class Reconciler(Worker):
         if found is not None and self._membership.peer_id in found.peer_ids():
             keys += self._features.keys_of(found)
         return [str(p) for p in await self._processes.settled(keys, timeout_s)]
+
+    async def notify(self, volume: str) -> None:
+        """Apply the volume's state now, and notify the processes whose volfile has changed."""
+        await self.follow()
+        await self._refresh({volume}, False)
+
+    async def start_early(self, volume: str, transaction: str, timeout_s: float) -> list[str]:
+        """Run the bricks of a volume that a transaction is about to start.
+
+        Return the reasons why bricks did not come online.
+        """
+        self._desired.starting[volume] = transaction
+        self._was_idle = False
+        await self.follow()
+        paths = self._local_paths(volume)
+        self._processes.retry(paths)
+        return [str(p) for p in await self._processes.settled(paths, timeout_s)]
+
+    async def cancel_start(self, volume: str, timeout_s: float) -> None:
+        """Stop the bricks that `start_early` has started."""
+        self._desired.starting.pop(volume, None)
+        await self.follow()
+        await self._processes.settled(self._local_paths(volume), timeout_s)
+
+    def _local_paths(self, volume: str) -> list[str]:
+        return [path for path, claim in self._claims().items() if claim.volume == volume]
 
     def _bricks_listen(self, volume: model.Volume) -> bool:
         """Return whether all running local bricks are connected and have their latest volfile."""

@@ -137,7 +137,8 @@ class VolfileServer:
     def _client_reply(
         self, request: GetspecRequest, volume: model.Volume, describer: Describer
     ) -> GetspecReply | None:
-        if volume.state is model.VolumeState.CREATED:
+        # A mount could only fail, but `gluster system getspec` just prints the volfile.
+        if volume.state is model.VolumeState.CREATED and request.connection.program != "gluster":
             return None
         subject = CLIENT_GROUP + volume.name
         if unknown := caller_version.unknown_options(request, volume):

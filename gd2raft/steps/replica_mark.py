@@ -22,6 +22,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplaced,
     MarkReplica,
 )
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import pending_marks
 from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.brick_redundant import marks_on
@@ -68,6 +69,11 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     without the new copies finds nothing wrong with the root and removes it from the index. A heal
     that has started may also stop early and leave the rest for ten minutes later.
     """
+    volume = context.view().volume(arguments.volume)
+    if volume is not None and truth(volume.options.get("cluster.self-heal-daemon", "on")) is False:
+        # The heal starts when the administrator enables the self-heal daemon.
+        await in_thread(pending_marks.index_root, arguments.path)
+        return {}
     problem = "the self-heal daemon has not started to heal them"
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
     while asyncio.get_running_loop().time() < deadline:
@@ -84,8 +90,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     raise StepFailed(
         f"self-heal of the new copies of {arguments.path} has not started: {problem}",
         hint="the pending heals are kept and retried every ten minutes; check `gd2 volume status "
-        f"{arguments.volume}`, and if self-heal is off, run: gd2 volume heal {arguments.volume} "
-        "enable",
+        f"{arguments.volume}` to see whether the self-heal daemon is running",
     )
 
 

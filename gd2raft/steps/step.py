@@ -67,6 +67,17 @@ class StepContext(Protocol):
         """
         ...
 
+    async def start_bricks(self, volume: str, timeout_s: float) -> list[str]:
+        """Run this peer's bricks of a stopped volume for the duration of the transaction.
+
+        Returns the reasons why bricks did not come online.
+        """
+        ...
+
+    async def cancel_start(self, volume: str, timeout_s: float) -> None:
+        """Stop the bricks that `start_bricks` has started."""
+        ...
+
     async def hold_brick(self, path: str, timeout_s: float) -> list[str]:
         """Stop the brick's process and keep it stopped for the duration of the transaction.
 

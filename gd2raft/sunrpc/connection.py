@@ -61,6 +61,7 @@ class Connection:
         self.connected_at = connected_at
         self.answering = asyncio.Lock()
         self.watch: Watch | None = None
+        self.unconfirmed = False  # Notified of a change, and not yet known to have applied it.
         self.of_root: bool | None = None  # None until it has been looked up.
         self._reader = reader
         self._writer = writer

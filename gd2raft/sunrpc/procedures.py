@@ -36,12 +36,19 @@ from gd2raft.sunrpc.socket_owner import is_of_root
 from gd2raft.sunrpc.xdr import Reader, XdrError, printable
 
 CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC = 52743234, 1, 1
+CALLBACK_STATEDUMP = 9
 PORT_MAX = 65535
 
 
 def fetchspec(xid: int) -> bytes:
     """Encode the callback that makes a client refetch its volfile. It has no arguments or reply."""
     return encode_call(xid, CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_FETCHSPEC)
+
+
+def statedump(pid: int, xid: int) -> bytes:
+    """Encode the callback that makes the libgfapi client with this pid write a statedump."""
+    arguments = pid.to_bytes(4, "big")
+    return encode_call(xid, CALLBACK_PROGRAM, CALLBACK_VERSION, CALLBACK_STATEDUMP, arguments)
 
 
 def spec_hash(reply: GetspecReply) -> str:

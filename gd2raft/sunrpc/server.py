@@ -8,6 +8,8 @@ FETCHSPEC to the connections whose volfile has changed.
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import functools
 import itertools
 import socket
 import time
@@ -20,12 +22,17 @@ from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
 from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Program
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError, Watch
 from gd2raft.sunrpc.oncrpc import CALL, message_type
-from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash
+from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash, statedump
 from gd2raft.sunrpc.records import RecordError
 from gd2raft.sunrpc.xdr import XdrError
 from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
 _REFUSAL_LOG_S = 10.0
+_FETCH_POLL_S = 0.002
+_CONFIRMING_FETCHES = 2
+"""GlusterFS does not acknowledge a volfile, but it holds a lock while it applies one, and it needs
+that lock to fetch again. One further fetch could overtake the thread that applies the volfile.
+"""
 
 
 class SunRpcServer:
@@ -193,18 +200,22 @@ class SunRpcServer:
             await asyncio.gather(*(one(connection, watch) for connection, watch in concerned))
         )
 
-    async def _tell(self, connection: Connection, watch: Watch) -> bool:
+    async def _tell(self, connection: Connection, watch: Watch, *, again: bool = False) -> bool:
+        """Send FETCHSPEC if the volfile has changed, or with `again` even if it has not."""
         try:
             async with asyncio.timeout(self._limits.backend_s):
                 reply = await self._procedures.backend.getspec(watch.request)
             # A mounted client exits if it refetches and is refused (ENOTSUP).
             if reply is None or reply.op_errno:
                 return False
-            if (digest := spec_hash(reply)) in (watch.given, watch.told):
+            changed = (digest := spec_hash(reply)) not in (watch.given, watch.told)
+            if not changed and not again:
                 return False
             connection.call_back(fetchspec)
             watch.told = digest
-            self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
+            if changed:
+                connection.unconfirmed = True
+                self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
         except ConnectionClosedError as error:
             self._log.warning(
                 "GlusterFS RPC connection closed after an error",
@@ -223,6 +234,50 @@ class SunRpcServer:
             )
             return False
         return True
+
+    async def await_applied(self, group: str, timeout_s: float) -> int:
+        """Wait until the notified processes of a group have applied their new volfile.
+
+        Return the number of processes that have not done so within the timeout.
+        """
+        notified = [
+            c
+            for c in self._connections.values()
+            if c.unconfirmed and c.watch and c.watch.group == group
+        ]
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await asyncio.gather(*map(self._confirm, notified))
+        return sum(c.unconfirmed and not c.gone() for c in notified)
+
+    async def _confirm(self, connection: Connection) -> None:
+        for _ in range(_CONFIRMING_FETCHES):
+            await self._await_fetch(connection)
+            async with connection.answering:
+                watch = connection.watch
+                if connection.gone() or not watch:
+                    break
+                if not await self._tell(connection, watch, again=True):
+                    break
+        await self._await_fetch(connection)
+        connection.unconfirmed = False
+
+    async def _await_fetch(self, connection: Connection) -> None:
+        while connection.watch and connection.watch.told and not connection.gone():  # noqa: ASYNC110
+            await asyncio.sleep(_FETCH_POLL_S)
+
+    def request_statedump(self, selects: Callable[[ClientInfo], bool], pid: int) -> int:
+        """Ask the selected clients for a statedump, and return how many were asked.
+
+        A client only writes one if it uses libgfapi and has this pid.
+        """
+        asked = 0
+        for connection in self._connections.values():
+            if selects(_client(connection)):
+                with contextlib.suppress(ConnectionClosedError):
+                    connection.call_back(functools.partial(statedump, pid))
+                    asked += 1
+        return asked
 
     def withhold(self, concerned: Callable[[str], Awaitable[bool]]) -> None:
         """From now on, disconnect clients that request a volfile whose key matches."""

@@ -54,6 +54,7 @@ Feature = Literal[
     "copy-comparison",
     "second-copy",
     "online-recovery",
+    "undoable-start",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -88,6 +89,8 @@ FEATURES: Mapping[Feature, int] = {
     "second-copy": 4,
     # A survivor takes over while its daemon runs, and the other peers rejoin automatically.
     "online-recovery": 4,
+    # Bricks start before their volume is marked as started. An older daemon lacks the step.
+    "undoable-start": 5,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -6,6 +6,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.config import Config
 from gd2raft.daemon.admission import (
+    applied_options,
     client_compatibility,
     command_warnings,
     graph_switch,
@@ -37,6 +38,7 @@ def entries(
         volume_options.USER_XLATORS,
         *new_copies.entries(),
         *graph_switch.entries(peers),
+        applied_options.ENTRY,
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),
         *command_warnings.ENTRIES,

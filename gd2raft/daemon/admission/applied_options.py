@@ -1,0 +1,63 @@
+"""Holds back the answer to a change of options until the running bricks have applied it.
+
+The change is already committed, so a brick or peer that does not confirm it only causes a warning.
+"""
+
+from __future__ import annotations
+
+from gd2raft.commands.volume_profile_start import VolumeProfileStart
+from gd2raft.commands.volume_profile_stop import VolumeProfileStop
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.core import model
+from gd2raft.core.volumes.options import goes_into_volfiles
+from gd2raft.core.wording import listed
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import volfile_delivery
+
+QUERY_S = volfile_delivery.BRICKS_S + 1.0
+UNKNOWN_QUERY = "does not support the query"
+"""Part of the answer of a daemon before 0.7.0, which applies the change without confirming it."""
+
+Change = VolumeSet | VolumeReset | VolumeProfileStart | VolumeProfileStop
+
+
+async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
+    view = context.view()
+    volume = view.volume(request.volume)
+    if volume is None or volume.state is not model.VolumeState.STARTED or _only_notes(request):
+        return []
+    online = context.online()
+    peers = {context.peer_id, *(peer_id for peer_id in volume.peer_ids() if peer_id in online)}
+    answers = await context.query_peers(
+        volume,
+        volfile_delivery.QUERY,
+        {"revision": context.store.revision},
+        peers=sorted(peers),
+        timeout_s=QUERY_S,
+    )
+    late = [
+        view.host(peer_id)
+        for peer_id, answer in answers.items()
+        if answer.value.get("late_bricks") or (answer.error and UNKNOWN_QUERY not in answer.error)
+    ]
+    if not late:
+        return []
+    return [
+        f"the bricks of volume {volume.name} on {listed(late, 5)} have not confirmed the change; "
+        "they apply it as soon as they and their daemon respond, and `gd2 health` reports a hung "
+        "brick after two minutes"
+    ]
+
+
+def _only_notes(request: Change) -> bool:
+    """Return whether the request only sets `user.*` options, which no process reads."""
+    if not isinstance(request, VolumeSet) or request.group:
+        return False
+    return not any(map(goes_into_volfiles, request.options))
+
+
+ENTRY = Admission(
+    requests=(VolumeSet, VolumeReset, VolumeProfileStart, VolumeProfileStop), finish=await_bricks
+)

@@ -1,0 +1,49 @@
+"""Answers the query with which a command waits until its change has reached the processes."""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.sunrpc.backend import CLIENT_GROUP
+
+QUERY = "await-volfiles"
+CATCH_UP_S = 3.0
+BRICKS_S = 5.0
+CLIENTS_S = 1.0
+"""The wait for mounts and self-heal daemons. It is short, because any client may be suspended."""
+
+
+class Wanted(msgspec.Struct, frozen=True):
+    """`revision` is the first revision of the state that contains the change."""
+
+    revision: int
+
+
+class Delivered(msgspec.Struct, frozen=True):
+    """`late_bricks` counts the brick processes that still use an older volfile."""
+
+    late_bricks: int = 0
+
+
+async def answer(
+    gluster: Reconciler, context: FeatureContext, volume: model.Volume, wanted: Wanted
+) -> Delivered:
+    try:
+        await context.store.wait_revision(wanted.revision, timeout_s=CATCH_UP_S)
+    except TimeoutError:
+        raise QueryFailed("the peer has not received the change yet") from None
+    await gluster.notify(volume.name)
+    if (server := gluster.server) is None:
+        return Delivered()
+    late_bricks, *_ = await asyncio.gather(
+        server.await_applied(f"brick/{volume.name}", BRICKS_S),
+        server.await_applied(CLIENT_GROUP + volume.name, CLIENTS_S),
+        server.await_applied(f"shd/{volume.name}", CLIENTS_S),
+    )
+    return Delivered(late_bricks)
