@@ -5,12 +5,19 @@ from __future__ import annotations
 import errno
 import os
 import signal
+from collections.abc import Iterator
 
 import pytest
 from kit.pool import Pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
+
+
+@pytest.fixture(autouse=True)
+def without_volumes(pool: Pool) -> Iterator[None]:
+    yield
+    pool.restore()
 
 
 def test_an_option_applies_by_the_time_that_it_is_acknowledged(pool: Pool) -> None:
@@ -37,11 +44,11 @@ def test_an_option_applies_by_the_time_that_it_is_acknowledged(pool: Pool) -> No
 def test_a_failed_start_leaves_the_volume_as_it_was(pool: Pool) -> None:
     pool.create("v", peers=[0, 1], replica=2)
     assert "type protocol/client" in pool[0].gluster("system", "getspec", "v").out
-    obstacle = pool[1].brick_folder("v") / ".glusterfs/indices/xattrop"
+    obstacle = pool[1].brick_folder("v") / ".glusterfs/00"
     obstacle.touch()
     failed = pool[0].gd2("volume", "start", "v")
     assert failed.code and "gd2 volume start v force" in failed.err
-    assert pool[0].volumes["v"]["state"] == "Created"
+    assert pool[0].volumes()["v"]["state"] == "Created"
     assert not pool[0].brick_pids()
     obstacle.unlink()
     pool[0].gd2_done("volume", "start", "v")
