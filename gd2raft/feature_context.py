@@ -71,7 +71,7 @@ class FeatureContext(Membership, Protocol):
 
     async def query_peers(
         self,
-        volume: model.Volume,
+        volume: model.Volume | None,
         query: str,
         arguments: Mapping[str, Any],
         *,
@@ -79,6 +79,8 @@ class FeatureContext(Membership, Protocol):
         timeout_s: float,
     ) -> Mapping[str, Answered]:
         """Send a query about a volume to these peers, and return the answers by peer id.
+
+        `volume` is None for a PeerQuery.
 
         `peers` may include this peer. A peer that cannot be reached has an answer with an error.
         """

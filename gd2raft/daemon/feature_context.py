@@ -105,7 +105,7 @@ class DaemonFeatureContext:
 
     async def query_peers(
         self,
-        volume: model.Volume,
+        volume: model.Volume | None,
         query: str,
         arguments: Mapping[str, Any],
         *,

@@ -20,7 +20,7 @@ from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import DiskQuery, PeerQuery, Query, QueryFailed
 from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.peer_client import PeerClient
@@ -48,7 +48,7 @@ class VolumeQueries:
         self._gluster = gluster
         self._context = context
         self._processes = context.processes
-        self._queries: dict[str, Query | DiskQuery] = {q.name: q for q in DISK_QUERIES}
+        self._queries: dict[str, Query | PeerQuery | DiskQuery] = {q.name: q for q in DISK_QUERIES}
         self.add(
             Query(
                 volfile_delivery.QUERY,
@@ -64,7 +64,7 @@ class VolumeQueries:
             ),
         )
 
-    def add(self, *queries: Query) -> None:
+    def add(self, *queries: Query | PeerQuery) -> None:
         """Answer these queries from now on. Raises BadExtension if a name is taken."""
         for query in queries:
             if self._queries.setdefault(query.name, query) is not query:
@@ -72,7 +72,7 @@ class VolumeQueries:
 
     async def ask(
         self,
-        volume: model.Volume,
+        volume: model.Volume | None,
         ask: str,
         arguments: Mapping[str, Any],
         *,
@@ -80,12 +80,12 @@ class VolumeQueries:
         timeout_s: float,
     ) -> Mapping[str, Answered]:
         """Run a query on each of the peers and return the answers by peer id."""
-        online = self._pool.online()
+        online, name = self._pool.online(), volume.name if volume else ""
 
         async def one(peer_id: str) -> Answered:
             if peer_id != self._pool.peer_id and peer_id not in online:
                 return Answered(error="the peer is down")
-            return await self.ask_peer(peer_id, volume.name, ask, arguments, timeout_s)
+            return await self.ask_peer(peer_id, name, ask, arguments, timeout_s)
 
         return dict(zip(peers, await asyncio.gather(*(one(p) for p in peers)), strict=True))
 
@@ -167,6 +167,8 @@ class VolumeQueries:
         try:
             if isinstance(query, DiskQuery):
                 reply = await query.answer(decoded)
+            elif isinstance(query, PeerQuery):
+                reply = await query.answer(self._context, decoded)
             else:
                 reply = await query.answer(self._context, await self._volume(name), decoded)
             return Answered(value=reply if isinstance(reply, dict) else msgspec.to_builtins(reply))

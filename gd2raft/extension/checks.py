@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from types import UnionType
 from typing import get_args, get_origin
 
 import msgspec
@@ -53,12 +54,12 @@ def _check_types(what: str, feature: Feature) -> None:
     """Find the common slips, such as a missing comma in a tuple, that only mypy would notice."""
     for field in msgspec.structs.fields(Feature)[1:]:
         value, item = getattr(feature, field.name), get_args(field.type)[-1]
-        expected = get_origin(item) or item
+        expected = get_args(item) if isinstance(item, UnionType) else (get_origin(item) or item,)
         parts = value.values() if isinstance(value, Mapping) else value
         if not isinstance(value, get_origin(field.type)) or not all(
             isinstance(part, expected) for part in parts
         ):
             raise BadExtension(
                 f"{what}: {field.name} must be a {get_origin(field.type).__name__.lower()} of "
-                f"{expected.__name__}"
+                f"{' or '.join(kind.__name__ for kind in expected)}"
             )

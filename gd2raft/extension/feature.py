@@ -14,7 +14,7 @@ from gd2raft.core.plan import Command
 from gd2raft.core.pool_file import Section
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
-from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.diagnostics.query import PeerQuery, Query
 from gd2raft.gluster.services import Service, Volfiles
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.rest.command_routes import ReplyKind
@@ -48,7 +48,7 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
 
     # These parts run on every peer.
     steps: Sequence[StepCode[Any]] = ()
-    queries: Sequence[Query] = ()
+    queries: Sequence[Query | PeerQuery] = ()
     services: Sequence[Service] = ()
     volfiles: Sequence[Volfiles] = ()
     controllers: Sequence[Controller] = ()

@@ -13,6 +13,8 @@ from gd2raft.rest.backend import Api
 from gd2raft.rest.local import LocalRequest
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.schemas import ErrorBody
+from gd2raft.sunrpc import socket_owner
+from gd2raft.sunrpc.backend import ConnectionInfo
 
 USER = "gluster"
 FAILED, NOT_SUPPORTED, NO_VOLUME = 30800, 30801, 30806
@@ -54,6 +56,7 @@ class Call:
         timeout_s: int = 110,
         key: str = "",
         shows_warnings: bool = False,
+        connection: ConnectionInfo | None = None,
     ) -> None:
         self.api = api
         self.values = values
@@ -61,6 +64,7 @@ class Call:
         self._ask = ask
         self._timeout_s = timeout_s
         self._key = key
+        self._connection = connection
         self._shows_warnings = shows_warnings
         self.warnings: list[str] = []
         self._requests = 0
@@ -70,6 +74,11 @@ class Call:
         view = self.api.view()
         view.resolved = self._resolved
         return view
+
+    def local_user(self) -> int | None:
+        """Return the uid of the caller, or None if the caller is on another machine."""
+        info = self._connection
+        return socket_owner.user_of(info) if info is not None and info.is_local else None
 
     async def look_up_bricks(self) -> None:
         """Resolve the bricks' host names in DNS, so that later views find their peers."""

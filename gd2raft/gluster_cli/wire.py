@@ -73,6 +73,15 @@ def _name(reader: Reader) -> dict[str, str]:
     return {"name": reader.string(TEXT_BYTES_MAX)}
 
 
+def _mount(reader: Reader) -> dict[str, str]:
+    label = reader.string(TEXT_BYTES_MAX)
+    return _dict(reader) | {"label": label}
+
+
+def _umount(reader: Reader) -> dict[str, str]:
+    return {"lazy": str(reader.i32()), "path": reader.string(TEXT_BYTES_MAX)}
+
+
 def _nothing(_reader: Reader) -> dict[str, str]:
     return {}
 
@@ -81,6 +90,6 @@ _REQUESTS: Mapping[int, Callable[[Reader], dict[str, str]]] = {
     LIST_PEERS: _peers,
     FSM_LOG: _name,
     GETWD: _nothing,
-    MOUNT: _nothing,
-    UMOUNT: _nothing,
+    MOUNT: _mount,
+    UMOUNT: _umount,
 }

@@ -1,10 +1,11 @@
-"""Detects the GlusterFS version that is installed on this machine."""
+"""Detects the version and the location of the GlusterFS that is installed on this machine."""
 
 from __future__ import annotations
 
 import functools
 import os
 import re
+from glob import glob
 from pathlib import Path
 
 from gd2raft.core import model
@@ -14,6 +15,20 @@ from gd2raft.process.specs import Refusal
 
 _VERSION = re.compile(rb"glusterfs ((\d+)\S*)\nRepository revision")
 """Matches the text of `glusterfsd --version`. Searching the binary saves a process at startup."""
+LIBEXEC_PLACES = (
+    "/usr/lib/*/glusterfs",
+    "/usr/libexec/glusterfs",
+    "/usr/lib/glusterfs",
+    "/usr/local/libexec/glusterfs",
+)
+
+
+def libexec() -> Path:
+    """Return the directory of GlusterFS's helper programs, such as glfsheal and gsyncd."""
+    found = (
+        Path(path).parent for place in LIBEXEC_PLACES for path in sorted(glob(f"{place}/glfsheal"))
+    )
+    return next(found, Path("/usr/libexec/glusterfs"))
 
 
 @functools.cache

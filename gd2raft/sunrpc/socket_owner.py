@@ -23,10 +23,15 @@ def is_of_root(info: ConnectionInfo) -> bool:
 
     The user of a unix socket was checked when it was accepted (see daemon/glusterd_socket.py).
     """
+    return user_of(info) in (0, os.geteuid())
+
+
+def user_of(info: ConnectionInfo) -> int | None:
+    """Return the uid of a local client, or None if it cannot be determined."""
     if info.is_unix:
-        return True
+        return os.geteuid()
     user = by_sock_diag(info)
-    return (by_table(info) if user is None else user) in (0, os.geteuid())
+    return by_table(info) if user is None else user
 
 
 def by_sock_diag(info: ConnectionInfo) -> int | None:

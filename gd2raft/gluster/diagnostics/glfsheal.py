@@ -20,14 +20,10 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.process.installed import LIBEXEC_PLACES
 from gd2raft.process.log_errors import can_log
 
-PLACES = (
-    "/usr/lib/*/glusterfs/glfsheal",
-    "/usr/libexec/glusterfs/glfsheal",
-    "/usr/lib/glusterfs/glfsheal",
-    "/usr/local/libexec/glusterfs/glfsheal",
-)
+PLACES = tuple(f"{place}/glfsheal" for place in LIBEXEC_PLACES)
 LOG_DIRECTORY = "/var/log/glusterfs"
 """The log directory that is compiled into glfsheal."""
 MEND_DISK = "free space on that disk or remount it read-write, or run the command on another peer"

@@ -34,6 +34,15 @@ class Query(msgspec.Struct, frozen=True):
     """Only peers of the pool may send it. Set this if the query changes anything."""
 
 
+class PeerQuery(msgspec.Struct, frozen=True):
+    """A query that concerns no volume. Only members may send it."""
+
+    name: str
+    answer: Callable[[FeatureContext, Any], Awaitable[msgspec.Struct | Answer]]
+    arguments: Any = Answer
+    members_only: ClassVar[bool] = True
+
+
 class DiskQuery(msgspec.Struct, frozen=True):
     """A query about a directory that need not be a brick yet. Only members may send it."""
 
