@@ -55,6 +55,10 @@ BENCHMARKS = {
         "bench.gluster.run",
         "Compare the output of the `gluster` command on glusterd and on gd2raft.",
     ),
+    "upstream": (
+        "bench.upstream.run",
+        "Run GlusterFS's own regression tests against gd2raft, each in a sandbox.",
+    ),
     "commit": (
         "bench.commit.run",
         "Compare commits on three daemons with etcd, both with fsync.",

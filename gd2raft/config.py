@@ -76,6 +76,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     heketi_admin_key: str = ""
     heketi_user_key: str = ""
     glusterdsocket: str = "/run/glusterd.socket"
+    glusterdworkdir: str = ""
+    glusterdrundir: str = ""
+    glusterdlogdir: str = ""
     config: str = ""
 
     @property
@@ -136,8 +139,15 @@ HELP = {
     "heketi-user-key": "key for the user role of the heketi API, the same on all peers; by default, the role is "
     "disabled",
     "glusterdsocket": "Unix socket that replaces glusterd's for root's `gluster` command; \"\" disables it",
+    "glusterdworkdir": "directory for copies of glusterd's volume files; by default, /var/lib/glusterd if the "
+    "daemon listens on /run/glusterd.socket",
+    "glusterdrundir": "directory for links to pid files under glusterd's names; by default, /run/gluster if "
+    "the daemon listens on /run/glusterd.socket",
+    "glusterdlogdir": "directory for cmd_history.log and for links to logs under glusterd's names; by default, "
+    "/var/log/glusterfs if the daemon listens on /run/glusterd.socket",
 }
 
+GLUSTERD_DIRECTORIES = ("glusterdworkdir", "glusterdrundir", "glusterdlogdir")
 STORES = ("raft", "etcd")
 ONLY_WITH_ETCD = ("etcdendpoints", "etcdprefix", "etcdcafile", "etcdcertfile", "etcdkeyfile")
 
@@ -284,7 +294,8 @@ def checked(values: dict[str, Any], path: str) -> Config:
     if config.joinsecretfile:
         # Fail now if the secret is unreadable, so that it does not merely appear to be in effect.
         read_secret(config.joinsecretfile)
-    for key in ("localstatedir", "rundir", "logdir", "hooksdir"):
+    optional = [key for key in GLUSTERD_DIRECTORIES if getattr(config, key)]
+    for key in ("localstatedir", "rundir", "logdir", "hooksdir", *optional):
         if not getattr(config, key).startswith("/"):
             raise ConfigError(f"{key} is {getattr(config, key)!r}: it must be an absolute path")
     return config

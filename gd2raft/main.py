@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import gc
 import sys
+from collections.abc import Callable
 
-from gd2raft.config import ConfigError, load
+from gd2raft.config import Config, ConfigError, load
 
 SWITCH_S = 0.001
 """Python's thread switch interval.
@@ -39,6 +40,11 @@ def main(arguments: list[str] | None = None) -> int:
     except ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
+    return serve(config, warnings)
+
+
+def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = lambda: None) -> int:
+    """Run the daemon until it stops, and return the exit status."""
     # Disable garbage collection until the daemon is up. Nearly everything created before then is
     # permanent, and scanning it would take a tenth of the startup time.
     gc.disable()
@@ -63,7 +69,7 @@ def main(arguments: list[str] | None = None) -> int:
         )
     sys.setswitchinterval(SWITCH_S)
     try:
-        event_loop.run(Daemon(config).run())
+        event_loop.run(Daemon(config, on_ready).run())
     except CantStart as error:
         log.error("the daemon is exiting with an error", why=str(error))
         print(f"gd2raft: {error}", file=sys.stderr)

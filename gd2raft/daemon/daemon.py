@@ -43,8 +43,9 @@ ALONE_S = 1.0
 class Daemon:
     """One peer's daemon. `await Daemon(config).run()` returns when it stops, or raises CantStart."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, on_ready: Callable[[], None] = lambda: None) -> None:
         self.config = config
+        self._on_ready = on_ready
         self.pool = PoolMembership(config)
         self._supervisor = Supervisor.of(os.environ, os.getpid())
         self._stop = asyncio.Event()
@@ -57,6 +58,7 @@ class Daemon:
         """Start, serve until a signal or a disk failure, and then stop. Raises CantStart."""
         try:
             await self._start()
+            self._on_ready()
         except (
             OSError,
             BadExtension,
@@ -123,7 +125,6 @@ class Daemon:
                 parts.context,
                 http=parts.rest.adopt,
                 sunrpc=parts.sunrpc.adopt,
-                info=parts.glusterd_info,
             )
         )
         await parts.mover.where()

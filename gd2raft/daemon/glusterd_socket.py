@@ -10,10 +10,8 @@ from pathlib import Path
 import structlog
 
 from gd2raft.config import Config
-from gd2raft.core.addresses import is_loopback
-from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.daemon import process_name
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
 from gd2raft.port_mux import Handoff, PortMux
 from gd2raft.sunrpc.addresses import CREDENTIALS
 
@@ -23,17 +21,14 @@ QUIET_S = 86_400.0
 log = structlog.get_logger("glusterd-socket")
 
 
-async def serve(
-    config: Config, context: FeatureContext, *, http: Handoff, sunrpc: Handoff, info: GlusterdInfo
-) -> None:
+async def serve(config: Config, context: FeatureContext, *, http: Handoff, sunrpc: Handoff) -> None:
     """Serve the socket until cancelled. If another process owns it, continue without it."""
     path = config.glusterdsocket
     if not path or (listener := listen(Path(path))) is None:
         return
     context.has_glusterd_socket = path == Config().glusterdsocket
-    # A daemon on a loopback address shares its machine with other daemons.
-    if context.has_glusterd_socket and not is_loopback(config.peer_host):
-        info.keep_in(Path(WORKDIR))
+    if context.has_glusterd_socket:
+        process_name.add_glusterd()
 
     def for_root(handoff: Handoff) -> Handoff:
         async def checked(sock: socket.socket) -> None:

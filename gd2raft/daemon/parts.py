@@ -48,8 +48,9 @@ from gd2raft.daemon.step_context import StepDependencies
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.extension.controller import Controller
-from gd2raft.gluster import glusterd_files, tls_files
+from gd2raft.gluster import tls_files
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.glusterd_files import keeper
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
@@ -57,7 +58,6 @@ from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.gluster.volume_clients import volume_clients
-from gd2raft.gluster_cli.glusterd_info import GlusterdInfo
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
@@ -332,13 +332,16 @@ class Parts:
             metrics=DaemonMetrics(pool, self.processes, self.traffic),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
-        self.glusterd_info = GlusterdInfo(pool)
+        self.glusterd_files = keeper.GlusterdFiles(
+            config, self.context, lambda: self.controllers.wake(keeper.NAME)
+        )
         cli = GlusterCli(
             self.registry.procedures,
             self.api,
             self.rest.ask,
             lambda: secrets.token_hex(16),
             self.context,
+            self.glusterd_files.command_answered,
         )
         self.sunrpc = SunRpcServer(
             self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
@@ -386,8 +389,8 @@ class Parts:
             key_rotation.certificate_renewal(self.gluster.certificates),
             self.stale.controller(),
             Controller(
-                name=glusterd_files.NAME,
-                reconcile=glusterd_files.reconcile,
+                name=keeper.NAME,
+                reconcile=self.glusterd_files.reconcile,
                 needs_current_state=False,
             ),
         )
@@ -415,7 +418,7 @@ class Parts:
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
-            Listener.of(self.glusterd_info.on_events, model.CLUSTER),
+            Listener.of(self.glusterd_files.on_events, *keeper.GlusterdFiles.about),
             Listener.of(self.hooks.on_events, model.RESULTS),
             Listener.of(self.restored.on_events, model.VOLUMES),
             Listener.of(self._peers_changed, model.PEERS),
@@ -454,7 +457,7 @@ class Parts:
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)
         self.observer.process_changed()
-        self.controllers.wake(glusterd_files.NAME)
+        self.glusterd_files.process_changed()
 
     def _accept_peer(self, hello: HelloInfo) -> Refusal | None:
         """Refuse a daemon that has the pool key but is a duplicate or too old.

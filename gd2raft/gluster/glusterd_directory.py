@@ -74,6 +74,16 @@ def text_of(values: Mapping[str, str]) -> str:
     return "".join(f"{key}={value}\n" for key, value in values.items())
 
 
+def volume_infos(workdir: Path) -> list[Path]:
+    """Return the `info` files of glusterd's volumes. Like glusterd, this ignores gd2raft's links."""
+    return sorted(info for info in workdir.glob("vols/*/info") if not info.parent.is_symlink())
+
+
+def is_in_use(workdir: Path) -> bool:
+    """Return whether the directory holds the peers or volumes of a real glusterd."""
+    return any(workdir.glob("peers/*")) or bool(volume_infos(workdir))
+
+
 def read(workdir: Path) -> GlusterdDirectory:
     """Read glusterd's working directory. Raises DirectoryError."""
     try:
@@ -82,7 +92,7 @@ def read(workdir: Path) -> GlusterdDirectory:
             op_version_max=int(_values(workdir / UPGRADE).get("maximum-operating-version", "0")),
             peers=_all(workdir / "peers"),
             options=_values(workdir / "options"),
-            volumes=tuple(_volume(info.parent) for info in sorted(workdir.glob("vols/*/info"))),
+            volumes=tuple(_volume(info.parent) for info in volume_infos(workdir)),
             snapshots=tuple(sorted(info.parent.name for info in workdir.glob("snaps/*/info"))),
         )
     except FileNotFoundError as error:

@@ -8,7 +8,7 @@ first attempt.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 
 import structlog
 
@@ -35,7 +35,11 @@ log = structlog.get_logger("gluster-cli")
 
 
 class GlusterCli:
-    """Implements gd2raft.sunrpc's Program. `new_key` returns a new Idempotency-Key."""
+    """Implements gd2raft.sunrpc's Program.
+
+    `new_key` returns a new Idempotency-Key. `on_answer` is awaited before each response with the
+    command's text, its error message or None, and whether it has changed something.
+    """
 
     name, number, version = wire.NAME, wire.NUMBER, wire.VERSION
 
@@ -46,7 +50,9 @@ class GlusterCli:
         ask: Ask,
         new_key: Callable[[], str],
         context: FeatureContext,
+        on_answer: Callable[[str, str | None, bool], Awaitable[None]],
     ) -> None:
+        self._on_answer = on_answer
         self._procedures = procedures
         self._api = api
         self._context = context
@@ -71,6 +77,11 @@ class GlusterCli:
             )
         else:
             said = await self._run(caller, procedure, command, values, "")
+        await self._on_answer(
+            values.get("cmd-str", "") if caller.connection.is_unix else "",
+            said.error if said.ret else None,
+            command is not None and command.changes and not said.ret,
+        )
         return wire.encode(procedure, said)
 
     async def _run(

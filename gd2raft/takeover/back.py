@@ -22,10 +22,12 @@ import msgspec
 from gd2raft.config import FROM_GLUSTERD, Config
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
+from gd2raft.core.glusterd.workdir import LOGDIR
 from gd2raft.core.kv import Items
 from gd2raft.core.pool.server_quorum import asks
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster import glusterd_directory as glusterd
+from gd2raft.gluster.glusterd_files import logs, volume_files
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.process.inherited import DIRECTORY as INHERITED
@@ -95,6 +97,8 @@ def undo(config: Config) -> Journal:
 
 def _go_back(config: Config, journal: Journal) -> Journal:
     with stopped(config.state):
+        volume_files.unlink_all(Path(journal.workdir))
+        logs.unlink(Path(config.logdir), Path(config.glusterdlogdir or LOGDIR))
         if journal.is_gd2rafts():
             journal = _write_directory(config.state, journal)
         glusterd_run.hand_over(Path(journal.workdir), Path(config.rundir))
@@ -110,7 +114,7 @@ def _of_newcomer(state: Path) -> Journal:
         raise TakeoverRefused(
             f"this peer cannot return to glusterd: {state} has no takeover to undo"
         )
-    if any(workdir.glob("vols/*/info")) or any(workdir.glob("peers/*")):
+    if glusterd.is_in_use(workdir):
         raise TakeoverRefused(
             f"{workdir} has volumes or peers that were not taken over: move its directories vols "
             "and peers elsewhere, then repeat this command"

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from gd2raft.config import Config, default_of
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity
 from gd2raft.takeover import journal
 from gd2raft.takeover.services import VOLFILE
@@ -20,13 +21,17 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
     """Return why the daemon must not start and what to do, or "" if it may start.
 
     A daemon with a non-default state directory is not the machine's service. It may run alongside
-    glusterd.
+    glusterd, unless it was given glusterd's working directory.
     """
-    if config.localstatedir != default_of("localstatedir") or not os.path.exists(volfile):
+    if config.glusterdworkdir:
+        workdir = Path(config.glusterdworkdir)
+    elif config.localstatedir != default_of("localstatedir"):
+        return ""
+    if not os.path.exists(volfile):
         return ""
     if any(os.path.exists(config.state / name) for name in (identity.FILE, journal.FILE)):
         return ""
-    if not any(any(workdir.glob(f"{kind}/*")) for kind in ("vols", "peers")):
+    if not glusterd_directory.is_in_use(workdir):
         return ""
     return (
         f"glusterd has volumes or peers here ({workdir}), and it does not start at boot while "

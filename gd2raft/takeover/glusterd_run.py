@@ -13,8 +13,8 @@ from pathlib import Path
 
 import xxhash
 
-from gd2raft.gluster import glusterd_files
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
+from gd2raft.gluster.glusterd_files import pid_files
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN, CommandLine
 
@@ -23,7 +23,7 @@ SERVICES = ("shd/", "gluster/")
 
 def hand_over(workdir: Path, rundir: Path) -> None:
     """Hand gd2raft's bricks to glusterd, and stop gd2raft's services so glusterd starts its own."""
-    glusterd_files.remove_pid_links()
+    pid_files.remove_pid_links()
     ours = {
         pid: line
         for pid, line in procfs.running()
@@ -51,7 +51,7 @@ def hand_over(workdir: Path, rundir: Path) -> None:
 
 def _give(file: Path, values: Values, pid: int, line: CommandLine) -> None:
     volume = file.parents[1].name
-    pid_file = glusterd_files.brick_pid_file(volume, values["hostname"], values["path"])
+    pid_file = pid_files.brick_pid_file(volume, values["hostname"], values["path"])
     pid_file.parent.mkdir(parents=True, exist_ok=True)
     pid_file.write_text(f"{pid}\n")
     socket = Path(socket_of(volume, values["hostname"], values["path"]))
@@ -69,6 +69,6 @@ def socket_of(volume: str, host: str, path: str) -> str:
     >>> socket_of("v1", "node1", "/bricks/b1")
     '/var/run/gluster/a9d3dae8657111dd.socket'
     """
-    name = glusterd_files.brick_pid_file(volume, host, path).stem
+    name = pid_files.brick_pid_file(volume, host, path).stem
     place = f"{GLUSTER_RUN}/vols/{volume}/run/{name}"
     return f"{GLUSTER_RUN}/{xxhash.xxh64(place.encode(), seed=0).hexdigest()}.socket"

@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from gd2raft.daemon import process_name
 from gd2raft.durable_files import sync_folder
 
 VOLFILE = "/etc/glusterfs/glusterd.vol"
@@ -44,7 +45,9 @@ def glusterds() -> Iterator[int]:
             continue
         with contextlib.suppress(OSError):
             if (entry / "comm").read_text().strip() == "glusterd" and lives_here(entry):
-                yield int(entry.name)
+                pid = int(entry.name)
+                if not any(map(process_name.is_gd2raft, command_of(pid)[:1])):
+                    yield pid
 
 
 def glusterd_runs() -> bool:

@@ -43,7 +43,12 @@ class Gluster:
         self.rest = rest
         self.cli: GlusterCli = rest.do(
             lambda: GlusterCli(
-                registry().procedures, rest.api, rest.server.ask, lambda: next(keys), context
+                registry().procedures,
+                rest.api,
+                rest.server.ask,
+                lambda: next(keys),
+                context,
+                lambda *_: asyncio.sleep(0),
             )
         )
 

@@ -149,16 +149,22 @@ def brick_file_stem(host: str, path: str) -> str:
 
 def volume_volfiles(description: Description) -> dict[str, str]:
     """Return the text of each of the volume's volfiles, by file name."""
-    name = description.name
-    files: dict[str, str] = {}
-    if not is_for_peers_only(name):
-        files[f"{name}.tcp-fuse.vol"] = client_volfile(description, False)
-    files[f"trusted-{name}.tcp-fuse.vol"] = client_volfile(description, True)
+    name, files = description.name, common_volfiles(description)
     for subvol, brick in description.bricks:
         stem = brick_file_stem(brick.host, brick.path)
         files[f"{name}.{stem}.vol"] = text_of(graph.brick_graph(description, subvol, brick))
         if needs_quotad(description):
             files[f"{name}.client.{stem}.vol"] = quota_client_volfile(description, brick)
+    return files
+
+
+def common_volfiles(description: Description) -> dict[str, str]:
+    """Return the text of the volume's volfiles that do not belong to one brick, by file name."""
+    name = description.name
+    files: dict[str, str] = {}
+    if not is_for_peers_only(name):
+        files[f"{name}.tcp-fuse.vol"] = client_volfile(description, False)
+    files[f"trusted-{name}.tcp-fuse.vol"] = client_volfile(description, True)
     own: list[tuple[str, Callable[[Description], bool], Callable[[Description], str]]] = [
         (f"{name}-shd.vol", needs_shd, shd_volfile),
         (f"{name}-rebalance.vol", needs_rebalance, rebalance_volfile),

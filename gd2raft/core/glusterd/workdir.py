@@ -1,4 +1,4 @@
-"""Renders the glusterd files that hook scripts read: vols/NAME/info and vols/NAME/bricks/*.
+"""Renders the glusterd files that scripts read: vols/NAME/info and vols/NAME/bricks/*.
 
 Scripts, including those in the Debian package, grep these files for options, the volume's state and
 brick paths. The files contain no credentials, and gd2raft never reads them. This module does not
@@ -13,6 +13,7 @@ from gd2raft.core import model
 
 WORKDIR = "/var/lib/glusterd"
 """glusterd's directory, in which scripts and the `gluster` command look for its files."""
+LOGDIR = "/var/log/glusterfs"
 TYPES = {
     model.SubvolumeType.DISTRIBUTE: 0,
     model.SubvolumeType.REPLICATE: 2,

@@ -1,16 +1,12 @@
-"""Keeps glusterd's files up to date for the programs that read them.
+"""Keeps the pid files through which scripts, Pacemaker agents and monitors find processes.
 
-GlusterFS's scripts, Pacemaker agents and monitors find bricks and services through the pid files
-below /run/gluster. Only the daemon that owns the machine's glusterd socket writes there, and it
-never reads its own state back. Each kind of file has one function that `reconcile` calls.
-
-Our pid files there are links to the processes' own pid files. They therefore cannot disagree with
-them, and they carry the lock by which GlusterFS tests whether a process is running.
+Our pid files in glusterd's run directory are links to the processes' own pid files.
+They therefore cannot disagree with them, and they carry the lock by which GlusterFS tests whether a
+process is running.
 """
 
 from __future__ import annotations
 
-import asyncio
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -19,7 +15,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
 
-NAME = "glusterd's files"
+RUN = Path(GLUSTER_RUN)
 _NAME_BYTES_MAX = 255
 _SERVICES = ("bitd", "glustershd", "nfs", "quotad", "scrub")
 """These have NAME/NAME.pid. Other directories are not listed, as they may be mounted volumes."""
@@ -27,55 +23,50 @@ _ALWAYS_PRESENT = "quotad.pid"
 """`gluster` needs this file to exist even while its process is not running."""
 
 
-async def reconcile(context: FeatureContext) -> None:
-    if context.has_glusterd_socket:
-        await asyncio.to_thread(_write_pid_files, _pid_links(context))
-
-
-def brick_pid_file(volume: str, host: str, path: str) -> Path:
+def brick_pid_file(volume: str, host: str, path: str, run: Path = RUN) -> Path:
     """
     >>> str(brick_pid_file("v1", "node1", "/bricks/b1"))
     '/var/run/gluster/vols/v1/node1-bricks-b1.pid'
     """
-    return Path(GLUSTER_RUN, "vols", volume, f"{host}-{path.strip('/').replace('/', '-')}.pid")
+    return Path(run, "vols", volume, f"{host}-{path.strip('/').replace('/', '-')}.pid")
 
 
 def remove_pid_links() -> None:
     """Remove our links, so that a returning glusterd does not write through them."""
-    for place in _existing_pid_files():
+    for place in _existing_pid_files(RUN):
         if place.is_symlink():
             place.unlink()
 
 
-def _pid_links(context: FeatureContext) -> dict[Path, str]:
+def links(context: FeatureContext, run: Path) -> dict[Path, str]:
     """Return the pid file of each running process, by the place where glusterd would have it."""
     processes = context.processes
     return {
         place: processes.pid_file_of(key)
         for key in processes.keys()
-        if processes.status(key).pid and (place := _place_of(context, key)) is not None
+        if processes.status(key).pid and (place := _place_of(context, key, run)) is not None
     }
 
 
-def _place_of(context: FeatureContext, key: str) -> Path | None:
+def _place_of(context: FeatureContext, key: str, run: Path) -> Path | None:
     kind, _, name = key.partition("/")
     if kind == "shd":
-        return Path(GLUSTER_RUN, "shd", name, f"{name}-shd.pid")
+        return Path(run, "shd", name, f"{name}-shd.pid")
     if kind == "gluster" and name in _SERVICES:
-        return Path(GLUSTER_RUN, name, f"{name}.pid")
+        return Path(run, name, f"{name}.pid")
     view = context.view()
     claim = view.brick_claims(context.peer_id).get(key)
     if claim is None or (volume := view.volume(claim.volume)) is None:
         return None
     for brick in volume.with_joining().bricks():
         if (brick.peer_id, brick.path) == (context.peer_id, key):
-            place = brick_pid_file(volume.name, view.brick_host(brick), key)
+            place = brick_pid_file(volume.name, view.brick_host(brick), key, run)
             return place if len(os.fsencode(place.name)) <= _NAME_BYTES_MAX else None
     return None
 
 
-def _write_pid_files(links: Mapping[Path, str]) -> None:
-    for place in _existing_pid_files():
+def write(run: Path, links: Mapping[Path, str]) -> None:
+    for place in _existing_pid_files(run):
         if not _is_true(place, links.get(place)):
             _clear(place, replaced=place in links)
     for place, target in links.items():
@@ -84,8 +75,7 @@ def _write_pid_files(links: Mapping[Path, str]) -> None:
             place.symlink_to(target)
 
 
-def _existing_pid_files() -> Iterator[Path]:
-    run = Path(GLUSTER_RUN)
+def _existing_pid_files(run: Path) -> Iterator[Path]:
     for directory in (*run.glob("vols/*/"), *run.glob("shd/*/")):
         yield from [path for path in directory.iterdir() if path.suffix == ".pid"]
     yield from filter(os.path.lexists, (run / name / f"{name}.pid" for name in _SERVICES))

@@ -1,0 +1,160 @@
+"""The first process of a test's sandbox. It builds a disposable machine and runs the test there.
+
+The machine has its own namespaces, an overlay of the root file system in memory, no disks, no route
+to other machines and no means to change the kernel. Only the bricks and logs reach the real disk.
+This guards against the habits of the tests, not against malice, because they run as root.
+
+This file runs as a script and imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import resource
+import stat
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+LIBDIR = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
+HOST_NAME, HOST_ADDRESS = "tester", "192.0.2.1"
+CAPABILITIES_DROPPED = "-sys_time,-sys_module,-sys_boot,-sys_rawio"
+DEVICES = ("null", "zero", "full", "random", "urandom", "tty", "fuse")
+PACKAGES = [str(ROOT), str(ROOT / "cli"), str(ROOT / "volgen")]
+ENTRY_POINT = f"""#!{sys.executable}
+import sys
+
+sys.path[:0] = {PACKAGES!r}
+from gd2raft.as_glusterd import main
+
+sys.exit(main())
+"""
+"""The installed `gd2raft-glusterd`, except that it always runs the code of this checkout."""
+TICKS = "cut -d ' ' -f 16,17 /proc/1/stat > /var/log/ticks"
+"""Records the CPU time of all processes that have ended."""
+
+
+def enter(source: Path, directory: Path, test: str, daemon: str) -> None:
+    if os.getpid() != 1:
+        sys.exit("this script is started by `./dev bench upstream`, in new namespaces")
+    root = make_root(source, directory)
+    make_kernel_directories(root)
+    os.chdir(root)
+    call("pivot_root", ".", "mnt")
+    call("umount", "--lazy", "/mnt")
+    os.chdir("/src")
+    make_network()
+    configure()
+    if daemon == "gd2raft":
+        glusterd = Path("/usr/sbin/glusterd")
+        glusterd.unlink()
+        glusterd.write_text(ENTRY_POINT)
+        glusterd.chmod(0o755)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    dropped = (f"--bounding-set={CAPABILITIES_DROPPED}", f"--inh-caps={CAPABILITIES_DROPPED}")
+    # A shell remains the first process. It reaps the daemons, whose exit the tests wait for.
+    os.execvp("setpriv", ["setpriv", *dropped, "bash", "-c", f'bash "$0"; {TICKS}', f"./{test}"])
+
+
+def make_root(source: Path, directory: Path) -> Path:
+    layers = directory / "layers"
+    mount(layers, "-t", "tmpfs", "-o", "size=1g", "layers")
+    root = layers / "root"
+    overlay(Path("/"), root, layers / "of-root")
+    overlay(source, root / "src", layers / "of-source")
+    for own, place in (("disk", "d"), ("log", "var/log")):
+        (directory / own).mkdir()
+        mount(root / place, "--bind", "-o", "nodev", directory / own)
+    (root / "var/log/glusterfs").mkdir()
+    mount(root / "run", "-t", "tmpfs", "-o", "nodev,mode=755", "run")
+    (root / "run/gluster").mkdir()
+    for needed in (ROOT, Path(sys.prefix)):
+        if needed.stat().st_dev != Path("/").stat().st_dev:  # An overlay shows one file system.
+            mount(root / needed.relative_to("/"), "--bind", "-o", "ro", needed)
+    return root
+
+
+def make_kernel_directories(root: Path) -> None:
+    mount(root / "sys", "-t", "sysfs", "-o", "ro", "sysfs")
+    mount(root / "proc", "-t", "proc", "proc")
+    for name in ("sys", "sysrq-trigger", "irq", "bus"):
+        if (path := root / "proc" / name).exists():
+            call("mount", "--bind", "-o", "ro", path, path)
+    dev = root / "dev"
+    mount(dev, "-t", "tmpfs", "-o", "mode=755", "dev")
+    for name in DEVICES:
+        os.mknod(dev / name, stat.S_IFCHR, Path("/dev", name).stat().st_rdev)
+        (dev / name).chmod(0o666)
+    for name, target in (("fd", ""), ("stdin", "0"), ("stdout", "1"), ("stderr", "2")):
+        (dev / name).symlink_to(f"/proc/self/fd/{target}")
+    mount(dev / "shm", "-t", "tmpfs", "-o", "nodev,size=256m", "shm")
+    call("mount", "-o", "remount,bind,ro", dev)
+
+
+def make_network() -> None:
+    """Give the machine an address other than loopback, on a link that leads nowhere."""
+    call("ip", "link", "add", "eth0", "type", "veth", "peer", "name", "nowhere")
+    call("ip", "address", "add", f"{HOST_ADDRESS}/24", "dev", "eth0")
+    for link in ("lo", "eth0", "nowhere"):
+        call("ip", "link", "set", link, "up")
+    call("hostname", HOST_NAME)
+    hosts = f"127.0.0.1 localhost\n::1 localhost\n{HOST_ADDRESS} {HOST_NAME}\n"
+    for name, text in (("hosts", hosts), ("resolv.conf", "")):
+        Path("/etc", name).unlink(missing_ok=True)
+        Path("/etc", name).write_text(text)
+
+
+def configure() -> None:
+    """Return the overlay to the state of a new GlusterFS installation."""
+    kept = ("hooks", "groups")
+    used = [path for path in Path("/var/lib/glusterd").iterdir() if path.name not in kept]
+    call("rm", "-rf", "/etc/gd2raft", "/var/lib/gd2raft", *used)
+    # With geo-replication's package installed, glusterd takes seconds longer to start.
+    Path(LIBDIR, "glusterfs/gsyncd").unlink(missing_ok=True)
+    fill_in(Path("extras/glusterd.vol.in"), Path("/etc/glusterfs/glusterd.vol"))
+    fill_in(Path("tests/env.rc.in"), Path("tests/env.rc"))
+
+
+def fill_in(template: Path, target: Path) -> None:
+    """Fill in a template as GlusterFS's build would, with Debian's directories."""
+    values = {
+        "prefix": "/usr",
+        "exec_prefix": "/usr",
+        "bindir": "/usr/bin",
+        "sbindir": "/usr/sbin",
+        "libdir": LIBDIR,
+        "includedir": "/usr/include",
+        "localstatedir": "/var",
+        "pkgconfigdir": f"{LIBDIR}/pkgconfig",
+        "BUILD_GNFS": "no",
+        "BUILD_PYTHON_SITE_PACKAGES": "/nonexistent",  # Python finds Debian's packages itself.
+        "GLUSTERD_WORKDIR": "/var/lib/glusterd",
+        "GLUSTERFS_LIBEXECDIR": f"{LIBDIR}/glusterfs",
+        "PACKAGE_VERSION": call("gluster", "--version").split()[1],
+        "PYTHON": "/usr/bin/python3",
+        "SSL_CERT_PATH": "/usr/lib/ssl",
+    }
+    target.write_text(re.sub(r"@(\w+)@", lambda name: values[name[1]], template.read_text()))
+
+
+def overlay(lower: Path, target: Path, layer: Path) -> None:
+    for name in ("upper", "work"):
+        (layer / name).mkdir(parents=True)
+    options = f"nodev,lowerdir={lower},upperdir={layer}/upper,workdir={layer}/work"
+    mount(target, "-t", "overlay", "-o", options, "overlay")
+
+
+def mount(target: Path, *arguments: str | Path) -> None:
+    target.mkdir(parents=True, exist_ok=True)
+    call("mount", *arguments, target)
+
+
+def call(*command: str | Path) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+if __name__ == "__main__":
+    enter(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3], sys.argv[4])
