@@ -68,8 +68,8 @@ def finish(config: Config) -> Path:
         journals.save(state, msgspec.structs.replace(journal, phase="finished"))
         # Without these, the directory is no longer a glusterd's, so the daemon keeps it up to date.
         workdir = Path(journal.workdir)
-        for file in (*glusterd.volume_infos(workdir), *workdir.glob("peers/*")):
-            file.unlink()
+        for archived in (*glusterd.volume_infos(workdir), *workdir.glob("peers/*")):
+            archived.unlink()
     for name in (takeover_arrival.INVITATION, takeover_arrival.RECORDS):
         (state / name).unlink(missing_ok=True)
     return archive
