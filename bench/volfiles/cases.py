@@ -30,7 +30,7 @@ LAYOUTS: Mapping[str, tuple[Words, tuple[int, ...]]] = {
     "arbiter, older words": (("replica", "3", "arbiter", "1"), (3,)),
     "disperse": (("disperse", "3", "redundancy", "1"), (3, 6)),
     "disperse 4+2": (("disperse-data", "4", "redundancy", "2"), (6,)),
-    "thin arbiter": (("replica", "2", "thin-arbiter", "1"), (3,)),
+    "thin arbiter": (("replica", "2", "thin-arbiter", "1"), (3, 5)),
 }
 WRONG_LAYOUTS: Sequence[tuple[Words, int]] = (
     (("replica", "3"), 4),

@@ -221,6 +221,21 @@ def drops_unit(words: Words) -> bool:
     return any((value := _set_to(words, name)) and in_seconds(value) != value for name in timed)
 
 
+RESPELLED = (
+    "a word from an option's list of values is accepted in upper or lower case and stored as "
+    "GlusterFS spells it; glusterd refuses the other spelling or stores it as typed"
+)
+
+
+def respells(words: Words) -> bool:
+    """See RESPELLED."""
+    return any(
+        value not in option.values and value.lower() in map(str.lower, option.values)
+        for name, option in option_table().options.items()
+        if option.type == "str" and (value := _set_to(words, name))
+    )
+
+
 def _is_nfs(name: str) -> bool:
     return f"nfs.{name.removeprefix('nfs.')}" in option_table().options
 
@@ -234,14 +249,8 @@ INTENDED: tuple[Deviation, ...] = (
         parts=True,
     ),
     Deviation(
-        "a volume whose bricks can't load what was set is started, and the answer says which brick wants what; glusterd leaves it Created, "
-        "and sends the administrator to its log",
-        lambda words, theirs, ours, before: (
-            words[0] == "start"
-            and not theirs.accepted
-            and NOT_COMPLETE in ours.text
-            and "Commit failed on" in theirs.text
-        ),
+        RESPELLED,
+        lambda words, theirs, ours, before: ours.accepted and respells(words),
         parts=True,
     ),
     Deviation(

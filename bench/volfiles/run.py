@@ -32,10 +32,12 @@ from bench.volfiles.compare import (
     IMPLIED,
     IN_SECONDS,
     NOT_COMPLETE,
+    RESPELLED,
     Before,
     asked_xlators,
     drops_unit,
     intended,
+    respells,
     seen_differences,
     sets_more,
     volfile_differences,
@@ -150,7 +152,8 @@ class Pair:
                 self._take_back(words)
         if words[1] == "all":
             return first, []
-        for meaning, holds in ((IMPLIED, sets_more), (IN_SECONDS, drops_unit)):
+        stored_differently = (IMPLIED, sets_more), (IN_SECONDS, drops_unit), (RESPELLED, respells)
+        for meaning, holds in stored_differently:
             if first.accepted and second.accepted and holds(words):
                 self.tally.deviations[meaning] += 1
                 raise Parted(words)

@@ -22,6 +22,7 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import counted
 
 
@@ -158,3 +159,11 @@ def heal(volume: model.Volume) -> plan.Barrier:
     return tuple(
         KEEP_HEALING.at(p, KeepHealing(volume=volume.name), must=False) for p in volume.peer_ids()
     )
+
+
+def reset_rebalance(view: View, volume: model.Volume, command: str) -> tuple[plan.Change, ...]:
+    """Return the change that marks a finished rebalance as outdated by `command`, as glusterd does."""
+    job = jobs.of_volume(view, volume)
+    if job is None or job.kind is not jobs.Kind.REBALANCE or jobs.under_way(view.glance, volume):
+        return ()
+    return (plan.put(view, jobs.job_key(job.id), msgspec.structs.replace(job, reset_by=command)),)

@@ -147,21 +147,15 @@ def _thin_arbiter(bricks: tuple[BrickPlace, ...], replica: int, thin: int) -> La
             hint="use replica 2 thin-arbiter 1",
             code="bad-layout",
         )
-    if len(bricks) == 3:
-        return Layout(
-            type=SubvolumeType.REPLICATE, set_size=2, bricks=bricks[:2], thin_arbiter=bricks[2]
-        )
-    if len(bricks) > 3 and len(bricks) % 2 == 1:
+    if len(bricks) < 3 or len(bricks) % 2 == 0:
         raise Refused(
-            "a distributed volume cannot have a thin arbiter",
-            hint="use 2 bricks and the thin arbiter, or replica 2 arbiter 1; GlusterFS 10 also "
-            "fails with this layout",
+            "a thin-arbiter volume requires 2 bricks for each set and then the thin arbiter, but "
+            f"the request has {counted(len(bricks), 'brick')}",
+            hint="specify 3 bricks for one set, 5 for two sets, and so on",
             code="bad-layout",
         )
-    raise Refused(
-        "a thin-arbiter volume requires 2 bricks and the thin arbiter, 3 in all, but the request "
-        f"has {counted(len(bricks), 'brick')}",
-        code="bad-layout",
+    return Layout(
+        type=SubvolumeType.REPLICATE, set_size=2, bricks=bricks[:-1], thin_arbiter=bricks[-1]
     )
 
 

@@ -53,7 +53,7 @@ def check_distributed(volume: model.Volume) -> None:
     if distributed_over(volume) < 2:
         raise Refused(
             f"volume {volume.name} is not distributed, so there is nothing to rebalance",
-            hint="there is nothing to do; a thin-arbiter volume always has a single set"
+            hint="there is nothing to do; bricks cannot be added to a thin-arbiter volume"
             if volume.subvols[0].thin_arbiter
             else "add bricks to it first",
             code="not-distributed",

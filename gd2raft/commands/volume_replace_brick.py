@@ -98,6 +98,7 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
             *claims_with_facts(view, volume, [new], sum(map(len, checks)) + len(make)),
             plan.delete(model.brick_key(old.peer_id, old.path)),
             *devices.given_back(view, [old]),
+            *brick_change.reset_rebalance(view, volume, "replace-brick"),
         ),
         after=(
             follow_on_peers(changed, peers=(*changed.peer_ids(), old.peer_id)),

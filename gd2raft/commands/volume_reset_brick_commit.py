@@ -78,6 +78,7 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
         changes=(
             plan.put(view, model.volume_key(volume.name), changed),
             *claims_with_facts(view, volume, [brick], 0),
+            *brick_change.reset_rebalance(view, volume, "reset-brick"),
         ),
         after=tuple(after),
         result={"volume": volume.name},

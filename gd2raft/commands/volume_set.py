@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import msgspec
 
-from gd2raft.commands import lookup, option_checks
+from gd2raft.commands import lookup, option_checks, shrink
 from gd2raft.commands.hooked import around, pairs
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
+
+PARALLEL_READDIR = "performance.parallel-readdir"
 
 
 class VolumeSet(Request, frozen=True, kw_only=True):
@@ -42,11 +45,24 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
         volume,
         {name: value for name, value in changed.items() if volume.options.get(name) != value},
     )
+    if changed.get(PARALLEL_READDIR) != volume.options.get(PARALLEL_READDIR):
+        check_no_migration(view, volume)
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
     hook = msgspec.structs.replace(around("set", volume), options=pairs(wanted))
     return change_volume(view, removed_acls.noted(volume, updated), hook=hook)
+
+
+def check_no_migration(view: View, volume: model.Volume) -> None:
+    """Refuse parallel-readdir while files are being migrated, as glusterd does."""
+    if (job := jobs.under_way(view, volume)) is not None:
+        raise Refused(
+            f"option {PARALLEL_READDIR} cannot be changed while a {job.kind.value} of volume "
+            f"{volume.name} is in progress",
+            hint=shrink.wait_or_stop(volume),
+            code="job-under-way",
+        )
 
 
 def group_options(view: View, name: str) -> dict[str, str]:

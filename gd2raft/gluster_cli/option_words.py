@@ -21,6 +21,11 @@ USE_BITROT = {
     "features.scrub": "scrub {pause|resume}",
     "features.scrub-throttle": "scrub-throttle  {lazy|normal|aggressive}",
 }
+USE_HEAL = (
+    " 'gluster volume set <VOLNAME> cluster.granular-entry-heal {enable, disable}' is not "
+    "supported. Use 'gluster volume heal <VOLNAME> granular-entry-heal {enable, disable}' instead."
+)
+AFTER_REBALANCE = "performance.parallel-readdir option should be set after rebalance is complete"
 NOT_BY_HAND = {
     "cluster.max-op-version": "Not a valid option to set",
     "ganesha.enable": "The option nfs-ganesha should be enabled before setting ganesha.enable.",

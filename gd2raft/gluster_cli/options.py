@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import itertools
+import os
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
 from gd2raft.commands import lookup
+from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
@@ -22,6 +25,7 @@ from gd2raft.rest.schemas import GlobalOptionInfo, OptionInfo, VolumeInfo
 ALL = "all"
 OF_VOLUME, OF_POOL = "/v1/volumes/{volume}/options", "/v1/cluster/options"
 BAD_OPTION, OP_VERSION = "bad-option", "cluster.op-version"
+STATEDUMP_PATH = "server.statedump-path"
 QUORUM = ("cluster.quorum-type", "auto")
 """This value follows from the replica count, and is shown as if it had been set."""
 USE_GET_ALL = (" " * 42).join(
@@ -46,14 +50,31 @@ async def set_options(call: Call) -> Values:
         if (name := call.values.get(f"key{number}")) is None:
             break
         wanted[name] = call.text(f"value{number}")
+    await check_as_glusterd(call, wanted)
     try:
         return await change(call, wanted)
     except CommandError as error:
+        if error.code == "job-under-way":
+            raise Refusal(option_words.AFTER_REBALANCE) from error
         if error.code == BAD_OPTION:
             for name in wanted:
                 if words := wrong_option(call, name, wanted):
                     raise Refusal(words) from error
         raise
+
+
+async def check_as_glusterd(call: Call, wanted: Mapping[str, str]) -> None:
+    """Raise Refusal for two settings that glusterd refuses, but that the REST API accepts."""
+    if (volume := call.view().volume(call.text("volname"))) is None:
+        return
+    known = (name for name in wanted if not options.is_user_option(name))
+    for name in (name for name in known if not unknown(call, name)):
+        option, value = options.find(call.api.option_table, name), wanted[name]
+        # `gluster volume heal` first checks that no heal is pending, which this change would miss.
+        if option.name == options.GRANULAR_HEAL and volume.state is not model.VolumeState.CREATED:
+            raise Refusal(option_words.USE_HEAL)
+        if option.name == STATEDUMP_PATH and not await asyncio.to_thread(os.path.isdir, value):
+            raise Refusal(option_words.OF_OPTION[STATEDUMP_PATH].format(value=value))
 
 
 async def change(call: Call, wanted: dict[str, str]) -> Values:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from gd2raft.core.volumes.fops import FOPS
+from gd2raft.core.volumes.fops import FOPS, UPCALLS
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
@@ -79,6 +79,8 @@ def stats(interval: str, found: Mapping[str, Any]) -> Values:
         row[f"{number}-hits"] = fop["hits"]
         for kind in ("avg", "min", "max"):
             row[f"{number}-{kind}latency"] = f"{fop[f'{kind}-us'] * 1000:.6f}"
+    for upcall in found.get("upcalls", ()):  # Daemons before 0.7.0 do not report them.
+        row[f"{UPCALLS.index(upcall['name'])}-upcall-hits"] = upcall["hits"]
     return {f"{interval}-{key}": str(value) for key, value in row.items()}
 
 

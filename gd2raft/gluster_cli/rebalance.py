@@ -30,6 +30,8 @@ BRIEFLY = {"wait": "10"}
 """How long glusterd takes to start a rebalance. Scripts expect a small one to be done by then."""
 FIXED_LAYOUT = 4
 """The offset that is added to the status number of a fix-layout."""
+RESET_BY = {"replace-brick": 9, "reset-brick": 10}
+"""The status numbers of a finished rebalance after a later command has changed a brick."""
 
 
 async def rebalance(call: Call) -> Values:
@@ -99,11 +101,15 @@ def progress(call: Call, job: JobInfo) -> Values:
     peers = other_peers(call)
     peers += [peer for peer in call.view().peers() if peer.id == me]
     found = {"count": str(len(peers))}
+    stored = jobs.find(call.view(), job.id)
+    reset = RESET_BY.get(stored.reset_by) if stored else None
     for number, peer in enumerate(peers, 1):
         name = "localhost" if peer.id == me else peer.hostname
         found |= {f"node-name-{number}": name, f"node-uuid-{number}": peer.id}
         part = parts.get(peer.id)
         found |= {f"{key}-{number}": value for key, value in counted(part, job.option).items()}
+        if reset and part is not None:
+            found[f"status-{number}"] = str(reset)
     return found
 
 

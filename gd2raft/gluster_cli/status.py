@@ -15,7 +15,7 @@ from gd2raft.core.volumes.volume_services import SELF_HEAL, VolumeService
 from gd2raft.gluster_cli.brick_words import place
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.peers import other_peers
-from gd2raft.gluster_cli.rebalance import is_task, status_of
+from gd2raft.gluster_cli.rebalance import RESET_BY, is_task, status_of
 from gd2raft.gluster_cli.services import volume_services
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import BrickStatus
@@ -30,6 +30,7 @@ EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
 NO_CLIENTS = "the brick refused the status request"
 """The error that daemons before 0.5.0 report for a brick without clients."""
 NFS, SNAPD = 0x800, 0x4000
+CLIENT_KINDS = ("fuse", "gfapi")
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
 
 
@@ -205,7 +206,7 @@ def service_row(service: ServiceStatus, me: str) -> dict[str, str]:
 async def tasks(call: Call, volume: model.Volume) -> Values:
     """Return the volume's job as a task, unless it was stopped or committed."""
     none = {"tasks": "0"}
-    if jobs.of_volume(call.view(), volume) is None:
+    if (stored := jobs.of_volume(call.view(), volume)) is None:
         return none
     job: JobInfo = await call.get("/v1/jobs/{job}", job=volume.job)
     if not is_task(job):
@@ -214,7 +215,7 @@ async def tasks(call: Call, volume: model.Volume) -> Values:
         "tasks": "1",
         "task0.type": TASK_NAMES[job.kind],
         "task0.id": job.id,
-        "task0.status": str(status_of(job.status, job.option)),
+        "task0.status": str(RESET_BY.get(stored.reset_by) or status_of(job.status, job.option)),
     }
     if job.kind is jobs.Kind.REMOVE_BRICK:
         found["task0.count"] = str(len(job.bricks))
@@ -230,8 +231,10 @@ async def client_list(call: Call, volume: model.Volume) -> Values:
     for answer in told:
         most |= Counter(str(client.get("name")) for client in answer.details.get("client", []))
     names = list(most.elements())
+    # `gluster` adds up "gfapi.qemu" and "gfapi.smbd" in one row, and likewise for fuse.
+    counts = Counter(next(filter(name.startswith, CLIENT_KINDS), name) for name in names)
     return {
         "client-count": str(len(names)),
         **{f"client{n}.name": name for n, name in enumerate(names)},
-        **{f"{name}-count": str(count) for name, count in most.items()},
+        **{f"{name}-count": str(count) for name, count in counts.items()},
     }

@@ -133,7 +133,10 @@ OF_PROCEDURE: Mapping[int, Table] = {
         "bad-layout": Said(bricks.count_to_remove, 0),
         "peer-offline": bricks.offline,
         "last-bricks": "Deleting all the bricks of the volume is not allowed",
-        "not-decommissioned": "Brick {brick1} is not decommissioned. Use start or force option",
+        **dict.fromkeys(
+            ("not-decommissioned", "needs-force"),
+            "Brick {brick1} is not decommissioned. Use start or force option",
+        ),
         "not-needed": "Migration of data is not needed when reducing replica count. "
         "Use the 'force' option",
         "not-started": "Volume {volname} needs to be started before remove-brick "

@@ -67,11 +67,11 @@ def test_only_what_is_listed_may_differ() -> None:
         False,
         "volume-start is committed, but its effect isn't complete yet: /b does not come online",
     )
-    assert (
-        intended(("start", "v"), Outcome(False, "Commit failed on localhost"), dead, Before())
-        is not None
-    )
-    assert intended(("start", "v"), Outcome(True, ""), dead, Before()) is None
+    refused = Outcome(False, "Commit failed on localhost")
+    assert intended(("start", "v"), refused, dead, Before()) is None
+    level = ("set", "v", "diagnostics.client-log-level")
+    assert intended((*level, "trace"), no, yes, Before()) is not None
+    assert intended((*level, "TRACE"), no, yes, Before()) is None
 
 
 @pytest.mark.fast

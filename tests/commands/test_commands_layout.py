@@ -205,11 +205,11 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_a_host_that_needs_no_daemon() 
 
 
 @pytest.mark.parametrize("bricks", [5, 7])
-def test_a_distributed_thin_arbiter_volume_is_refused_clearly(bricks: int) -> None:
-    assert (
-        "distributed volume cannot have a thin arbiter"
-        in refused(replica=2, thin_arbiter=1, bricks=spread(bricks)).message
-    )
+def test_all_sets_of_a_distributed_volume_share_the_thin_arbiter(bricks: int) -> None:
+    volume = created(replica=2, thin_arbiter=1, bricks=[*spread(bricks - 1), "elsewhere:/ta"])
+    assert shape(volume) == f"{bricks // 2} x 2 = {bricks - 1}"
+    thin = model.ThinArbiter(host="elsewhere", path="/ta")
+    assert all(subvol.thin_arbiter == thin for subvol in volume.subvols)
 
 
 @pytest.mark.parametrize(

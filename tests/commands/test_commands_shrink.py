@@ -269,3 +269,14 @@ def test_a_whole_set_goes_when_the_replica_count_is_only_repeated(pool: Pool) ->
     ended(pool)
     pool.do("remove-brick-commit", volume="v", bricks=bricks(3, 4), replica=2)
     assert paths(now(pool)) == ["/b/1", "/b/2"]
+
+
+def test_parallel_readdir_is_not_changed_while_files_are_migrated(pool: Pool) -> None:
+    started(pool, *bricks(1, 2))
+    pool.do("rebalance-start", volume="v")
+    wanted = {"parallel-readdir": "on"}
+    with pytest.raises(Refused, match="while a rebalance of volume v is in progress"):
+        pool.plan("volume-set", volume="v", options=wanted)
+    ended(pool)
+    pool.do("volume-set", volume="v", options=wanted)
+    assert now(pool).options["performance.parallel-readdir"] == "on"

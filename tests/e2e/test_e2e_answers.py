@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
+import re
 import signal
+import subprocess
+import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+from kit.peer import Peer
 from kit.pool import Pool
 from kit.waiting import until
 
@@ -71,3 +77,78 @@ def test_a_copy_is_added_while_self_heal_is_off_and_filled_once_it_is_on(pool: P
         return copy.exists() and copy.read_text() == "data"
 
     until(healed, "the new copy is filled")
+
+
+GFAPI_CLIENT = """
+import ctypes, sys
+api = ctypes.CDLL("libgfapi.so.0")
+api.glfs_new.restype = ctypes.c_void_p
+volume = ctypes.c_void_p(api.glfs_new(b"v"))
+api.glfs_set_volfile_server(volume, b"tcp", sys.argv[1].encode(), 24007)
+api.glfs_set_logging(volume, b"/dev/null", 0)
+api.glfs_set_statedump_path(volume, sys.argv[2].encode())
+print(api.glfs_init(volume), flush=True)
+sys.stdin.read()
+"""
+
+
+@contextlib.contextmanager
+def gfapi_client(peer: Peer, dumps: Path) -> Iterator[int]:
+    """Connect a libgfapi client to volume v, and yield its pid."""
+    command = [sys.executable, "-c", GFAPI_CLIENT, peer.address, str(dumps)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        try:
+            assert client.stdout is not None and client.stdout.readline() == b"0\n"
+            yield client.pid
+        finally:
+            client.kill()
+
+
+def test_gluster_reports_libgfapi_clients_and_upcalls(pool: Pool, tmp_path: Path) -> None:
+    pool.made("v", peers=[0], options={"features.cache-invalidation": "on"})
+    pool.online("v")
+    with gfapi_client(pool[1], tmp_path):
+        listed = pool[0].gluster("volume", "status", "v", "client-list").out
+        assert re.search(r"^gfapi\S* +1$", listed, re.MULTILINE), listed
+
+    pool[0].gd2_done("volume", "profile", "v", "start")
+    first, second = pool.mount("v").path / "file", pool.mount("v").path / "file"
+    first.write_text("old")
+    second.stat()
+    first.write_text("new")
+    profile = pool[0].gluster("volume", "profile", "v", "info").out
+    assert re.search(r" [1-9]\d* +UPCALL$", profile, re.MULTILINE) and "CI_IATT" in profile
+
+
+def test_gluster_reports_a_finished_rebalance_as_reset_after_a_brick_has_changed(
+    pool: Pool,
+) -> None:
+    pool.made("v", peers=[0, 1, 2, 0], replica=2)
+    pool.online("v")
+
+    def task() -> str:
+        return pool[0].gluster("volume", "status", "v", "tasks").out
+
+    assert pool[0].gluster("volume", "rebalance", "v", "start").code == 0
+    until(lambda: "completed" in task(), "the rebalance has finished")
+    old, new = pool[1].brick("v"), pool[1].brick("new")
+    pool[0].gd2_done("volume", "replace-brick", "v", old, new, "commit", "force")
+    assert "reset due to replace-brick" in task()
+    assert "reset due to" in pool[0].gluster("volume", "rebalance", "v", "status").out
+    pool[0].gd2_done("volume", "reset-brick", "v", new, "start")
+    pool[0].gd2_done("volume", "reset-brick", "v", new, new, "commit", "force")
+    assert "reset due to reset-brick" in task()
+
+
+def test_gluster_gets_the_refusals_that_glusterd_gives(pool: Pool, tmp_path: Path) -> None:
+    pool.made("v", replica=3)
+    refusals = {
+        ("granular-entry-heal", "on"): "Use 'gluster volume heal <VOLNAME> granular-entry-heal",
+        ("server.statedump-path", tmp_path / "missing"): "missing is not a directory",
+        ("diagnostics.brick-log-buf-size", "-0"): "failed",
+    }
+    for setting, words in refusals.items():
+        assert words in pool[0].gluster("volume", "set", "v", *setting).err
+    assert pool[0].gluster("volume", "set", "v", "server.statedump-path", tmp_path).code == 0
+    commit = ("volume", "remove-brick", "v", "replica", 2, pool[2].brick("v"), "commit")
+    assert "is not decommissioned" in pool[0].gluster(*commit).err

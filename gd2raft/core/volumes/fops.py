@@ -10,3 +10,15 @@ _FOP_NAMES = (
 )
 FOPS = _FOP_NAMES.split()
 """The names, indexed by GlusterFS's operation number."""
+
+UPCALLS = [
+    "NULL",
+    "UPCALL",
+    "CI_IATT",
+    "CI_XATTR",
+    "CI_RENAME",
+    "CI_UNLINK",
+    "CI_FORGET",
+    "LEASE_RECALL",
+]
+"""The names of the notifications that a brick sends to clients, indexed by GlusterFS's number."""

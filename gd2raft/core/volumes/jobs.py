@@ -71,7 +71,8 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     """A rebalance or remove-brick job.
 
     `peers` lists the peers that run a process for it. `bricks` lists the ids of the bricks that are
-    being emptied. `started` is in epoch seconds.
+    being emptied. `started` is in epoch seconds. `reset_by` is "replace-brick" or "reset-brick" if
+    that command has changed a brick since the rebalance ended.
     """
 
     id: str
@@ -84,6 +85,7 @@ class Job(Record, frozen=True, kw_only=True, omit_defaults=True):
     started: float
     bricks: tuple[str, ...] = ()
     phase: Phase = Phase.WANTED
+    reset_by: str = ""
 
 
 class Progress(Record, frozen=True, kw_only=True, omit_defaults=True):

@@ -117,6 +117,8 @@ def _int(value: str, allowed: Range) -> None:
         number = integer(value)
     except ValueRefused as error:
         raise ValueRefused(f"{error}{_range_text(allowed)}") from None
+    if number == 0 and value.strip().startswith("-"):  # GlusterFS cannot parse this.
+        raise ValueRefused("is not a valid integer: write 0 without a sign")
     _in_range(number, allowed)
     low, high = allowed  # An option without bounds of its own is read into 32 bits.
     _in_range(number, (-INT32_MAX if low is None else low, INT32_MAX if high is None else high))
@@ -214,8 +216,7 @@ def as_meant(kind: str, value: str) -> str:
     if kind == "percent-or-size" and re.fullmatch(r"[1-9][0-9]{0,9}e([3-9]|1[0-8])", value):
         return str(int(float(value)))
     if kind in ("int", "time", "str-or-int"):
-        plain = re.sub(r"^([+-]?)0+(?=[0-9])", r"\1", value)
-        return "0" if plain == "-0" else plain
+        return re.sub(r"^([+-]?)0+(?=[0-9])", r"\1", value)
     return value
 
 

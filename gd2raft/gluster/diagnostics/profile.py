@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from gd2raft.core.volumes.fops import FOPS
+from gd2raft.core.volumes.fops import FOPS, UPCALLS
 
 CUMULATIVE = "-1"
 _KEY = re.compile(r"(-1|[0-9]+)-(.+)")
@@ -49,6 +49,11 @@ def _stats(values: Mapping[str, str]) -> dict[str, Any]:
             for size in sizes
         ],
         "fops": [_fop(number, values) for number in fops],
+        "upcalls": [
+            {"name": name, "hits": whole(values[key])}
+            for number, name in enumerate(UPCALLS)
+            if (key := f"{number}-upcall-hits") in values
+        ],
     }
 
 
