@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import os
 from collections.abc import Iterator
@@ -15,8 +16,9 @@ _PATTERNS = ("*.log", "bricks/*.log", "snaps/*/*.log")
 
 def link(own: Path, daemon_log: str, theirs: Path) -> None:
     """Link each log in our directory into glusterd's. Raises OSError."""
-    if os.path.realpath(own) == os.path.realpath(theirs):
-        return
+    with contextlib.suppress(FileNotFoundError):
+        if own.samefile(theirs):
+            return
     for file in _logs(own):
         name = str(file.relative_to(own))
         _link(file, theirs / (DAEMON_LOG if name == daemon_log else name))
@@ -40,7 +42,7 @@ def _link(file: Path, place: Path) -> None:
     if place.exists():
         former = place.with_name(place.name + FORMER)
         # A process that was inherited from glusterd may still write to the file.
-        if former.exists() or place.stat().st_mtime > file.stat().st_mtime:
+        if former.exists() or place.stat().st_mtime >= file.stat().st_mtime:
             return
         place.rename(former)
     place.parent.mkdir(parents=True, exist_ok=True)
