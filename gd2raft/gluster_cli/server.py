@@ -95,6 +95,7 @@ class GlusterCli:
             timeout_s=patience(values),
             key=key,
             shows_warnings=advice.shows_warnings(procedure, caller.connection),
+            connection=caller.connection,
         )
         echo = values if command.echo else {}
         try:

@@ -51,7 +51,8 @@ def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
     site.volume("v", replicated=False)
     mount = site.mount("v")
     (mount / "before").write_text("not listed")
-    site.gluster("volume", "set", "v", "changelog.rollover-time", "1")
+    # With 1, a brick lists several changelogs under one time, and cannot search its history.
+    site.gluster("volume", "set", "v", "changelog.rollover-time", "2")
     site.run("glusterfind", "create", "backup", "v")
     begins = int(site.hosts[0].path(f"{WORKDIR}/glusterfind/backup/v/status").read_text())
     until(lambda: time.time() > begins + 1, "the session has begun")
