@@ -66,6 +66,7 @@ class DaemonStepContext:
         self._daemon = daemon
         self.transaction = transaction
         self.storage = daemon.storage
+        self.features = daemon.queries.context
         self.peer_id = daemon.pool.peer_id
         self.localstatedir = daemon.config.state
         self.rundir = Path(daemon.config.rundir)

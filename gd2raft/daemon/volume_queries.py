@@ -46,7 +46,7 @@ class VolumeQueries:
         self._pool = pool
         self._peers = peers
         self._gluster = gluster
-        self._context = context
+        self.context = context
         self._processes = context.processes
         self._queries: dict[str, Query | PeerQuery | DiskQuery] = {q.name: q for q in DISK_QUERIES}
         self.add(
@@ -168,9 +168,9 @@ class VolumeQueries:
             if isinstance(query, DiskQuery):
                 reply = await query.answer(decoded)
             elif isinstance(query, PeerQuery):
-                reply = await query.answer(self._context, decoded)
+                reply = await query.answer(self.context, decoded)
             else:
-                reply = await query.answer(self._context, await self._volume(name), decoded)
+                reply = await query.answer(self.context, await self._volume(name), decoded)
             return Answered(value=reply if isinstance(reply, dict) else msgspec.to_builtins(reply))
         except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}

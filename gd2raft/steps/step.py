@@ -13,6 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.hooks import Hook
 from gd2raft.core.plan import Arguments, StepKind
 from gd2raft.devices.manager import Storage
+from gd2raft.feature_context import FeatureContext
 
 Facts = dict[str, Any]
 
@@ -54,6 +55,8 @@ class StepContext(Protocol):
     localstatedir: Path
     rundir: Path
     storage: Storage
+    features: FeatureContext
+    """What the daemon offers to the other parts of a feature."""
 
     def view(self) -> model.View: ...
 
