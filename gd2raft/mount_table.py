@@ -4,16 +4,60 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Sequence
 from pathlib import Path
+
+import msgspec
 
 TABLE = Path("/proc/self/mountinfo")
 _ESCAPE = re.compile(rb"\\([0-7]{3})")
 
 
+class Mount(msgspec.Struct, frozen=True):
+    """One line of the table.
+
+    `device` is MAJOR:MINOR, and `root` is the directory of the file system that appears at `point`.
+    `options` holds those of the mount and of the file system.
+    """
+
+    device: str
+    root: str
+    point: str
+    fstype: str
+    source: str
+    options: str
+
+
+def mounts() -> list[Mount]:
+    """Return all mounts, with later ones after those that they cover."""
+    found = []
+    for fields in _lines():
+        fstype, source, options = map(_decoded, fields[fields.index(b"-", 6) + 1 :][:3])
+        device, root, point, own = map(_decoded, fields[2:6])
+        merged = ",".join(dict.fromkeys(f"{own},{options}".split(",")))
+        found.append(Mount(device, root, point, fstype, source, merged))
+    return found
+
+
+def holding(table: Sequence[Mount], path: str) -> Mount:
+    """Return the mount that shows `path`, which must not contain symbolic links."""
+    above = (
+        each for each in reversed(table) if f"{path}/".startswith(f"{each.point.rstrip('/')}/")
+    )
+    return max(above, key=lambda each: len(each.point), default=table[0])
+
+
 def mount_points() -> list[str]:
-    """Return the real paths of all mount points, decoding the table's octal escapes."""
-    fields = (line.split(b" ")[4] for line in TABLE.read_bytes().split(b"\n") if line)
-    return [os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field)) for field in fields]
+    """Return the real paths of all mount points."""
+    return [_decoded(fields[4]) for fields in _lines()]
+
+
+def _lines() -> list[list[bytes]]:
+    return [line.split(b" ") for line in TABLE.read_bytes().split(b"\n") if line]
+
+
+def _decoded(field: bytes) -> str:
+    return os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field))
 
 
 def is_mounted(directory: str | Path) -> bool:

@@ -1,34 +1,34 @@
-"""volume clone: create a point-in-time copy of a volume on the same devices.
+"""volume clone: create a point-in-time copy of a volume on the same disks.
 
-All bricks of the source are frozen together (storage.freeze) for at most a few seconds, and are
-copied while frozen. The copies look as if all peers had lost power at the same moment. The
-replicate and disperse xlators recover from that, because no phase of a write reaches any brick
-before the previous phase has reached all of them. Copying the bricks one at a time would lose this
-guarantee.
+The bricks of a clone are disk copies (see disk_copies.py). On a loop device, a copy is an ordinary
+brick with space of its own. Elsewhere it shares the thin pool or the btrfs file system of its
+source, and it is not a brick of a device.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from gd2raft.commands import lookup, new_bricks, old_daemons, shrink, sizing
+from gd2raft.commands import disk_copies, layout, lookup, new_bricks, old_daemons, shrink, sizing
 from gd2raft.commands import volume_create as create
 from gd2raft.commands.brick_change import reset_commit
+from gd2raft.commands.disk_copies import MakeCopy
+from gd2raft.commands.disk_copies import prepare_of as prepare_of
 from gd2raft.commands.step_kinds import (
     COPY_STORAGE,
     FREEZE_STORAGE,
-    PREPARE_BRICK,
     THAW_STORAGE,
     CloneStorage,
     FreezeStorage,
-    PrepareBrick,
 )
 from gd2raft.core import model, plan, retired
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage import devices, placement
+from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.storage.placement import NoSpace, Spot
 
 OPTIONS_LEFT_OUT = ("features.barrier",)
@@ -58,31 +58,89 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     create.check_new(view, request.name)
     old_daemons.check_peers_know_clones(view)
     check_source(view, source)
-    copies = tuple(copies_of(view, source, ids))
-    check_space(view, copies)
-    places = [new_bricks.resolve(view, sizing.place_of(copy.spot)) for copy in copies]
-    new_bricks.check_bricks(view, request.name, places)
-    # Check these last, so that nobody stops a job or drops limits for a clone that fails anyway.
+    made = _plan(view, source, request, {}, ids)
+    # Check this last, so that nobody stops a job for a clone that fails anyway.
     shrink.check_nothing_pending(view, source)
-    volume = clone_of(source, request, copies, ids)
+    return made
+
+
+def plan_from_copies(
+    view: View, source: model.Volume, copies: Mapping[str, DiskCopy], name: str, ids: Ids
+) -> Plan:
+    """Plan a volume that is cloned from existing copies, which are keyed by brick id.
+
+    `source` is the volume as it was when its bricks were copied. Every brick needs a copy.
+    """
+    create.check_new(view, name)
+    return _plan(view, source, VolumeClone(volume=source.name, name=name), copies, ids)
+
+
+def _plan(
+    view: View,
+    source: model.Volume,
+    request: VolumeClone,
+    parents: Mapping[str, DiskCopy],
+    ids: Ids,
+) -> Plan:
+    images = tuple(copies_of(view, source, ids))
+    check_space(view, images)
+    hint = "start their daemons and try again"
+    shrink.check_online(view, source.peer_ids(), f"volume {source.name} has bricks", hint)
+    volume = clone_of(source, request, images, ids)
     fresh = tuple(volume.bricks())
-    copied = tuple(storage_of(copy) for copy in copies)
-    before = (
-        tuple(FREEZE_STORAGE.at(c.source.peer_id, freeze_of(c.source)) for c in copies),
-        tuple(COPY_STORAGE.at(b.peer_id, part) for b, part in zip(fresh, copied, strict=True)),
-        tuple(THAW_STORAGE.at(b.peer_id, part) for b, part in zip(fresh, copied, strict=True)),
-        tuple(PREPARE_BRICK.at(b.peer_id, prepare_of(volume, b)) for b in fresh),
-    )
-    facts = new_bricks.claims_with_facts(view, volume, fresh, 3 * len(fresh))
-    return Plan(
-        locks=tuple(sorted((f"volume/{source.name}", f"volume/{volume.name}"))),
+    places = [
+        layout.BrickPlace(b.peer_id, b.path, b.type is model.BrickType.ARBITER) for b in fresh
+    ]
+    new_bricks.check_bricks(view, volume.name, [new_bricks.resolve(view, p) for p in places])
+    made = Plan(
+        locks=tuple(sorted({f"volume/{source.name}", f"volume/{volume.name}"})),
         claims=(
             *(new_bricks.claim(volume.name, b) for b in fresh),
-            *sizing.claims(volume.name, (c.spot for c in copies)),
+            *sizing.claims(volume.name, (image.spot for image in images)),
         ),
-        before=before,
-        changes=(plan.put(view, model.volume_key(volume.name), volume), *facts),
+        changes=(plan.put(view, model.volume_key(volume.name), volume),),
         result={"volume": volume.name},
+    )
+    if len(images) == len(fresh) and not feature_levels.enabled(view, "disk-copies"):
+        made = msgspec.structs.replace(made, before=_steps_of_old_daemons(images))
+    else:
+        refusal = "only bricks on loop devices can be cloned until all peers are upgraded"
+        feature_levels.require(view, "disk-copies", refusal)
+        made = disk_copies.make(view, made, _wanted(source, volume, parents))
+    facts = new_bricks.claims_with_facts(view, volume, fresh, sum(map(len, made.before)))
+    before = (*made.before, disk_copies.adopt(volume, fresh))
+    return msgspec.structs.replace(made, before=before, changes=(*made.changes, *facts))
+
+
+def _wanted(
+    source: model.Volume, clone: model.Volume, parents: Mapping[str, DiskCopy]
+) -> list[MakeCopy]:
+    return [
+        MakeCopy(
+            copy=DiskCopy(
+                id=devices.hex_of(brick.id),
+                peer_id=brick.peer_id,
+                owner=f"volume {clone.name}",
+                volume=source.name,
+                source=old.path,
+                mount=brick.path.rpartition("/")[0],
+                path=brick.path,
+                mounted=True,
+                is_brick=True,
+            ),
+            parent=parents.get(old.id),
+            as_image=bool(brick.device),
+        )
+        for old, brick in zip(source.bricks(), clone.bricks(), strict=True)
+    ]
+
+
+def _steps_of_old_daemons(images: tuple[Copy, ...]) -> tuple[plan.Barrier, ...]:
+    """Return the steps by which daemons up to 0.6.0 know the pause and the copy."""
+    return (
+        tuple(FREEZE_STORAGE.at(c.source.peer_id, freeze_of(c.source)) for c in images),
+        tuple(COPY_STORAGE.at(c.source.peer_id, storage_of(c)) for c in images),
+        tuple(THAW_STORAGE.at(c.source.peer_id, storage_of(c)) for c in images),
     )
 
 
@@ -90,13 +148,6 @@ def check_source(view: View, source: model.Volume) -> None:
     for brick in source.bricks():
         name = brick_name(view, brick)
         where = f"brick {name} of volume {source.name}"
-        if not brick.device:
-            raise Refused(
-                f"{where} is not on a device; a volume can be cloned only if all its bricks were "
-                "placed by size",
-                hint="create another volume, mount both volumes and copy the files",
-                code="not-on-device",
-            )
         if brick.reset:
             raise Refused(
                 f"{where} is being reset",
@@ -112,20 +163,12 @@ def check_source(view: View, source: model.Volume) -> None:
 
 
 def copies_of(view: View, source: model.Volume, ids: Ids) -> Iterator[Copy]:
+    """Place the copies of the bricks that are on loop devices."""
     for brick in source.bricks():
-        device, space = devices.find(view, brick.device), devices.space_of(view, brick)
-        if device is None or space is None:
-            raise Refused(
-                f"the device of brick {view.host(brick.peer_id)}:{brick.path} is not in the pool",
-                code="not-on-device",
-            )
-        if device.provisioner != PROVISIONER:
-            raise Refused(
-                f"device {view.host(brick.peer_id)}:{device.path} has provisioner "
-                f"{device.provisioner}, and only bricks on loop devices can be cloned",
-                hint="create another volume, mount both volumes and copy the files",
-                code="not-clonable",
-            )
+        space = devices.space_of(view, brick)
+        device = devices.find(view, brick.device) if space else None
+        if device is None or space is None or device.provisioner != PROVISIONER:
+            continue
         if why := placement.usable(device, device.peer_id in view.online):
             raise Refused(
                 "the copy of a brick has to be on the same device, but "
@@ -169,15 +212,23 @@ def clone_of(
     source: model.Volume, request: VolumeClone, copies: tuple[Copy, ...], ids: Ids
 ) -> model.Volume:
     """Build the clone's record. Bricks keep their indices, because pending-heal marks use them."""
-    fresh = {
-        c.source.id: msgspec.structs.replace(
-            c.source, id=c.spot.brick, path=devices.brick_path(c.spot.device, c.spot.brick)
-        )
-        for c in copies
-    }
+    identity, spots = request.identity or ids.uuid(), {c.source.id: c.spot for c in copies}
+    fresh = {}
+    for number, old in enumerate(source.bricks(), 1):
+        if (spot := spots.get(old.id)) is not None:
+            path = devices.brick_path(spot.device, spot.brick)
+            fresh[old.id] = msgspec.structs.replace(old, id=spot.brick, path=path)
+        else:
+            path = disk_copies.brick_path(identity, number, old)
+            fresh[old.id] = msgspec.structs.replace(
+                old, id=ids.uuid(), path=path, device="", size=0
+            )
+    sized = len(spots) == len(fresh)
     return msgspec.structs.replace(
         source.with_bricks(lambda brick: fresh[brick.id]),
-        id=request.identity or ids.uuid(),
+        id=identity,
+        capacity=source.capacity if sized else 0,
+        sizing=source.sizing if sized else None,
         name=request.name,
         state=model.VolumeState.CREATED,
         username=ids.uuid(),
@@ -202,14 +253,6 @@ def storage_of(copy: Copy) -> CloneStorage:
     return CloneStorage(**msgspec.structs.asdict(made), source=devices.hex_of(copy.source.id))
 
 
-def prepare_of(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
-    """Return the arguments that prepare a copied brick.
-
-    The copy still has the source's volume-id mark, and it keeps the source's owner and mode.
-    """
-    return msgspec.structs.replace(sizing.provisioned(volume, brick), reuse=True, gid=0)
-
-
 COMMAND = Command(
     name=old_daemons.CLONE,
     request=VolumeClone,
@@ -217,7 +260,7 @@ COMMAND = Command(
     scope="pool",
     plan=plan_clone,
     route=Route("POST", "/v1/volumes/{volume}/clone", 201, "volume", internal=("identity",)),
-    summary="Create a point-in-time copy of a volume whose bricks are on loop devices.",
+    summary="Create a point-in-time copy of a volume on btrfs, LVM thin or loop devices.",
     audited=("volume",),
 )
 

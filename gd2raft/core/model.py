@@ -21,6 +21,7 @@ Keys:
     heketi/...                  storage.heketi (used only by the heketi endpoints)
     devices/ID                  storage.devices.Device; guard key: devices
     space/DEVICE-ID/BRICK-ID    storage.devices.Space; guard key: space/DEVICE-ID
+    copies/PEER-ID/ID           storage.disk_copies.DiskCopy; guard key: copies/PEER-ID
     events/KEY                  events.Event
     features/NAME/...           the records of a feature (keyspace.py); guard key: features/NAME
 
@@ -83,6 +84,7 @@ LEFTOVERS = "leftovers/"
 QUOTAS = "quota/"
 DEVICES = "devices/"
 SPACES = "space/"
+COPIES = "copies/"
 EVENTS = "events/"
 FEATURES = "features/"
 
@@ -129,7 +131,7 @@ def guard_of(key: str) -> str | None:
         return "quota"
     if key.startswith(DEVICES):
         return "devices"
-    if key.startswith((BRICKS, LEFTOVERS, SPACES, FEATURES)) and key.count("/") >= 2:
+    if key.startswith((BRICKS, LEFTOVERS, SPACES, COPIES, FEATURES)) and key.count("/") >= 2:
         return "/".join(key.split("/", 2)[:2])
     return None
 

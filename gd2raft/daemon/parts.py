@@ -254,6 +254,7 @@ class Parts:
             folder=config.state / MOUNTS,
             forbidden=(config.state, Path(config.rundir)),
             on_mounted=lambda brick: self.processes.retry([brick]),
+            pid_of=lambda brick: self.processes.status(brick).pid,
         )
         steps = StepDependencies(
             config=config,
@@ -416,7 +417,7 @@ class Parts:
             *self.controllers.listeners(),
             Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
-            Listener.of(self.storage.on_events, model.DEVICES, model.SPACES),
+            Listener.of(self.storage.on_events, model.DEVICES, model.SPACES, model.COPIES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.glusterd_files.on_events, *keeper.GlusterdFiles.about),
             Listener.of(self.hooks.on_events, model.RESULTS),

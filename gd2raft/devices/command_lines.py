@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from gd2raft.commands.step_kinds import CloneStorage, MakeStorage
+from gd2raft.commands.step_kinds import MakeStorage
 from gd2raft.devices.run_command import Words
 
 MOUNT_OPTIONS = "rw,inode64,noatime,nouuid"
@@ -35,6 +35,10 @@ def mkfs(target: str, *, arbiter: bool) -> Words:
     )
 
 
+def flush(directory: str) -> Words:
+    return ("sync", "-f", directory)
+
+
 def umount(mount: str) -> Words:
     return ("umount", mount)
 
@@ -47,17 +51,12 @@ def image(part: MakeStorage) -> str:
 
 
 def loop_mount(part: MakeStorage) -> Words:
-    """Return the mount command. The kernel releases the loop device at the unmount."""
-    return ("mount", "-t", "xfs", "-o", f"loop,{MOUNT_OPTIONS}", image(part), part.mount)
+    return (*image_mount(image(part)), part.mount)
 
 
-def loop_copy(part: CloneStorage) -> Words:
-    """Return the command that copies the source's image to a temporary file.
-
-    On file systems with reflinks (XFS, btrfs), the copy is instant and shares unchanged blocks.
-    """
-    source = f"{part.device_path}/{part.source}.img"
-    return ("cp", "--reflink=auto", "--sparse=always", source, f"{image(part)}.new")
+def image_mount(path: str) -> Words:
+    """Return the mount command without its directory. The unmount releases the loop device."""
+    return ("mount", "-t", "xfs", "-o", f"loop,{MOUNT_OPTIONS}", path)
 
 
 # LVM
@@ -111,11 +110,16 @@ def lvm_grow(disks: Sequence[str]) -> Words:
     return ("lvm", "pvresize", "-qq", *disks)
 
 
-def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str]) -> Words:
-    """Return the pvs or lvs command that describes these devices. Absent ones are left out."""
-    select = " || ".join(f"vg_name={group(device)}" for device in devices)
+def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str] | None) -> Words:
+    """Return the pvs or lvs command that describes these devices, or all groups for None.
+
+    Absent devices are left out.
+    """
     layout = ("--reportformat", "json", "--units", "b", "--nosuffix")
-    return ("lvm", program, *layout, "-o", ",".join(columns), "-S", select)
+    words = ("lvm", program, *layout, "-o", ",".join(columns))
+    if devices is None:
+        return words
+    return (*words, "-S", " || ".join(f"vg_name={group(device)}" for device in devices))
 
 
 def lvm_make(part: MakeStorage) -> tuple[Words, ...]:

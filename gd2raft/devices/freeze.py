@@ -1,4 +1,4 @@
-"""Freezes file systems for a few seconds, so that several can be copied at one point in time.
+"""Freezes a file system for a few seconds, so that its image can be copied without reflinks.
 
 A frozen file system blocks all writes, and nothing else would thaw it. A separate process therefore
 does the freezing, so that a crash of the daemon cannot leave it frozen. That process thaws the file

@@ -19,7 +19,6 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.commands.step_kinds import (
-    CloneStorage,
     DropDevice,
     MakeStorage,
     MeasureDevice,
@@ -86,20 +85,6 @@ class Loop:
         await asyncio.to_thread(make_sparse, draft, part.size)
         await run(command_lines.mkfs(draft, arbiter=part.arbiter))
         await asyncio.to_thread(settle, draft, command_lines.image(part))
-        await self.mount(part)
-
-    async def copy(self, part: CloneStorage, timeout_s: float) -> None:
-        """Copy the image of the frozen source brick to a temporary file."""
-        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
-        await self.unmake(part)
-        await run(command_lines.loop_copy(part), timeout_s)
-
-    async def adopt(self, part: CloneStorage) -> None:
-        """Make the copy the brick's image and mount it, which replays the XFS log."""
-        if not os.path.exists(command_lines.image(part)):
-            await asyncio.to_thread(
-                settle, f"{command_lines.image(part)}.new", command_lines.image(part)
-            )
         await self.mount(part)
 
     async def mount(self, part: MakeStorage) -> None:

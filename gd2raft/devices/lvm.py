@@ -24,6 +24,10 @@ SIZE_MIN = 512 << 20
 """LVM's metadata takes 128 MiB, and the smallest brick, an arbiter, needs a little over 320 MiB."""
 
 
+class PoolInUse(ProvisionFailed):
+    """Other logical volumes depend on the brick's volume or pool."""
+
+
 class Lvm:
     """Implements manager.Provisioner with LVM."""
 
@@ -111,7 +115,7 @@ async def _present(device: str, path: str) -> list[Disk]:
 
 def _in_use(part: MakeStorage, name: str, dependents: list[str]) -> ProvisionFailed:
     group = command_lines.group(part.device)
-    return ProvisionFailed(
+    return PoolInUse(
         f"LVM snapshots or volumes that gd2raft did not create ({some(dependents, 5)}) depend on "
         f"{name}, so it was kept",
         hint=f"to free the space, remove each of them, as in: lvremove {group}/{dependents[0]}",

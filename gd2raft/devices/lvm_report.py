@@ -35,6 +35,19 @@ class Volume(msgspec.Struct, frozen=True):
     data_percent: float = 0.0
     metadata_percent: float = 0.0
     lv_health_status: str = ""
+    vg_uuid: str = ""
+    segtype: str = ""
+    lv_dm_path: str = ""
+    lv_kernel_major: int = -1
+    lv_kernel_minor: int = -1
+
+    @property
+    def device(self) -> str:
+        return f"{self.lv_kernel_major}:{self.lv_kernel_minor}"
+
+    @property
+    def is_active(self) -> bool:
+        return self.lv_kernel_major >= 0
 
     def depends_on(self, name: str) -> bool:
         """Return whether removing the volume `name` would destroy this one too.
@@ -49,9 +62,11 @@ async def disks(devices: Sequence[str]) -> list[Disk]:
     return parse(report, "pv", Disk)
 
 
-async def volumes(devices: Sequence[str]) -> list[Volume]:
+async def volumes(devices: Sequence[str] | None = None) -> list[Volume]:
+    """Return the logical volumes of these devices, or of all volume groups on this machine."""
     report = await run(command_lines.lvm_report("lvs", Volume.__struct_fields__, devices))
-    return parse(report, "lv", Volume)
+    # LVM prints a volume that has several segments once for each.
+    return list(dict.fromkeys(parse(report, "lv", Volume)))
 
 
 def is_complete(group: Sequence[Disk]) -> bool:

@@ -117,11 +117,14 @@ def fullness(brick: Placed, members: Sequence[Volume]) -> str:
         or pool.lv_health_status in ("failed", "metadata_read_only")
     ):
         return ""
+    return describe_pool(pool, f" of volume {brick.volume}")
+
+
+def describe_pool(pool: Volume, owner: str = "") -> str:
     status = f", status {pool.lv_health_status}" if pool.lv_health_status else ""
     return (
-        f"thin pool {pool.vg_name}/{name} of volume {brick.volume} has used "
-        f"{pool.data_percent:.0f} % of its data and {pool.metadata_percent:.0f} % of its "
-        f"metadata{status}"
+        f"thin pool {pool.vg_name}/{pool.lv_name}{owner} has used {pool.data_percent:.0f} % of its "
+        f"data and {pool.metadata_percent:.0f} % of its metadata{status}"
     )
 
 

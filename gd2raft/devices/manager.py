@@ -20,9 +20,7 @@ import structlog
 
 from gd2raft.commands.sizing import storage_of_space
 from gd2raft.commands.step_kinds import (
-    CloneStorage,
     DropDevice,
-    FreezeStorage,
     MakeStorage,
     MeasureDevice,
     SetUpDevice,
@@ -30,16 +28,16 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
-from gd2raft.devices.freeze import Hold, freeze
+from gd2raft.devices.copies.keeper import Keeper
 from gd2raft.devices.loop_device import Loop
-from gd2raft.devices.lvm import Lvm
+from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
 from gd2raft.devices.mounter import Mounter, Placed
+from gd2raft.devices.pause import Pauses
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
-from gd2raft.mount_table import is_mounted
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event
 
@@ -90,18 +88,12 @@ class Provisioner(Protocol):
         ...
 
 
-class FrozenMount(msgspec.Struct):
-    """A brick's frozen file system. `copy` is the brick that was copied from it, if any."""
-
-    hold: Hold
-    copy: str = ""
-
-
 class Storage:
     """Manages the bricks on this peer's devices.
 
     `folder` is the directory in which bricks are mounted. `forbidden` lists the daemon's own
     directories. `on_mounted` is called with the path of each brick that was mounted and can start.
+    `pid_of` returns the process of a brick, or 0.
     """
 
     def __init__(
@@ -111,7 +103,10 @@ class Storage:
         folder: Path,
         forbidden: Iterable[Path],
         on_mounted: Callable[[str], None],
+        pid_of: Callable[[str], int] = lambda path: 0,
     ) -> None:
+        self.pauses = Pauses(pid_of)
+        self.copies = Keeper(membership, on_mounted, self._forget)
         self._membership = membership
         self._folder = folder
         self._forbidden = tuple(forbidden)
@@ -121,7 +116,7 @@ class Storage:
         self._unfreed: dict[str, str] = {}  # Why each leaving space, by key, is still there.
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()  # By brick id.
         self._turns: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
-        self._frozen: dict[str, FrozenMount] = {}  # By brick id.
+        self._emptied: set[str] = set()  # Leaving spaces that hold nothing but disk copies.
         self._wake = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -131,7 +126,7 @@ class Storage:
         """Mount this peer's bricks, then keep following the state in the background."""
         self._learn()
         self._mounter.follow(self._in_use())
-        await self._mounter.attempted(START_S)
+        await asyncio.gather(self._mounter.attempted(START_S), self.copies.start(START_S))
         self._tasks = [
             start_supervised(MOUNT_TASK, self._run),
             start_supervised("device check", self._watch),
@@ -140,7 +135,9 @@ class Storage:
         self._wake.set()
 
     async def close(self) -> None:
+        await self.pauses.close()
         await cancel_tasks(*self._tasks)
+        await self.copies.close()
         await self._mounter.close()
 
     def problems(self) -> list[tuple[str, str]]:
@@ -150,6 +147,7 @@ class Storage:
             *(("BRICK_NOT_MOUNTED", text) for text in self._mounter.problems()),
             *(("SPACE_NOT_FREED", text) for key, text in self._unfreed.items() if key in leaving),
             *self._lvm.problems(),
+            *self.copies.problems(),
         ]
 
     def on_events(self, events: Sequence[Event] | None) -> None:
@@ -157,9 +155,13 @@ class Storage:
 
         Only this peer's devices are considered, because a large pool has many.
         """
+        own_copies = disk_copies.prefix(self._membership.peer_id)
+        if events is None or any(event.key.startswith(own_copies) for event in events):
+            self._wake.set()
+            if self._tasks:
+                self.copies.changed()
         if events is None:
             self._learn()
-            self._wake.set()
             return
         for event in events:
             if event.key.startswith(model.DEVICES):
@@ -231,58 +233,6 @@ class Storage:
         async with self._locked(part):
             await self._provisioner(part.provisioner).make(part)
 
-    async def freeze(self, wanted: FreezeStorage) -> None:
-        """Freeze a brick until `thaw` or `undo_freeze` is called, for a few seconds at most.
-
-        Copies of bricks that are frozen together show the same point in time.
-        """
-        if wanted.brick in self._frozen:
-            with contextlib.suppress(ProvisionFailed):
-                self._frozen[wanted.brick].hold.left_s()
-                return
-            await self.undo_freeze(wanted)
-        self._frozen[wanted.brick] = FrozenMount(await freeze(wanted.mount))
-
-    async def undo_freeze(self, wanted: FreezeStorage) -> None:
-        if (frozen := self._frozen.pop(wanted.brick, None)) is not None:
-            await frozen.hold.release()
-
-    async def copy(self, part: CloneStorage) -> None:
-        """Copy the frozen file system of the source brick."""
-        if (frozen := self._frozen.get(part.source)) is None:
-            raise not_frozen(part)
-        async with self._locked(part):
-            try:
-                await self._loop(part).copy(part, frozen.hold.left_s())
-            except ProvisionFailed:
-                frozen.hold.left_s()  # If the freeze has expired, report that instead.
-                raise
-        frozen.hold.left_s()
-        frozen.copy = part.brick
-
-    async def thaw(self, part: CloneStorage) -> None:
-        """Thaw the source brick after all bricks have been copied, and mount its copy.
-
-        The copy is consistent with the others only if its source has stayed frozen from before the
-        copy until now.
-        """
-        if (frozen := self._frozen.pop(part.source, None)) is not None:
-            try:
-                frozen.hold.left_s()
-                if frozen.copy != part.brick:
-                    raise ProvisionFailed(
-                        f"brick {part.source} was thawed before the clone was complete",
-                        hint="try again",
-                    )
-            finally:
-                await frozen.hold.release()
-        async with self._locked(part):
-            if is_mounted(part.mount):
-                return  # An earlier attempt completed it.
-            if frozen is None:
-                raise not_frozen(part)
-            await self._loop(part).adopt(part)
-
     async def unmake(self, part: MakeStorage) -> None:
         async with self._locked(part):
             await self._provisioner(part.provisioner).unmake(part)
@@ -325,11 +275,18 @@ class Storage:
         claims = (
             self._membership.view().brick_claims(self._membership.peer_id) if self._mine else {}
         )
+        if self._emptied:
+            self._emptied &= self._under_copies()
         return {
             key: (device, space)
             for key, (device, space) in self._spaces().items()
             if space.leaving and (space.path not in claims or claims[space.path].leaving)
+            if key not in self._emptied
         }
+
+    def _under_copies(self) -> set[str]:
+        """Return the keys of the spaces that stay allocated as long as they hold disk copies."""
+        return {copy.space for copy in self.copies.copies()}
 
     def _in_use(self) -> list[Placed]:
         """Return the bricks that belong to volumes, and must therefore be mounted."""
@@ -350,14 +307,19 @@ class Storage:
     async def _free(self, leaving: dict[str, tuple[Device, Space]]) -> list[str]:
         """Delete the bricks and then their records. Return the problems that occurred."""
         self._mounter.follow(self._in_use())  # Nothing may mount them again.
-        found = await asyncio.gather(*(self._unmake(key, *held) for key, held in leaving.items()))
-        if gone := [key for key, problem in zip(leaving, found, strict=True) if not problem]:
-            await self._forget(gone)
+        kept = self._under_copies()
+        found = await asyncio.gather(
+            *(self._unmake(key, *held, key in kept) for key, held in leaving.items())
+        )
+        gone = {key for key, problem in zip(leaving, found, strict=True) if not problem}
+        self._emptied |= gone & kept
+        await self._forget(sorted(gone - kept))
         return [problem for problem in found if problem]
 
-    async def _unmake(self, key: str, device: Device, space: Space) -> str:
+    async def _unmake(self, key: str, device: Device, space: Space, has_copies: bool) -> str:
         try:
-            await self.unmake(storage_of_space(device, space))
+            with contextlib.suppress(PoolInUse) if has_copies else contextlib.nullcontext():
+                await self.unmake(storage_of_space(device, space))
         except ProvisionFailed as error:
             hint = f" ({error.hint})" if error.hint else ""
             problem = f"a former brick of volume {space.volume}: {error}{hint}"
@@ -428,13 +390,6 @@ class Storage:
                 f"the freed space can't be recorded in the pool's state yet: {error}"
             ) from error
 
-    def _loop(self, part: CloneStorage) -> Loop:
-        if part.provisioner != "loop":
-            raise ProvisionFailed(
-                f"this peer's daemon can't clone bricks of provisioner {part.provisioner}"
-            )
-        return Loop(self._membership.peer_id, self._mine, self._forbidden)
-
     def _provisioner(self, name: str) -> Provisioner:
         if name == "loop":
             return Loop(self._membership.peer_id, self._mine, self._forbidden)
@@ -452,10 +407,3 @@ class Storage:
         turns = self._turns.setdefault(part.device, asyncio.Semaphore(AT_ONCE_MAX))
         async with lock, turns:
             yield
-
-
-def not_frozen(part: CloneStorage) -> ProvisionFailed:
-    return ProvisionFailed(
-        f"brick {part.source} is no longer frozen",
-        hint="the daemon may have been restarted; try again",
-    )

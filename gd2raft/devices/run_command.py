@@ -59,11 +59,11 @@ def system_environment() -> dict[str, str]:
     return {**os.environ, "PATH": f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}", "LC_ALL": "C"}
 
 
-async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
+async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool = True) -> str:
     """Run a command and return its standard output.
 
     Raises ProvisionFailed if the program is missing, fails or times out. It is killed at the
-    timeout.
+    timeout or when the caller is cancelled, unless `kill` is False.
     """
     if (earlier := _blocked.get(tuple(words))) is not None and earlier.returncode is None:
         raise TimedOut(f"{shown(words)} is still waiting for its disk (pid {earlier.pid})")
@@ -91,7 +91,7 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S) -> str:
     except TimeoutError:
         raise TimedOut(f"{shown(words)} did not finish within {timeout_s:g} s") from None
     finally:
-        if process.returncode is None:
+        if process.returncode is None and kill:
             await _kill(process)
         if process.returncode is None:
             _blocked[tuple(words)] = process

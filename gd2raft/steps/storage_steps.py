@@ -1,7 +1,6 @@
 """The steps that manage this peer's devices and the brick storage on them (see devices/).
 
-They are device.setup, device.measure, device.drop, storage.make, storage.freeze, storage.copy,
-storage.thaw and storage.free.
+They are device.setup, device.measure, device.drop, storage.make and storage.free.
 """
 
 from __future__ import annotations
@@ -10,14 +9,11 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from gd2raft.commands.step_kinds import (
-    COPY_STORAGE,
     DROP_DEVICE,
     FREE_STORAGE,
-    FREEZE_STORAGE,
     MAKE_STORAGE,
     MEASURE_DEVICE,
     SET_UP_DEVICE,
-    THAW_STORAGE,
     FreeStorage,
     SetUpDevice,
 )
@@ -73,8 +69,5 @@ STEPS = (
     StepCode(MEASURE_DEVICE, by_storage(Storage.measure), nothing_to_undo),
     StepCode(DROP_DEVICE, by_storage(Storage.drop)),
     StepCode(MAKE_STORAGE, by_storage(Storage.make), by_storage(Storage.undo_make)),
-    StepCode(FREEZE_STORAGE, by_storage(Storage.freeze), by_storage(Storage.undo_freeze)),
-    StepCode(COPY_STORAGE, by_storage(Storage.copy), by_storage(Storage.undo_make)),
-    StepCode(THAW_STORAGE, by_storage(Storage.thaw), by_storage(Storage.undo_make)),
     StepCode(FREE_STORAGE, free),
 )

@@ -12,7 +12,7 @@ from test_commands_devices import GIB, device, equipped, free, refused, sized, s
 
 from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import State
 from gd2raft.core.transactions.transaction import Propose, TransactionMachine
 
@@ -37,27 +37,25 @@ def changed(pool: Pool, volume: model.Volume, **fields: Any) -> None:
     pool.store(model.volume_key(volume.name), msgspec.structs.replace(volume, **fields))
 
 
-def test_all_bricks_stand_still_before_the_first_is_copied_and_until_the_last_is() -> None:
-    pool, source = given()
+def kinds_of(plan: Plan) -> list[list[str]]:
+    return [[step.kind for step in barrier] for barrier in plan.before]
+
+
+def test_all_bricks_are_paused_before_the_first_is_copied() -> None:
+    pool, _ = given()
     plan: Plan = pool.plan("volume-clone", volume="v", name="c")
-    kinds = ("storage.freeze", "storage.copy", "storage.thaw", "brick.prepare")
-    assert [[step.kind for step in barrier] for barrier in plan.before] == [
-        [kind] * 3 for kind in kinds
-    ]
+    kinds = ("diskcopy.prepare", "diskcopy.pause", "diskcopy.take", "diskcopy.mount")
+    assert kinds_of(plan) == [[kind] * 3 for kind in (*kinds, "brick.prepare")]
     assert plan.locks == ("volume/c", "volume/v") and plan.after == ()
-    first = next(source.bricks())
-    frozen, copied, thawed, prepared = (barrier[0] for barrier in plan.before)
-    assert frozen.arguments == {
-        "brick": devices.hex_of(first.id),
-        "mount": first.path.removesuffix("/brick"),
-    }
-    assert copied.arguments == thawed.arguments and copied.arguments["source"] == devices.hex_of(
-        first.id
-    )
-    assert (
-        prepared.arguments["reuse"]
-        and prepared.arguments["path"] == f"{copied.arguments['mount']}/brick"
-    )
+
+
+def test_a_pool_that_is_being_upgraded_clones_with_the_steps_that_all_peers_have() -> None:
+    pool, _ = given()
+    pool.volume("plain", "node1:/b", force=True)
+    pool.store(model.CLUSTER, msgspec.structs.replace(pool.view().cluster(), feature_level=4))
+    kinds = ("storage.freeze", "storage.copy", "storage.thaw", "brick.prepare")
+    assert kinds_of(pool.plan("volume-clone", volume="v", name="c")) == [[k] * 3 for k in kinds]
+    assert refused(pool, "volume-clone", volume="plain", name="c").code == "old-peer"
 
 
 def test_a_clone_is_like_its_source_on_the_same_devices_with_space_of_its_own() -> None:
@@ -110,12 +108,12 @@ def test_a_clone_that_fails_leaves_nothing_and_lets_go_what_stood_still() -> Non
     pool, _ = given()
     world = World(
         pool.state,
-        lambda step, undo: broken(step) if step.kind == "storage.copy" and not undo else None,
+        lambda step, undo: broken(step) if step.kind == "diskcopy.take" and not undo else None,
     )
     life = pool.life("volume-clone", "t", volume="v", name="c")
     assert drive(pool, life, life.start(), world).outcome == "failed"
     assert free(pool) == [8, 8, 8] and pool.view().volume("c") is None
-    assert {("storage.freeze", peer_id(n), True) for n in (1, 2, 3)} <= set(world.ran)
+    assert {("diskcopy.pause", peer_id(n), True) for n in (1, 2, 3)} <= set(world.ran)
 
 
 @pytest.mark.parametrize(
@@ -132,19 +130,17 @@ def test_names_that_can_not_be_are_refused(fields: dict[str, str], code: str, sa
     assert why.code == code and said in why.message
 
 
-def test_a_brick_that_is_on_no_device_is_named() -> None:
-    pool = Pool(2)
-    assert (
-        pool.do(
-            "volume-create", None, name="v", bricks=["node1:/b/1", "node2:/b/1"], force=True
-        ).outcome
-        == "done"
-    )
-    why = refused(pool, "volume-clone", volume="v", name="c")
-    assert (
-        why.code == "not-on-device"
-        and "brick node1:/b/1 of volume v is not on a device" in why.message
-    )
+def test_the_clone_of_a_brick_on_no_device_is_a_disk_copy_that_goes_with_its_volume() -> None:
+    pool = Pool(1)
+    pool.volume("v", "node1:/b/one", force=True)
+    assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
+    clone = volume_of(pool, "c")
+    (brick,) = clone.bricks()
+    (copy,) = disk_copies.of_peer(pool.view(), peer_id(1))
+    assert copy.path == brick.path == f"/run/gluster/snaps/{devices.hex_of(clone.id)}/brick1/one"
+    assert copy.mounted and copy.source == "/b/one"
+    assert pool.do("volume-delete", None, volume="c").outcome == "done"
+    assert [each.leaving for each in disk_copies.of_peer(pool.view(), peer_id(1))] == [True]
 
 
 def test_a_peer_that_would_give_clients_the_wrong_names_of_bricks_has_to_be_upgraded_first() -> (
@@ -197,11 +193,16 @@ def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_ot
     )
 
 
-def test_bricks_in_thin_volumes_are_not_cloned() -> None:
+def test_the_clone_of_a_thin_volume_holds_on_to_the_pool_of_its_source() -> None:
     pool = equipped(1, provisioner="lvm", extent=4 << 20)
     assert pool.do("volume-create", None, **sized()).outcome == "done"
-    why = refused(pool, "volume-clone", volume="v", name="c")
-    assert why.code == "not-clonable" and "device node1:/disk has provisioner lvm" in why.message
+    for one, other in (("v", "c"), ("c", "d")):
+        assert pool.do("volume-clone", None, volume=one, name=other).outcome == "done"
+    (brick,) = volume_of(pool, "v").bricks()
+    held = [copy.space for copy in disk_copies.of_peer(pool.view(), peer_id(1))]
+    assert held == [devices.space_key(brick.device, brick.id)] * 2
+    assert volume_of(pool, "d").capacity == 0 and len(spaces(pool)) == 1
+    devices.check(model.View(pool.state))
 
 
 def test_a_peer_that_is_down_or_a_device_that_takes_no_bricks_is_named() -> None:
@@ -297,10 +298,9 @@ def test_a_source_that_changes_meanwhile_is_planned_anew() -> None:
 
 
 def test_giving_up_quota_is_not_advised_for_a_volume_that_cannot_be_cloned_anyway() -> None:
-    pool = Pool(1)
-    pool.volume("v", "node1:/b", force=True)
-    changed(pool, volume_of(pool, "v"), options={"features.quota": "on"})
-    with pytest.raises(Refused, match="is not on a device"):
+    pool, source = given(size=6 * GIB)
+    changed(pool, source, options={"features.quota": "on"})
+    with pytest.raises(Refused, match="No space"):
         pool.plan("volume-clone", volume="v", name="c")
 
 

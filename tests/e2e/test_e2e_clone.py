@@ -292,8 +292,8 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
 
 WITHOUT_CLONES = """
 from gd2raft.daemon.registry import registry
-from gd2raft.steps import storage_steps
-storage_steps.STEPS = tuple(code for code in storage_steps.STEPS if code.kind.name != "storage.copy")
+from gd2raft.steps import old_clone_steps
+old_clone_steps.STEPS = ()
 registry.cache_clear()
 """
 

@@ -55,6 +55,8 @@ Feature = Literal[
     "second-copy",
     "online-recovery",
     "undoable-start",
+    "disk-copies",
+    "snapshots",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -91,6 +93,10 @@ FEATURES: Mapping[Feature, int] = {
     "online-recovery": 4,
     # Bricks start before their volume is marked as started. An older daemon lacks the step.
     "undoable-start": 5,
+    # An older daemon would neither mount nor delete the copies of bricks on its disks.
+    "disk-copies": 5,
+    # An older daemon would not serve the bricks of a volume snapshot.
+    "snapshots": 5,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -24,6 +24,7 @@ import msgspec
 
 from gd2raft.core import model, plan
 from gd2raft.core.model import Record
+from gd2raft.core.storage import disk_copies
 
 Provisioner = Literal["lvm", "loop"]
 NAME_PATTERN = r"/[a-zA-Z0-9_.:/-]+"
@@ -160,8 +161,9 @@ def claim(device_id: str, space: Space) -> plan.Change:
 
 
 def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Change, ...]:
-    """Mark the spaces of removed bricks as leaving, so that their peers release them."""
-    return tuple(
+    """Mark the storage of removed bricks as leaving, so that their peers release it."""
+    bricks = tuple(bricks)
+    return disk_copies.given_back(view, bricks) + tuple(
         plan.put(
             view,
             space_key(brick.device, brick.id),
@@ -173,9 +175,10 @@ def given_back(view: model.View, bricks: Iterable[model.Brick]) -> tuple[plan.Ch
 
 
 def gone_with(view: model.View, peer_id: str) -> tuple[plan.Change, ...]:
-    """Return the changes that delete a departing peer's devices and their remaining spaces."""
+    """Return the changes that delete a departing peer's devices, spaces and disk copies."""
     found = of_peer(view, peer_id)
     held = [key for device in found for key, _ in view.reader.list(space_prefix(device.id))]
+    held += [copy.key for copy in disk_copies.of_peer(view, peer_id)]
     return tuple(plan.delete(key) for key in (*(device_key(device.id) for device in found), *held))
 
 

@@ -1,0 +1,114 @@
+"""The interface of a back end, which stores copies as subvolumes, images or logical volumes."""
+
+from __future__ import annotations
+
+import re
+from typing import Protocol
+
+import msgspec
+
+from gd2raft.core.storage.disk_copies import Location
+from gd2raft.core.storage.placement import shown
+from gd2raft.devices.run_command import ProvisionFailed, Words
+from gd2raft.mount_table import Mount
+
+FULL_PERCENT = 90.0
+"""No copy is made on a file system that is this full. Thin pools have a lower limit."""
+
+
+class Usage(msgspec.Struct, frozen=True):
+    """What `snapshot status` shows about a copy.
+
+    `size` is in bytes, and `data_percent` is the share of it that holds data. On btrfs both
+    describe the whole file system.
+    """
+
+    device: str
+    group: str
+    size: int
+    data_percent: float
+
+
+class Unsuitable(ProvisionFailed):
+    """The brick's file system cannot be copied. The message is the reason, without the brick."""
+
+
+class Backend(Protocol):
+    """Methods raise ProvisionFailed, or DeviceAway if the disk is missing.
+
+    A copy that was interrupted either does not exist or can be removed with `remove`.
+    """
+
+    def beside(self, source: Location, name: str) -> Location:
+        """Return the location of a copy with this name on the disk of `source`."""
+        ...
+
+    async def check(self, source: Location) -> None:
+        """Raise Unsuitable if the disk cannot hold one more copy."""
+        ...
+
+    async def duplicate(self, source: Location, target: Location, mount: str) -> None:
+        """Copy `source` as quickly as possible. `mount` is a directory in it, if it is mounted."""
+        ...
+
+    async def settle(self, target: Location, *, live: bool = False) -> None:
+        """Finish a copy. A `live` one replaces a brick's file system, and must appear at boot."""
+        ...
+
+    async def exists(self, location: Location) -> bool: ...
+
+    async def rename(self, location: Location, target: Location) -> None: ...
+
+    async def remove(self, location: Location) -> None:
+        """Delete an unmounted copy if it exists."""
+        ...
+
+    async def attach(self, location: Location) -> Words:
+        """Make the copy ready to be mounted. Return the mount command without its directory."""
+        ...
+
+    async def detach(self, location: Location) -> None:
+        """Undo `attach` after the unmount."""
+        ...
+
+    async def usage(self, location: Location) -> Usage: ...
+
+    async def copies(self, near: Location) -> list[Location]:
+        """List everything on the disk that `beside` could have named."""
+        ...
+
+
+class Site(msgspec.Struct, frozen=True):
+    """Where a brick is stored.
+
+    `mounts` lists the mounts that show `location` or a part of it, in the order of mounting. Their
+    `root` is relative to the location. `is_alone` means that it holds nothing but the brick.
+    """
+
+    location: Location
+    mounts: tuple[Mount, ...]
+    is_alone: bool
+
+
+def name_of(peer_id: str, copy_id: str) -> str:
+    """Return the name of a copy. It names the peer, because peers may share a disk."""
+    return f"gd2_{peer_id[:8]}_{copy_id}"
+
+
+def id_in(name: str, peer_id: str) -> str:
+    """Return the id of this peer's copy that the name contains, or "".
+
+    >>> id_in("/d/" + name_of("p", 32 * "a") + ".copy", "p") == 32 * "a", id_in("brick", "p")
+    (True, '')
+    """
+    found = re.search(re.escape(name_of(peer_id, "")) + "([0-9a-f]{32})", name)
+    return found[1] if found else ""
+
+
+def check_room(what: str, size: int, free: int) -> None:
+    if size and (percent := 100 * (size - free) / size) >= FULL_PERCENT:
+        raise Unsuitable(
+            f"{what} is {percent:.0f} % full ({shown(free)} are free), and a copy would keep "
+            "deleted data from being freed",
+            hint="delete old snapshots or enlarge the file system",
+        )

@@ -1,0 +1,107 @@
+"""Finds out which back end stores a brick, and returns the back end of a location."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from gd2raft import mount_table
+from gd2raft.core.paths import upwards
+from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.devices.copies import directories
+from gd2raft.devices.copies.backend import Backend, Site, Unsuitable, Usage
+from gd2raft.devices.copies.btrfs import STORE, Btrfs
+from gd2raft.devices.copies.loop import Images
+from gd2raft.devices.copies.thin import Thin
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.mount_table import Mount
+
+BTRFS, IMAGES, THIN = Btrfs(), Images(), Thin()
+BACKENDS: Mapping[str, Backend] = {"btrfs": BTRFS, "loop": IMAGES, "lvm": THIN}
+HINT = (
+    "snapshots and clones need bricks in btrfs subvolumes, on LVM thin volumes or on gd2raft's "
+    "devices. `gd2 volume replace-brick` moves a replicated brick there"
+)
+
+
+def of(location: Location) -> Backend:
+    return BACKENDS[location.backend]
+
+
+def location_of(copy: DiskCopy) -> Location:
+    if copy.location is None:
+        raise ProvisionFailed(f"brick {copy.source} was not copied for {copy.owner}")
+    return copy.location
+
+
+async def usage(copy: DiskCopy) -> Usage:
+    """Return the size and fill level of a copy on this peer. Raises ProvisionFailed."""
+    location = location_of(copy)
+    return await of(location).usage(location)
+
+
+async def remove(location: Location) -> None:
+    if location.backend == "directory":
+        await directories.remove(location.name)
+    else:
+        await of(location).remove(location)
+
+
+async def detect(path: str) -> Site:
+    """Find out where the brick directory is stored. Raises Unsuitable or ProvisionFailed."""
+    try:
+        real = await asyncio.to_thread(os.path.realpath, path, strict=True)
+    except OSError as error:
+        raise Unsuitable(
+            f"its directory cannot be read: {error.strerror}",
+            hint="check that its disk is mounted",
+        ) from error
+    table = mount_table.mounts()
+    mount = mount_table.holding(table, real)
+    inside = f"{mount.root}/{real.removeprefix(mount.point).strip('/')}".strip("/")
+    location = await _locate(mount, inside)
+    top = f"/{location.name}" if location.backend == "btrfs" else "/"
+    mounts = tuple(
+        replace(each, root=each.root.removeprefix(top).strip("/"))
+        for each in table
+        if each.device == mount.device and top in ("/", each.root, *upwards(each.root))
+    )
+    whole = next((each.point for each in mounts if not each.root), None)
+    if whole is None and not mounts:  # A subvolume that is reached through its parent.
+        whole = real.removesuffix(location.subdir)
+    alone = whole is not None and await asyncio.to_thread(_holds_only, whole, location.subdir)
+    return Site(location, mounts, alone)
+
+
+def can_exchange(site: Site, copy: Location) -> bool:
+    """Return whether a copy of `copy` can take the place of the brick's whole file system."""
+    live = site.location
+    same_disk = live.disk == copy.disk if copy.disk else live.group == copy.group
+    if not (site.is_alone and same_disk and live.subdir == copy.subdir):
+        return False
+    if live.backend == "btrfs":  # fstab may name a mounted subvolume by its id, which would change.
+        return bool(live.name) and (not site.mounts or live.name.startswith(STORE))
+    return True
+
+
+async def _locate(mount: Mount, inside: str) -> Location:
+    if mount.fstype == "zfs":
+        raise Unsuitable("it is on ZFS, which gd2raft does not support for this", hint=HINT)
+    if mount.fstype == "btrfs":
+        return await BTRFS.locate(mount, inside)
+    if found := await IMAGES.locate(mount, inside) or await THIN.locate(mount, inside):
+        return found
+    raise Unsuitable(
+        f"its file system ({mount.fstype} on {mount.source}) cannot make snapshots", hint=HINT
+    )
+
+
+def _holds_only(directory: str, subdir: str) -> bool:
+    for name in filter(None, subdir.split("/")):
+        if set(os.listdir(directory)) - {name, "lost+found"}:
+            return False
+        directory = os.path.join(directory, name)
+    return True

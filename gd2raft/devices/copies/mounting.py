@@ -1,0 +1,48 @@
+"""Mounts a copy so that its brick directory appears at the path in its record.
+
+Usually the copy is mounted at `mount`, and the brick is a directory in it. If the brick is deeper or
+higher in its file system than the path suggests, the copy is mounted out of sight below `mount`, and
+the brick directory is bound to the path.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import uuid
+
+from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.devices import mounts
+from gd2raft.devices.copies import backends
+from gd2raft.mount_table import is_mounted
+
+HIDDEN = ".gd2-root"
+VOLUME_ID = "trusted.glusterfs.volume-id"
+
+
+async def mount(copy: DiskCopy, location: Location) -> None:
+    direct = os.path.normpath(f"{copy.mount}/{location.subdir}") == copy.path
+    root = copy.mount if direct else f"{copy.mount}/{HIDDEN}"
+    if not is_mounted(root):
+        await mounts.mount((*await backends.of(location).attach(location), root), root)
+    if copy.mark:
+        brick = f"{root}/{location.subdir}"
+        await asyncio.to_thread(os.setxattr, brick, VOLUME_ID, uuid.UUID(copy.mark).bytes)
+    if not (direct or is_mounted(copy.path)):
+        await mounts.mount(("mount", "--bind", f"{root}/{location.subdir}", copy.path), copy.path)
+
+
+async def unmount(copy: DiskCopy, location: Location, *, detach: bool = True) -> None:
+    """Unmount a copy and remove its mount points. Raises ProvisionFailed if it is in use."""
+    if not (copy.mount and os.path.lexists(copy.mount)):
+        return
+    if not is_mounted(copy.mount):
+        await mounts.unmount(copy.path)
+        await mounts.unmount(f"{copy.mount}/{HIDDEN}")
+    await mounts.unmount(copy.mount)
+    if detach:
+        await backends.of(location).detach(location)
+    if os.path.basename(copy.mount).startswith("brick"):
+        with contextlib.suppress(OSError):  # Other bricks of the volume may still be mounted there.
+            os.rmdir(os.path.dirname(copy.mount))

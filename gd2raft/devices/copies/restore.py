@@ -1,0 +1,132 @@
+"""Replaces the contents of a stopped brick with those of a copy, at the same path.
+
+The new contents are prepared beside the brick, and two renames put them in its place. Nothing is
+deleted here. Until the command is committed, `undo` can bring the old contents back from any point
+of interruption, because the names that exist show how far the exchange got.
+
+A brick that has its subvolume, image or logical volume to itself is exchanged as a whole, which
+takes no time. Otherwise only its directory is, and its files are copied, so that everything else in
+its file system stays as it is.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from pathlib import Path
+
+import msgspec
+
+from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.devices import command_lines, mounts
+from gd2raft.devices.copies import backends, directories, mounting
+from gd2raft.devices.copies.backend import Unsuitable
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.durable_files import sync_folder
+from gd2raft.mount_table import Mount, is_mounted
+
+
+class Exchange(msgspec.Struct, frozen=True):
+    """Everything that `undo` needs. The caller stores it durably before it calls `apply`.
+
+    `live` is the brick's own storage. It is renamed to `old`, and `fresh` takes its name. `mounts`
+    show `live`. `reader` is a temporary mount of the copy, for an exchange of directories.
+    """
+
+    live: Location
+    fresh: Location
+    old: Location
+    mounts: tuple[Mount, ...] = ()
+    reader: DiskCopy | None = None
+
+
+async def prepare(path: str, parent: DiskCopy, name: str, scratch: Path) -> Exchange:
+    """Decide how to restore the brick. `name` is for the replaced data. Changes nothing."""
+    try:
+        site = await backends.detect(path)
+    except Unsuitable:
+        site = None  # The brick has been moved to another kind of disk since it was copied.
+    if site is not None and backends.can_exchange(site, backends.location_of(parent)):
+        live, backend = site.location, backends.of(site.location)
+        fresh, old = backend.beside(live, f"{name}_new"), backend.beside(live, name)
+        return Exchange(live, fresh, old, site.mounts)
+    real = await asyncio.to_thread(os.path.realpath, path)
+    if not await asyncio.to_thread(os.path.isdir, real) or is_mounted(real):
+        why = "is a mount point" if is_mounted(real) else "does not exist"
+        raise ProvisionFailed(
+            f"brick {path} cannot be restored in place, because its directory {why}",
+            hint=f"check that its disk is mounted, or make a clone of {parent.owner} instead",
+        )
+    aside = f"{os.path.dirname(real)}/.{name}"
+    reader = msgspec.structs.replace(
+        parent, mount=f"{scratch}/{name}", path=f"{scratch}/{name}/brick", mark=""
+    )
+    live, fresh, old = (
+        Location(backend="directory", name=n) for n in (real, f"{aside}_new", aside)
+    )
+    return Exchange(live, fresh, old, reader=reader)
+
+
+async def apply(exchange: Exchange, parent: DiskCopy) -> None:
+    source = backends.location_of(parent)
+    if exchange.reader is not None:
+        await mounting.mount(exchange.reader, source)
+        await directories.copy(exchange.reader.path, exchange.fresh.name)
+        await mounting.unmount(exchange.reader, source, detach=not parent.mounted)
+    else:
+        await backends.of(source).duplicate(source, exchange.fresh, "")
+        await backends.of(source).settle(exchange.fresh, live=True)
+    await _unmount(exchange)
+    await _rename(exchange.live, exchange.old)
+    await _rename(exchange.fresh, exchange.live)
+    await _mount(exchange)
+
+
+async def undo(exchange: Exchange) -> None:
+    if (reader := exchange.reader) is not None:
+        await mounting.unmount(reader, backends.location_of(reader), detach=not reader.mounted)
+    if await _exists(exchange.old):
+        await _unmount(exchange)
+        if await _exists(exchange.live):
+            await _rename(exchange.live, exchange.fresh)
+        await _rename(exchange.old, exchange.live)
+    elif not await _exists(exchange.live):
+        raise DeviceAway(f"{exchange.live.name} is missing", hint="check that its disk is mounted")
+    await _mount(exchange)
+    await backends.remove(exchange.fresh)
+
+
+async def _exists(location: Location) -> bool:
+    if location.backend == "directory":
+        return await asyncio.to_thread(os.path.lexists, location.name)
+    return await backends.of(location).exists(location)
+
+
+async def _rename(location: Location, target: Location) -> None:
+    if location.backend == "directory":
+        await asyncio.to_thread(os.rename, location.name, target.name)
+        await asyncio.to_thread(sync_folder, Path(target.name).parent)
+    else:
+        await backends.of(location).rename(location, target)
+
+
+async def _unmount(exchange: Exchange) -> None:
+    for each in reversed(exchange.mounts):
+        try:
+            if is_mounted(each.point):
+                await run(command_lines.umount(each.point), mounts.UMOUNT_S)
+        except ProvisionFailed as error:
+            error.hint = f"stop the programs that `fuser -vm {each.point}` lists, and try again"
+            raise
+
+
+async def _mount(exchange: Exchange) -> None:
+    whole = next((each.point for each in exchange.mounts if not each.root), "")
+    for each in sorted(exchange.mounts, key=lambda each: each.point != whole):
+        if is_mounted(each.point):
+            continue
+        if each.point == whole:
+            words = await backends.of(exchange.live).attach(exchange.live)
+        else:
+            words = ("mount", "--bind", f"{whole}/{each.root}")
+        await mounts.mount((*words, each.point), each.point)

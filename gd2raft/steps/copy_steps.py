@@ -1,0 +1,145 @@
+"""The steps that make, restore and look after disk copies (see commands/disk_copies.py).
+
+diskcopy.prepare does everything that is slow or can fail before the bricks are paused. It saves
+where the copy will be in an undo note, so its undo can remove the copy after any crash.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from gd2raft.commands import disk_copies as kinds
+from gd2raft.commands.disk_copies import FollowCopies, MakeCopy, RestoreBrick
+from gd2raft.core.storage.disk_copies import Location
+from gd2raft.devices import command_lines
+from gd2raft.devices.copies import backends, mounting, restore
+from gd2raft.devices.copies.backend import Unsuitable, name_of
+from gd2raft.devices.run_command import run
+from gd2raft.steps import notes
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
+from gd2raft.steps.threads import in_thread
+
+FLUSH_S = 60.0
+
+
+class Note(msgspec.Struct, frozen=True):
+    """`mount` is a mount point of the source, or "" if the source is another copy."""
+
+    source: Location
+    target: Location
+    mount: str
+
+
+async def prepare(context: StepContext, wanted: MakeCopy) -> Facts:
+    copy = wanted.copy
+    try:
+        source, mount = await _source_of(wanted)
+        if wanted.as_image:
+            target = backends.IMAGES.image_of(source, copy.id)
+        else:
+            await backends.of(source).check(source)
+            target = backends.of(source).beside(source, name_of(context.peer_id, copy.id))
+    except Unsuitable as error:
+        brick = f"{context.view().host(context.peer_id)}:{copy.source}"
+        raise StepFailed(
+            f"brick {brick} cannot be copied for {copy.owner}: {error}", hint=error.hint
+        ) from error
+    await in_thread(notes.write, context, copy.id, Note(source, target, mount))
+    if mount:
+        await run(command_lines.flush(mount), FLUSH_S)  # This leaves less to do in the pause.
+    return {}
+
+
+async def _source_of(wanted: MakeCopy) -> tuple[Location, str]:
+    if wanted.parent is not None:
+        return backends.location_of(wanted.parent), ""
+    site = await backends.detect(wanted.copy.source)
+    if wanted.as_image and site.location.backend != "loop":
+        raise Unsuitable("its image is not mounted", hint="`gd2 health` shows why")
+    return site.location, site.mounts[0].point if site.mounts else wanted.copy.source
+
+
+async def discard(context: StepContext, wanted: MakeCopy) -> Facts:
+    async with context.storage.copies.lock(wanted.copy.id):
+        if (note := notes.read(context, wanted.copy.id, Note)) is not None:
+            await mounting.unmount(wanted.copy, note.target, detach=False)
+            await backends.remove(note.target)
+            await in_thread(notes.remove, context, wanted.copy.id)
+    return {}
+
+
+async def pause(context: StepContext, wanted: MakeCopy) -> Facts:
+    await context.storage.pauses.pause(wanted.copy.id, wanted.copy.source)
+    return {}
+
+
+async def resume(context: StepContext, wanted: MakeCopy) -> Facts:
+    await context.storage.pauses.release(wanted.copy.id)
+    return {}
+
+
+async def take(context: StepContext, wanted: MakeCopy) -> Facts:
+    """Make the copy and let the brick continue. Fail unless it was paused all the while."""
+    identity, pauses = wanted.copy.id, context.storage.pauses
+    async with context.storage.copies.lock(identity):
+        try:
+            note = _prepared(context, wanted)
+            backend = backends.of(note.source)
+            if note.mount:
+                pauses.left_s(identity)
+            await backend.duplicate(note.source, note.target, note.mount)
+            if note.mount:
+                pauses.left_s(identity)
+        finally:
+            paused_s = await pauses.release(identity)
+        await backend.settle(note.target)
+    context.storage.copies.watch.check_soon()
+    return {"location": msgspec.to_builtins(note.target), "pause_ms": round(paused_s * 1000, 1)}
+
+
+async def mount(context: StepContext, wanted: MakeCopy) -> Facts:
+    async with context.storage.copies.lock(wanted.copy.id):
+        await mounting.mount(wanted.copy, _prepared(context, wanted).target)
+    return {}
+
+
+def _prepared(context: StepContext, wanted: MakeCopy) -> Note:
+    if (note := notes.read(context, wanted.copy.id, Note)) is None:
+        raise StepFailed(f"the copy of brick {wanted.copy.source} was abandoned", hint="try again")
+    return note
+
+
+async def restore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
+    await unrestore_brick(context, wanted)  # In case this step runs a second time.
+    if await context.brick_online(wanted.path, 0):
+        raise StepFailed(
+            f"brick {wanted.path} is still running", hint="stop its volume, and try again"
+        )
+    name, scratch = name_of(context.peer_id, wanted.replaced), context.rundir / "restore"
+    exchange = await restore.prepare(wanted.path, wanted.parent, name, scratch)
+    await in_thread(notes.write, context, wanted.replaced, exchange)
+    async with context.storage.copies.lock(wanted.parent.id):
+        await restore.apply(exchange, wanted.parent)
+    return {"location": msgspec.to_builtins(exchange.old)}
+
+
+async def unrestore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
+    if (exchange := notes.read(context, wanted.replaced, restore.Exchange)) is not None:
+        await restore.undo(exchange)
+        await in_thread(notes.remove, context, wanted.replaced)
+    return {}
+
+
+async def follow(context: StepContext, wanted: FollowCopies) -> Facts:
+    await context.storage.copies.follow(wanted.copies)
+    return {}
+
+
+STEPS = (
+    StepCode(kinds.PREPARE_COPY, prepare, discard),
+    StepCode(kinds.PAUSE_BRICK, pause, resume),
+    StepCode(kinds.TAKE_COPY, take, nothing_to_undo),
+    StepCode(kinds.MOUNT_COPY, mount, nothing_to_undo),
+    StepCode(kinds.RESTORE_BRICK, restore_brick, unrestore_brick),
+    StepCode(kinds.FOLLOW_COPIES, follow),
+)

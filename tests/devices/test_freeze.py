@@ -1,0 +1,129 @@
+"""Freezing the file system of a brick on a real loop device."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from kit.waiting import until
+
+from gd2raft.commands.step_kinds import MakeStorage, SetUpDevice
+from gd2raft.devices import freeze
+from gd2raft.devices.freeze import Hold
+from gd2raft.devices.loop_device import Loop
+from gd2raft.devices.run_command import ProvisionFailed
+
+DEVICE, SOURCE = "d" * 32, "a" * 32
+GIB = 1 << 30
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Iterator[Path]:
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    yield disk
+    for mount in tmp_path.glob("m/*"):
+        os.system(f"fsfreeze -u {mount} 2> /dev/null; umount {mount} 2> /dev/null")
+
+
+@pytest.fixture
+def storage(folder: Path) -> None:
+    """Make the directory a device, with a brick on it."""
+    work = Loop("p1", (), [])
+    asyncio.run(
+        work.set_up(SetUpDevice(provisioner="loop", device=DEVICE, path=str(folder), size=3 * GIB))
+    )
+    asyncio.run(work.make(part(folder, SOURCE)))
+
+
+def part(folder: Path, brick: str) -> MakeStorage:
+    mount = str(folder.parent / "m" / brick)
+    return MakeStorage(
+        provisioner="loop",
+        device=DEVICE,
+        device_path=str(folder),
+        brick=brick,
+        mount=mount,
+        size=GIB,
+        pool=GIB,
+    )
+
+
+def is_frozen(mount: str) -> bool:
+    """Freezing again says so."""
+    done = subprocess.run(["fsfreeze", "-f", mount], capture_output=True, text=True, check=False)
+    if done.returncode == 0:
+        subprocess.run(["fsfreeze", "-u", mount], check=True)
+    return done.returncode != 0
+
+
+@pytest.mark.real
+@pytest.mark.usefixtures("storage")
+def test_a_freeze_ends_by_itself(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(freeze, "HOLD_S", 2)
+    mount = part(folder, SOURCE).mount
+
+    async def late() -> None:
+        hold = await freeze.freeze(mount)
+        await asyncio.to_thread(until, lambda: not is_frozen(mount), "it is thawed")
+        with pytest.raises(ProvisionFailed, match="can stay frozen for only 2 s"):
+            hold.left_s()
+        await hold.release()
+
+    asyncio.run(late())
+
+
+@pytest.mark.real
+@pytest.mark.usefixtures("storage")
+def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
+    mount = part(folder, SOURCE).mount
+    code = (
+        "import asyncio, sys\n"
+        "from gd2raft.devices.freeze import freeze\n"
+        "async def main():\n"
+        "    hold = await freeze(sys.argv[1])\n"
+        "    print('frozen', flush=True)\n"
+        "    await asyncio.sleep(60)\n"
+        "asyncio.run(main())\n"
+    )
+    with subprocess.Popen(
+        [sys.executable, "-c", code, mount], stdout=subprocess.PIPE, text=True
+    ) as daemon:
+        assert daemon.stdout is not None and daemon.stdout.readline() == "frozen\n"
+        assert is_frozen(mount)
+        daemon.send_signal(signal.SIGKILL)
+    until(lambda: not is_frozen(mount), "it is let go")
+
+
+@pytest.mark.real
+def test_nothing_is_frozen_where_no_brick_is_mounted(folder: Path, storage: None) -> None:
+    """The file system around the folder belongs to others."""
+    asyncio.run(Loop("p1", (), []).unmake(part(folder, SOURCE)))
+    with pytest.raises(ProvisionFailed, match="can't be opened"):
+        asyncio.run(freeze.freeze(part(folder, SOURCE).mount))
+    Path(part(folder, SOURCE).mount).mkdir()
+    with pytest.raises(ProvisionFailed, match="nothing is mounted at"):
+        asyncio.run(freeze.freeze(part(folder, SOURCE).mount))
+
+
+@pytest.mark.real
+@pytest.mark.usefixtures("storage")
+def test_what_somebody_else_has_frozen_is_told(folder: Path) -> None:
+    mount = part(folder, SOURCE).mount
+    subprocess.run(["fsfreeze", "-f", mount], check=True)
+
+    async def tried() -> Hold:
+        return await freeze.freeze(mount)
+
+    try:
+        with pytest.raises(ProvisionFailed, match=r"can't be frozen: .*busy"):
+            asyncio.run(tried())
+        assert is_frozen(mount), "it is left to them"
+    finally:
+        subprocess.run(["fsfreeze", "-u", mount], check=True)
