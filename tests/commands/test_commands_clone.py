@@ -12,11 +12,17 @@ from test_commands_devices import GIB, device, equipped, free, refused, sized, s
 
 from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import State
 from gd2raft.core.transactions.transaction import Propose, TransactionMachine
 
 pytestmark = pytest.mark.fast
+
+
+def at_level(pool: Pool, level: int = FEATURE_LEVEL) -> Pool:
+    pool.store(model.CLUSTER, msgspec.structs.replace(pool.view().cluster(), feature_level=level))
+    return pool
 
 
 def given(*, started: bool = True, peers: int = 3, **more: Any) -> tuple[Pool, model.Volume]:
@@ -42,7 +48,7 @@ def kinds_of(plan: Plan) -> list[list[str]]:
 
 
 def test_all_bricks_are_paused_before_the_first_is_copied() -> None:
-    pool, _ = given()
+    pool = at_level(given()[0])
     plan: Plan = pool.plan("volume-clone", volume="v", name="c")
     kinds = ("diskcopy.prepare", "diskcopy.pause", "diskcopy.take", "diskcopy.mount")
     assert kinds_of(plan) == [[kind] * 3 for kind in (*kinds, "brick.prepare")]
@@ -52,7 +58,7 @@ def test_all_bricks_are_paused_before_the_first_is_copied() -> None:
 def test_a_pool_that_is_being_upgraded_clones_with_the_steps_that_all_peers_have() -> None:
     pool, _ = given()
     pool.volume("plain", "node1:/b", force=True)
-    pool.store(model.CLUSTER, msgspec.structs.replace(pool.view().cluster(), feature_level=4))
+    at_level(pool, 4)
     kinds = ("storage.freeze", "storage.copy", "storage.thaw", "brick.prepare")
     assert kinds_of(pool.plan("volume-clone", volume="v", name="c")) == [[k] * 3 for k in kinds]
     assert refused(pool, "volume-clone", volume="plain", name="c").code == "old-peer"
@@ -105,7 +111,7 @@ def test_what_bricks_have_noted_of_each_other_holds_in_the_clone_of_a_clone_too(
 
 
 def test_a_clone_that_fails_leaves_nothing_and_lets_go_what_stood_still() -> None:
-    pool, _ = given()
+    pool = at_level(given()[0])
     world = World(
         pool.state,
         lambda step, undo: broken(step) if step.kind == "diskcopy.take" and not undo else None,
@@ -131,7 +137,7 @@ def test_names_that_can_not_be_are_refused(fields: dict[str, str], code: str, sa
 
 
 def test_the_clone_of_a_brick_on_no_device_is_a_disk_copy_that_goes_with_its_volume() -> None:
-    pool = Pool(1)
+    pool = at_level(Pool(1))
     pool.volume("v", "node1:/b/one", force=True)
     assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
     clone = volume_of(pool, "c")
@@ -194,7 +200,7 @@ def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_ot
 
 
 def test_the_clone_of_a_thin_volume_holds_on_to_the_pool_of_its_source() -> None:
-    pool = equipped(1, provisioner="lvm", extent=4 << 20)
+    pool = at_level(equipped(1, provisioner="lvm", extent=4 << 20))
     assert pool.do("volume-create", None, **sized()).outcome == "done"
     for one, other in (("v", "c"), ("c", "d")):
         assert pool.do("volume-clone", None, volume=one, name=other).outcome == "done"
