@@ -53,6 +53,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # A context that the developer saved with `gd2 login` must never send a test to a real pool.
+    os.environ["GD2_CONTEXT"] = "local"
     # Many containers set this. Every worker would compile all tests, and every program its imports.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False

@@ -175,6 +175,8 @@ class _Attempt:
             guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
             if guarded and to_https.exposes(self.path, way):
                 raise NotSent(EXPOSED)
+            if self.settings.api_token and to_https.readable_by_others(way):
+                raise NotSent(EXPOSED)
             https = way._replace(scheme="https").url
             why = dict(self.notes).get(https, "")
             if way.scheme == "http" and why.startswith(UNTRUSTED):
@@ -207,7 +209,9 @@ class _Attempt:
             "User-Agent": "gd2",
             "Connection": "close",
         }
-        if self.settings.secret:
+        if self.settings.api_token:
+            headers["Authorization"] = f"Bearer {self.settings.api_token}"
+        elif self.settings.secret:
             signed = token.bearer(
                 self.settings.user,
                 self.settings.secret_now(),

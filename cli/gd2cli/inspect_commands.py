@@ -22,14 +22,14 @@ SECTIONS = ("all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history")
 # volume status VOLUME|all clients|mem|inode|fd|callpool|tasks (called by volume_commands.status)
 
 
-def status_of(session: Session, name: str, what: str) -> None:
+def status_of(session: Session, name: str, what: str, only: dict[str, str]) -> None:
     if what == "tasks":
         session.show(
             session.get("jobs", query={"volume": name}), lambda jobs: tasks_text(name, jobs)
         )
     else:
         session.show(
-            session.get("volumes", name, "status", what),
+            session.get("volumes", name, "status", what, query=only),
             lambda bricks: inspected_text(what, bricks, session.paint),
         )
 

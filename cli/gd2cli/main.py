@@ -40,9 +40,15 @@ OPTIONS: list[click.Parameter] = [
         "when run on a peer. [127.0.0.1:24007]",
     ),
     click.Option(
+        ["--context"],
+        metavar="NAME",
+        envvar="GD2_CONTEXT",
+        show_envvar=True,
+        help="Use a context that `gd2 login` saved, instead of the current one.",
+    ),
+    click.Option(
         ["--user"],
         metavar="NAME",
-        default="gd2",
         help="User to authenticate as: gd2, which uses the pool's secret, or a user created with "
         "`gd2 user add`. [gd2]",
     ),
@@ -55,7 +61,7 @@ OPTIONS: list[click.Parameter] = [
     click.Option(
         ["--secret-file"],
         metavar="FILE",
-        help="File that contains the user's secret. [/var/lib/gd2raft/auth]",
+        help="File that contains the user's secret or an API token. [/var/lib/gd2raft/auth]",
     ),
     click.Option(
         ["--timeout"],
@@ -99,7 +105,28 @@ def show_version(context: click.Context) -> None:
 @click.pass_context
 def root(context: click.Context, /, **given: Any) -> None:
     # The settings are built only when a command runs, because help and usage errors need no secret.
-    context.obj = lambda: settings_of(given)
+    context.obj = lambda local: settings_of(with_context(given, local))
+
+
+def with_context(given: dict[str, Any], local: bool) -> dict[str, Any]:
+    """Complete the global options from a saved context. Raises Problem.
+
+    The current context does not apply if endpoints are given, so that its credentials are never
+    sent to another pool by accident.
+    """
+    from gd2cli import contexts
+
+    implied = contexts.LOCAL if local or given["endpoints"] else contexts.current()
+    if (name := given["context"] or implied) == contexts.LOCAL:
+        return given | {"context": ""}
+    context = contexts.load(name)
+    saved: dict[str, Any] = {"context": name, "endpoints": ",".join(context.endpoints)}
+    saved["insecure"] = context.insecure
+    if context.ca_file.exists():
+        saved["cacert"] = str(context.ca_file)
+    if given["secret"] is None and given["secret_file"] is None and context.secret_file.exists():
+        saved |= {"user": context.user, "secret_file": str(context.secret_file)}
+    return given | {key: given[key] or value for key, value in saved.items()}
 
 
 def settings_of(given: dict[str, Any]) -> Settings:
@@ -121,7 +148,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
     secret, source = settings.find_secret(given["secret"], given["secret_file"], os.environ)
     return settings.Settings(
         endpoints=endpoints,
-        user=given["user"],
+        user=given["user"] or "gd2",
         secret=secret,
         secret_source=source,
         timeout_s=given["timeout"] or 0.0,
@@ -131,6 +158,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
         if source == settings.DEFAULT_SECRET_FILE
         else given["secret_file"] or "",
         script=given["yes"] or given["mode"] == "script",
+        context=given["context"],
     )
 
 
@@ -178,9 +206,12 @@ def run(line: list[str]) -> int:
         complain(f"gd2: {error.message}")
         return USAGE
     except Problem as problem:
-        if sys.stdout is not None:
-            sys.stdout.flush()
-        complain(problem.text())
+        try:
+            if sys.stdout is not None:
+                sys.stdout.flush()
+            complain(problem.text())
+        except BrokenPipeError:  # The verdict matters even if nobody reads the rest.
+            return silenced(problem.exit_code)
         return problem.exit_code
     return code if isinstance(code, int) else 0  # click turns Exit into a return value.
 
@@ -196,11 +227,9 @@ def complain(text: str) -> None:
 
 
 def silenced(code: int) -> int:
-    """Redirect stdout to /dev/null, so that Python's flush at exit cannot fail, and return
-    `code`.
-    """
-    if sys.stdout is not None:
+    """Discard all further output, so that Python's flush at exit cannot fail. Return `code`."""
+    for stream in filter(None, (sys.stdout, sys.stderr)):
         nothing = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(nothing, sys.stdout.fileno())
+        os.dup2(nothing, stream.fileno())
         os.close(nothing)
     return code

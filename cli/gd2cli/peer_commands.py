@@ -302,6 +302,7 @@ COMMANDS = {
         "machine.\n\n"
         "If TOKEN is -, it is read from standard input, which hides it from other users.",
         join,
+        local=True,
     ),
     "detach": Spec(
         Grammar(

@@ -120,7 +120,9 @@ def _unauthorized(
         "(/var/lib/gd2raft/auth, readable by root); pass the file with --secret-file, or the "
         "secret in GD2_AUTH_SECRET; with --user, use the secret that `gd2 user add` printed"
     )
-    if "clocks" in (told := _field(items, "hint")):  # A different secret would not help.
+    told = _field(items, "hint")
+    # In these cases the daemon knows the cause, and the pool's secret is not the answer.
+    if "clocks" in told or "--user" in told or "API token" in reason:
         hint = told
     return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from gd2cli import online_recovery
 from gd2cli.problems import Problem
+from gd2cli.session import make_output_private
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 
@@ -28,7 +29,12 @@ ARGUMENTS = {"show": "", "begin": "", "keep": "PEER", "follow": "FILE"}
 
 def export(session: Session, words: Parsed) -> None:
     path = words.name(0)
-    if os.path.lexists(path):
+    if path == "-" and sys.stdout.isatty():
+        raise Problem(
+            "the export is binary and contains secrets, so it is not written to a terminal",
+            hint="name a file instead of -, or pipe the output to another program",
+        )
+    if path != "-" and os.path.lexists(path):
         raise there_already(path)
     data, warnings = session.client.raw(
         "cluster",
@@ -36,6 +42,10 @@ def export(session: Session, words: Parsed) -> None:
         query={"consistency": "local" if words.flag("local") else "linearizable"},
     )
     session.warn(warnings)
+    if path == "-":
+        make_output_private()
+        sys.stdout.buffer.write(data)
+        return
     try:
         write_new(path, data)
     except FileExistsError:
@@ -157,13 +167,15 @@ COMMANDS = {
         Grammar("FILE [local]", names=("FILE",), words=(Word("local"),)),
         "Write the pool's complete configuration, as of a single point in time, to a new file.\n\n"
         "The file contains the passwords of the volumes, so keep it secret. With local, the "
-        "contacted peer exports its own copy, which also works without a quorum.",
+        "contacted peer exports its own copy, which also works without a quorum. If FILE is -, "
+        "the export is written to standard output.",
         export,
     ),
     "verify": Spec(
         Grammar("FILE", names=("FILE",), words=(CONFIG,)),
         "Check an exported file and show its contents. No running daemon is needed.",
         verify,
+        local=True,
     ),
     "restore": Spec(
         Grammar(
@@ -177,6 +189,7 @@ COMMANDS = {
         "With revoke, the export's users and client certificates are not restored. Use config to "
         "name the daemon's configuration file.",
         restore,
+        local=True,
     ),
     "recover": Spec(
         Grammar(
@@ -196,5 +209,6 @@ COMMANDS = {
         "Use follow on a stopped peer that cannot rejoin on its own, with the file that restore or "
         "an offline begin wrote.",
         recover,
+        local=True,
     ),
 }

@@ -5,7 +5,9 @@ Results are printed only here.
 
 from __future__ import annotations
 
+import contextlib
 import os
+import stat
 import sys
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -77,6 +79,17 @@ class Session:
         else:
             self.show_data(answer.data, render)
 
+    def show_secret(self, answer: Answer, field: str, explain: Callable[[Any], str]) -> None:
+        """Print a response that contains a new secret in `field`.
+
+        Only the secret goes to standard output, so that `> FILE` creates a usable file. That file
+        is made private first.
+        """
+        make_output_private()
+        if self.settings.output == "table":
+            print(self._rendered(answer.data, explain), file=sys.stderr)
+        self.show(answer, lambda data: str(data[field]))
+
     def show_data(self, data: Any, render: Callable[[Any], str]) -> None:
         """Print data that was assembled from several responses, in the selected format."""
         if self.settings.output == "json":
@@ -106,6 +119,8 @@ class Session:
         """
         if self.settings.script:
             return
+        if self.settings.context:
+            warning += f"\nThis applies to the pool of context {self.settings.context}."
         print(f"{warning}\nContinue? (y/n) ", end="", file=sys.stderr, flush=True)
         answer = read_answer()
         if not answer:
@@ -118,6 +133,13 @@ class Session:
             raise Problem(
                 "nothing was done", hint="answer y to proceed, or use -y to skip the confirmation"
             )
+
+
+def make_output_private() -> None:
+    """If standard output is redirected to a file, let only that file's owner read it."""
+    with contextlib.suppress(OSError, ValueError, AttributeError):
+        if stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode):
+            os.fchmod(sys.stdout.fileno(), 0o600)
 
 
 def read_answer() -> str:

@@ -5,6 +5,7 @@ They are validated once, from the options and the environment, and trusted after
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import os
 from collections.abc import Mapping
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gd2cli.problems import Problem
+from gd2cli.token import API_TOKEN
 from gd2cli.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
 
 DEFAULT_ENDPOINT = "127.0.0.1:24007"
@@ -28,7 +30,8 @@ class Settings(NamedTuple):
     """The validated global options.
 
     A `timeout_s` of 0 selects the default for each kind of request. With an empty `secret`,
-    requests carry no token. `secret_source` is used in error messages.
+    requests carry no token. `secret_source` is used in error messages. `context` names the
+    saved context that the settings came from, if any.
     """
 
     endpoints: tuple[Endpoint, ...]
@@ -40,6 +43,13 @@ class Settings(NamedTuple):
     tls: Tls = Tls()
     script: bool = False
     secret_file: str = ""
+    context: str = ""
+
+    @property
+    def api_token(self) -> str:
+        """The secret if it is an API token, and otherwise ""."""
+        text = self.secret.decode(errors="replace")
+        return text if text.startswith(API_TOKEN) and text.isascii() and text.isprintable() else ""
 
     def secret_now(self) -> bytes:
         """Return the secret, rereading its file, because a detach can rotate it during a
@@ -47,7 +57,7 @@ class Settings(NamedTuple):
         """
         if os.path.isfile(self.secret_file):  # A pipe can be read only once.
             with contextlib.suppress(Problem):
-                return _read(self.secret_file).strip() or self.secret
+                return _bare(_read(self.secret_file)) or self.secret
         return self.secret
 
 
@@ -111,8 +121,15 @@ def _read(path: str) -> bytes:
         ) from None
 
 
+def _bare(data: bytes) -> bytes:
+    """Remove the white space and the byte order mark that an editor or a shell may have added."""
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        data = data.decode("utf-16", errors="replace").encode()
+    return data.removeprefix(codecs.BOM_UTF8).strip()
+
+
 def _checked(data: bytes, source: str) -> tuple[bytes, str]:
-    secret = data.strip()
+    secret = _bare(data)
     if not secret or len(secret) > SECRET_BYTES_MAX:
         raise Problem(
             f"the secret ({source}) is {'empty' if not secret else 'too long'}",

@@ -18,8 +18,12 @@ class Spec(NamedTuple):
     """A command. `run` receives the parsed arguments.
 
     It raises Problem on failure, or WordError for a usage error that the grammar cannot detect.
+    `examples` are complete command lines, which --help shows. A `local` command concerns this
+    machine, so it ignores the context that `gd2 login` has made current.
     """
 
     grammar: Grammar
     help: str
     run: Callable[[Session, Parsed], None]
+    examples: tuple[str, ...] = ()
+    local: bool = False

@@ -58,6 +58,7 @@ COMMANDS = {
         "The command changes nothing. The exit status is 1 if something prevents the takeover. "
         "Use config to name gd2raft's configuration file.",
         check,
+        local=True,
     ),
     "run": Spec(
         Grammar("[CODE] [config FILE]", optional=("CODE",), words=(CONFIG,)),
@@ -66,6 +67,7 @@ COMMANDS = {
         "On the first peer, omit CODE. The command then prints the command, including CODE, to "
         "run on the other peers. If it is interrupted, run it again.",
         run,
+        local=True,
     ),
     "undo": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
@@ -73,16 +75,19 @@ COMMANDS = {
         "the takeover. The bricks keep running.\n\n"
         "Run this command on each peer in turn. If it is interrupted, run it again.",
         undo,
+        local=True,
     ),
     "status": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
         "Show which peers are managed by gd2raft and which by glusterd.",
         status,
+        local=True,
     ),
     "finish": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
         "Make the takeover final, so that the pool cannot return to glusterd.\n\n"
         "Run this command on each peer. glusterd's state directory is kept as an archive.",
         finish,
+        local=True,
     ),
 }

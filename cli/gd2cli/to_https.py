@@ -16,15 +16,18 @@ from gd2cli.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exch
 PATH = "/v1/cluster/authority"
 WITH_SECRETS = (
     *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
-    *("/v1/users", "/v1/clients/certificate", "/v1/events/webhook"),
+    *("/v1/users", "/v1/tokens", "/v1/clients/certificate", "/v1/events/webhook"),
 )
 OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0
 
 
+def readable_by_others(endpoint: Endpoint) -> bool:
+    return endpoint.scheme == "http" and endpoint.host not in OWN_MACHINE
+
+
 def exposes(path: str, endpoint: Endpoint) -> bool:
-    remote = endpoint.host not in OWN_MACHINE
-    return endpoint.scheme == "http" and remote and path.startswith(WITH_SECRETS)
+    return readable_by_others(endpoint) and path.startswith(WITH_SECRETS)
 
 
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
@@ -33,9 +36,18 @@ def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint
     The given endpoint is kept if it cannot be upgraded, as with an older daemon, a proxy or a
     user's personal secret. Raises NotSent if the daemon does not respond in time.
     """
-    given = endpoint, settings.tls
-    if not (settings.secret and exposes(path, endpoint)):
-        return given
+    if exposes(path, endpoint) and (proved := proved_authority(endpoint, settings)):
+        return endpoint._replace(scheme="https"), Tls(proved_ca=proved)
+    return endpoint, settings.tls
+
+
+def proved_authority(endpoint: Endpoint, settings: Settings) -> str:
+    """Fetch the pool's CA certificate from a peer, and verify it with the pool's secret.
+
+    Returns "" if that is not possible. Raises NotSent if the daemon does not respond in time.
+    """
+    if not settings.secret or settings.api_token:
+        return ""
     secret, deadline = settings.secret_now(), time.monotonic() + ASK_S
     signed = token.bearer(settings.user, secret, "GET", PATH, int(time.time()), plain=True)
     headers = {"Authorization": f"Bearer {signed}", "User-Agent": "gd2", "Connection": "close"}
@@ -44,13 +56,13 @@ def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint
         shown = json.loads(answer.body)
         proved = f"gd2raft authority\n{headers['Authorization']}\n{shown['certificate']}"
         if hmac.digest(secret, proved.encode(), "sha256").hex() not in shown["proofs"]:
-            return given
-        better = endpoint._replace(scheme="https"), Tls(proved_ca=shown["certificate"])
-        connect(*better, deadline).close()
+            return ""
+        tls = Tls(proved_ca=shown["certificate"])
+        connect(endpoint._replace(scheme="https"), tls, deadline).close()
     except NoAnswer as error:
         if error.timed_out:
             raise NotSent(str(error), timed_out=True) from None
-        return given
+        return ""
     except (ValueError, KeyError, TypeError, RecursionError):
-        return given
-    return better
+        return ""
+    return tls.proved_ca

@@ -14,6 +14,8 @@ import re
 from collections.abc import Mapping
 
 LIFE_S = 300
+API_TOKEN = "gd2token-"
+"""The beginning of an API token, which is sent as it is instead of a JWT."""
 USER_KEY = re.compile(rb"gd2key-([0-9a-f]{64})")
 
 

@@ -172,6 +172,22 @@ TREE = {
             "remove": Leaf("user_commands:remove", "Remove a user."),
         },
     ),
+    "token": Branch(
+        "Manage API tokens for curl, Prometheus and other programs.",
+        {
+            "create": Leaf("token_commands:create", "Create an API token for a user."),
+            "list": Leaf("token_commands:list", "List all API tokens."),
+            "revoke": Leaf("token_commands:revoke", "Revoke an API token."),
+        },
+    ),
+    "context": Branch(
+        "Choose among the pools that `gd2 login` has saved.",
+        {
+            "list": Leaf("context_commands:list", "List the saved contexts."),
+            "use": Leaf("context_commands:use", "Select the context for later commands."),
+            "remove": Leaf("context_commands:remove", "Delete a context and its credentials."),
+        },
+    ),
     "client": Branch(
         "Manage the certificates of client machines.",
         {
@@ -226,8 +242,12 @@ TREE = {
 ALONE = {
     "health": Leaf("health_commands:health", "Show problems in the pool and how to fix them."),
     "events": Leaf("event_commands:events", "Show what changed, when, and who changed it."),
+    "login": Leaf("context_commands:login", "Save a pool's endpoints and your credentials."),
 }
 """Top-level commands that have no subcommands."""
+
+ABBREVIATIONS = {"d": "device"}
+"""Prefixes that were unambiguous in an earlier release, and must keep their meaning."""
 
 FOREIGN = Branch("Commands from an extension package.", {})
 
@@ -285,7 +305,7 @@ class WordsCommand(click.Command):
         from gd2cli.session import Session
 
         try:
-            with Session(ctx.obj(), self.what) as session:
+            with Session(ctx.obj(self.spec.local), self.what) as session:
                 self.spec.run(session, words)
         except Problem as problem:
             problem.what = self.what
@@ -308,7 +328,7 @@ class LazyGroup(click.Group):
         return {name: found.short for name, found in self.own.items()}
 
     def aliases(self) -> dict[str, str]:
-        return self.branch.aliases if self.branch else {}
+        return self.branch.aliases if self.branch else ABBREVIATIONS
 
     def others(self) -> dict[str, str]:
         """Return the short help of each extension command, by name."""

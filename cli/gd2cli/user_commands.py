@@ -17,11 +17,12 @@ ROLES = ("admin", "operator", "viewer")
 def add(session: Session, words: Parsed) -> None:
     role = one_of(words.text("role"), ROLES, "role")
     body = {"name": words.name(0), "role": role, "volume": words.text("volume")}
-    session.show(session.write("POST", "users", body=body), with_secret)
+    session.show_secret(session.write("POST", "users", body=body), "secret", with_secret)
 
 
 def renew(session: Session, words: Parsed) -> None:
-    session.show(session.write("POST", "users", words.name(0), "renew", body={}), with_secret)
+    answer = session.write("POST", "users", words.name(0), "renew", body={})
+    session.show_secret(answer, "secret", with_secret)
 
 
 def remove(session: Session, words: Parsed) -> None:
@@ -43,7 +44,7 @@ def with_secret(user: dict[str, Any]) -> str:
     where = f", for volume {user['volume']}" if user.get("volume") else ""
     return (
         f"{user['name']} has the role {user['role']}{where}. The secret is shown only "
-        f"once:\n{user['secret']}\nSave it in a file that only {user['name']} can read, and use "
+        f"once.\nSave it in a file that only {user['name']} can read, and use "
         f"it with: gd2 --user {user['name']} --secret-file FILE ..."
     )
 
@@ -66,7 +67,9 @@ COMMANDS = {
     ),
     "list": Spec(Grammar(""), "List all users except the built-in user gd2.", list_all),
     "renew": Spec(
-        NAME, "Issue a new secret for a user. The old secret stops working immediately.", renew
+        NAME,
+        "Issue a new secret for a user. The old secret and the user's API tokens stop working immediately.",
+        renew,
     ),
     "remove": Spec(NAME, "Remove a user and revoke the user's access.", remove),
 }

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from gd2cli.spec import Spec
 from gd2cli.volume_text import detail_text, status_text, tasks_text, volume_text, volumes_text
 from gd2cli.volume_words import CREATE as CREATE_GRAMMAR
-from gd2cli.volume_words import create_body
+from gd2cli.volume_words import brick_problem, create_body
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
@@ -93,6 +93,9 @@ STATUS_WORDS = ("clients", "mem", "inode", "fd", "callpool", "tasks")
 
 def status(session: Session, words: Parsed) -> None:
     wanted = [word for word in STATUS_WORDS if words.flag(word)]
+    only = {"brick": words.rest[0]} if words.rest else {}
+    if only and (len(words.rest) > 1 or words.name(0) in ALL_VOLUMES):
+        raise WordError("name one volume and at most one of its bricks")
     if wanted:
         if len(wanted) + words.flag("detail") > 1:
             raise WordError("name one of detail, " + ", ".join(STATUS_WORDS))
@@ -101,21 +104,20 @@ def status(session: Session, words: Parsed) -> None:
         if words.name(0) in ALL_VOLUMES:
             status_of_all(session, to_look_at(session), wanted[0])
         else:
-            status_of(session, words.name(0), wanted[0])
+            status_of(session, words.name(0), wanted[0], only)
         return
 
     def render(name: str, bricks: list[dict[str, Any]], jobs: list[dict[str, Any]]) -> str:
         if words.flag("detail"):
             return detail_text(name, bricks, session.paint)
-        processes = status_text(
-            name, bricks, session.get("volumes", name, "services").data, session.paint
-        )
+        services = [] if only else session.get("volumes", name, "services").data
+        processes = status_text(name, bricks, services, session.paint)
         return f"{processes}\n\n{tasks_text(name, jobs)}"
 
     if words.name(0) not in ALL_VOLUMES:
         name = words.name(0)
         session.show(
-            session.get("volumes", name, "bricks"),
+            session.get("volumes", name, "bricks", query=only),
             lambda bricks: render(name, bricks, tasks_of(session, name)),
         )
         return
@@ -200,13 +202,16 @@ COMMANDS = {
     "list": Spec(Grammar(""), "List the names of all volumes.", list_volumes),
     "status": Spec(
         Grammar(
-            "[VOLUME|all] [detail|clients|mem|inode|fd|callpool|tasks]",
+            "[all|VOLUME [BRICK]] [detail|clients|mem|inode|fd|callpool|tasks]",
             optional=("VOLUME",),
             words=(Word("detail"), *(Word(word) for word in STATUS_WORDS)),
+            rest="BRICK",
+            rest_check=brick_problem,
         ),
         "Show which bricks of a volume are online, their ports and pids, and the volume's "
         "running tasks.\n\n"
-        "Without a volume name, all started volumes are shown.",
+        "Without a volume name, all started volumes are shown. With BRICK, given as "
+        "PEER:/path, only that brick is shown.",
         status,
     ),
 }

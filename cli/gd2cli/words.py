@@ -33,6 +33,7 @@ class Word(NamedTuple):
 
     `takes` is "" for a flag, "count", "count?" (optional, defaulting to ALL) or "text". `after`
     names a keyword that must precede this one. With `flag_only`, only --NAME is accepted.
+    `help` describes the keyword in --help.
     """
 
     name: str
@@ -41,6 +42,7 @@ class Word(NamedTuple):
     aliases: tuple[str, ...] = ()
     flag_only: bool = False
     example: str = ""
+    help: str = ""
 
 
 class Grammar(NamedTuple):

@@ -1,10 +1,11 @@
-"""user remove: delete a user, which invalidates the user's secret and sessions."""
+"""user remove: delete a user, which invalidates the user's secret, sessions and API tokens."""
 
 from __future__ import annotations
 
 from gd2raft.commands.user_renew import user_named
 from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.security import api_tokens
 
 
 class UserRemove(Request, frozen=True, kw_only=True):
@@ -12,7 +13,8 @@ class UserRemove(Request, frozen=True, kw_only=True):
 
 
 def plan_remove(view: View, request: UserRemove, ids: Ids) -> Plan:
-    return Plan(changes=(plan.delete(users.key_of(user_named(view, request.name).name)),))
+    name = user_named(view, request.name).name
+    return Plan(changes=(plan.delete(users.key_of(name)), *api_tokens.revoke_all(view, name)))
 
 
 COMMAND = Command(

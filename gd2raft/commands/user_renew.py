@@ -1,4 +1,4 @@
-"""user renew: issue a new secret for a user and invalidate the old one."""
+"""user renew: issue a new secret for a user and invalidate the old one and all API tokens."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import msgspec
 
 from gd2raft.core import plan, users
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
+from gd2raft.core.security import api_tokens
 from gd2raft.core.transactions.requests import ADDED, FOUND
 
 
@@ -36,7 +37,9 @@ def plan_renew(view: View, request: UserRenew, ids: Ids) -> Plan:
         wrapped=request.wrapped,
     )
     change = plan.put(view, users.key_of(user.name), user)
-    return Plan(changes=(change,), result={"user": user.name})
+    return Plan(
+        changes=(change, *api_tokens.revoke_all(view, user.name)), result={"user": user.name}
+    )
 
 
 COMMAND = Command(
@@ -45,6 +48,6 @@ COMMAND = Command(
     role="admin",
     plan=plan_renew,
     route=Route("POST", "/v1/users/{name}/renew", 200, "user", internal=("public_key", "wrapped")),
-    summary="Issue a new secret for a user and revoke the old one. The secret is returned only "
-    "in this response.",
+    summary="Issue a new secret for a user and revoke the old one and the user's API tokens. "
+    "The secret is returned only in this response.",
 )

@@ -108,7 +108,7 @@ def authenticate(
     `raw_path` is the path as the client sent it, without the query string. `users` lists the users
     who may sign with `secret`.
     """
-    token = _token(header)
+    token = bearer_token(header)
     claims = _claims(token, secret)
     user = claims.get("iss")
     if not isinstance(user, str) or user not in users:
@@ -122,12 +122,13 @@ def authenticate(
     return claims
 
 
-def _token(header: str | None) -> str:
+def bearer_token(header: str | None) -> str:
+    """Return the token in an Authorization header, or raise Unauthorized."""
     if not header:
         raise refusal(
             "a token is required",
-            "send the header `Authorization: Bearer TOKEN`; the token is signed with the secret in "
-            "`auth` in the daemon's state directory",
+            "send the header `Authorization: Bearer TOKEN` over HTTPS; an administrator creates the "
+            "token with `gd2 token create USER`",
         )
     scheme, _, token = header.partition(" ")
     if scheme.lower() != "bearer" or not token.strip():
@@ -197,7 +198,8 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
         # RecursionError or OverflowError.
         raise refusal(
             f"the token is not valid: {type(error).__name__}",
-            "include the claims iss, exp and qsh, and sign the token with the pool's secret",
+            "send the whole token that `gd2 token create` printed; a JWT needs the claims iss, exp "
+            "and qsh, and must be signed with the pool's secret",
         ) from None
     if int(claims["exp"]) > time.time() + LIFE_S_MAX + LEEWAY_S:
         raise refusal(

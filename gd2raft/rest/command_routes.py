@@ -17,7 +17,7 @@ from gd2raft.rest.backend import Done, RequestContext
 from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, WAIT, Endpoint, fields_of
-from gd2raft.rest.v1 import accounts, devices, jobs, options, transactions
+from gd2raft.rest.v1 import accounts, devices, jobs, options, tokens, transactions
 
 COMMAND_ERRORS = (400, 403, 404, 409, 412, 422, 500, 503, 504)
 
@@ -45,6 +45,8 @@ class ReplyKind(NamedTuple):
     """Builds the reply from `Done.result` and the state after the command. Returns the body, the
     name for the Location header of a 201 reply, and the revision for the ETag (0 for none).
     """
+    fill: Callable[[Call], Mapping[str, str]] | None = None
+    """Returns the request's internal fields, for a reply that contains a newly generated secret."""
 
 
 def endpoint_of(command: Command[Any], replies: Mapping[str, ReplyKind]) -> Endpoint:
@@ -110,8 +112,8 @@ async def run(
                 f"unable to use the request: field {name!r} {where}", fields={"field": name}
             )
     given.update({in_path[name]: value for name, value in call.fields.items()})
-    if command.route.reply == "user":
-        given |= accounts.make_secret(call)
+    if reply.fill is not None:
+        given |= reply.fill(call)
     request = body.to_request(command.request, given)
     context = RequestContext(
         request_id=call.request_id,
@@ -218,7 +220,8 @@ REPLIES = {
     "transaction": ReplyKind(transactions.TransactionInfo, _transaction),
     "voters": ReplyKind(schemas.VotersInfo, _voters),
     "device": ReplyKind(devices.DeviceInfo, _device),
-    "user": ReplyKind(accounts.UserInfo, accounts.with_secret),
+    "user": ReplyKind(accounts.UserInfo, accounts.with_secret, accounts.make_secret),
+    "token": ReplyKind(tokens.ApiTokenInfo, tokens.with_token, tokens.make_token),
     "none": ReplyKind(None, None),
 }
 """The built-in values of `Route.reply`."""

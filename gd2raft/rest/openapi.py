@@ -104,7 +104,8 @@ def _references(value: Any) -> set[str]:
 
 
 _AUTH = (
-    "A JWT signed with the pool's secret, using HMAC-SHA256, 384 or 512. It needs the claims iss "
+    "An API token from `gd2 token create`, sent over HTTPS. Alternatively, a "
+    "JWT signed with the pool's secret, using HMAC-SHA256, 384 or 512. It needs the claims iss "
     '(gd2 or glustercli), exp and qsh. qsh is hex(sha256(METHOD + "&" + path)), where the path '
     "excludes the query string."
 )

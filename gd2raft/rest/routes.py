@@ -73,6 +73,9 @@ ONLINE = Parameter(
     type="boolean",
 )
 VOLUME = Parameter("volume", "Return only items that belong to this volume.")
+BRICK = Parameter(
+    "brick", "Return only this brick, given as PEER:/path.", bounds={"pattern": "^[^/]+:/"}
+)
 TIMEOUT = Parameter(
     "timeout",
     "How long the client waits for the answer, in seconds (`30` or `30s`).",

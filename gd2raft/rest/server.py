@@ -50,6 +50,7 @@ from gd2raft.rest.v1 import (
     self_heal,
     split_brain,
     system,
+    tokens,
     upgrade,
     volume_tls,
     watch,
@@ -120,6 +121,7 @@ class RestServer:
             *health.ROUTES.of(self._health),
             *webhooks.ROUTES,
             *accounts.ROUTES,
+            *tokens.ROUTES,
             *volume_tls.ROUTES,
             *plain_http.ROUTES,
             *files.ROUTES,
@@ -286,7 +288,7 @@ class RestServer:
             call.user = auth.ANYBODY
             return
         with contextlib.suppress(NotFound, NotAllowed):
-            if self._router.find(call.method, call.raw_path)[0].public:
+            if accounts.is_public(call, self._router.find(call.method, call.raw_path)[0]):
                 return
         if not sessions.authenticate(call):
             accounts.authenticate(call)

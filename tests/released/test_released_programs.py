@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import importlib
+import re
 import tomllib
 
+import click
 import pytest
 from promises import ROOT, promises, rest
 from releases import RELEASES, Release
 
+from gd2cli import main as cli
 from gd2raft import __version__
 
 pytestmark = pytest.mark.fast
@@ -30,6 +33,22 @@ def test_what_other_packages_import_is_there(release: Release) -> None:
             _, module, _, name, *_ = line.split()  # The line may end with "as ALIAS".
             found = importlib.import_module(module)
             assert hasattr(found, name) or importlib.import_module(f"{module}.{name}"), line
+
+
+@pytest.mark.parametrize("release", RELEASES, ids=str)
+def test_an_abbreviated_command_keeps_its_meaning(release: Release) -> None:
+    paths = [
+        line.split()[1:] for line in release.promises() if re.fullmatch(r"gd2 [a-z][a-z -]+", line)
+    ]
+    root = cli.command()
+    for *branch, name in paths:
+        group = root.load(branch[0]) if branch else root
+        earlier = [path[-1] for path in paths if path[:-1] == branch]
+        for prefix in (name[:length] for length in range(1, len(name))):
+            if sum(other.startswith(prefix) for other in earlier) == 1 and prefix != "help":
+                meant = group.resolve_command(click.Context(group), [prefix])[0]
+                aliases = group.aliases()
+                assert aliases.get(meant, meant) == aliases.get(name, name), (branch, prefix)
 
 
 def test_the_version_is_one_everywhere() -> None:

@@ -201,8 +201,8 @@ def test_garbage_instead_of_a_token_is_refused(rest: Rest, token: str) -> None:
 
 def test_only_these_need_no_token(rest: Rest) -> None:
     public = {e.path for e in rest.server.endpoints if e.public}
-    assert public == {"/ping", "/endpoints", "/metrics", "/ui", "/ui/{file}", "/ui/session"}
-    for path in public - {"/ui/{file}"}:
+    assert public == {"/", "/ping", "/endpoints", "/metrics", "/ui", "/ui/{file}", "/ui/session"}
+    for path in public - {"/", "/ui/{file}"}:
         assert rest.get(path, token=None).status == 200
         assert rest.ask("HEAD", path, token=None).status == 200
     for method, path in [

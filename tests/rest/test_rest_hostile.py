@@ -425,7 +425,7 @@ def test_a_method_that_is_not_possible_is_405_with_allow(rest: Rest, method: str
 @pytest.mark.parametrize(
     "path",
     [
-        "/", "/v1", "/v1/", "/v1/volumes/", "/v1//volumes", "//v1/volumes", "/v1/volumes/v1/", "/v1/volumes//start", "/V1/volumes", "/v2/volumes",
+        "/v1", "/v1/", "/v1/volumes/", "/v1//volumes", "//v1/volumes", "/v1/volumes/v1/", "/v1/volumes//start", "/V1/volumes", "/v2/volumes",
         "/v1/volumes/../peers", "/v1/volumes/./v1/bricks", "/v1/volumes/..%2f..%2fpeers", "/v1/volumes/%2e%2e/peers", "/v1/volumes/v1/options/a/b",
         "/etc/passwd", "/v1/volumes;x", "/v1/volumes/v1%00", "/v1/volumes/%", "/v1/volumes/%zz", "/v1/volumes/%ff", "/v1/volumes/%c0%ae", "/v1/%76olumes2",
     ],

@@ -198,7 +198,16 @@ DEVICES = (
     "device-get",
 )
 """And these: test_rest_devices.py."""
-LATER = ("user-add", "user-renew", "user-remove", "volume-tls", "volume-rekey", "client-rekey")
+LATER = (
+    "token-create",
+    "token-revoke",
+    "user-add",
+    "user-renew",
+    "user-remove",
+    "volume-tls",
+    "volume-rekey",
+    "client-rekey",
+)
 """Not before all peers know them: test_rest_users.py, test_commands_volume_tls.py."""
 RECOVERY = (
     "cluster-recovery-get",

@@ -39,6 +39,7 @@ GROUP: dict[str, Any] = {
     "name": "mine",
     "options": [{"name": "performance.io-cache", "onvalue": "on"}],
 }
+TOKEN = {"user": "ann", "digest": "ab" * 32}
 USER = {"name": "ann", "role": "viewer"}
 HOOK = {"url": "https://alerts.example.com/gluster"}
 FOUND = {
@@ -268,6 +269,10 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     ),
     "user-add": (Example(USER, (all_features,)),),
     "user-renew": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
+    "token-create": (Example(TOKEN, (all_features, ("user-add", USER))),),
+    "token-revoke": (
+        Example({"id": "ab" * 6}, (all_features, ("user-add", USER), ("token-create", TOKEN))),
+    ),
     "user-remove": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
     "volume-rekey": (
         Example({"volume": "v1"}, (CREATED, all_features)),

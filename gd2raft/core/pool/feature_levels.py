@@ -54,6 +54,7 @@ Feature = Literal[
     "copy-comparison",
     "second-copy",
     "online-recovery",
+    "api-tokens",
     "undoable-start",
     "disk-copies",
     "snapshots",
@@ -91,6 +92,8 @@ FEATURES: Mapping[Feature, int] = {
     "second-copy": 4,
     # A survivor takes over while its daemon runs, and the other peers rejoin automatically.
     "online-recovery": 4,
+    # An older daemon would reject the tokens, and would keep them when it removes their user.
+    "api-tokens": 5,
     # Bricks start before their volume is marked as started. An older daemon lacks the step.
     "undoable-start": 5,
     # An older daemon would neither mount nor delete the copies of bricks on its disks.

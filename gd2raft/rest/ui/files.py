@@ -37,6 +37,12 @@ class File(NamedTuple):
     etag: str
 
 
+@ROUTES.add("GET /", "home", status=302, public=True)
+async def home(call: Call) -> Reply:
+    """Redirect to the dashboard."""
+    return Reply(status=302, headers={"Location": "/ui"})
+
+
 @ROUTES.add("GET /ui", "dashboard", media=TYPES["html"], public=True)
 async def page(call: Call) -> Reply:
     """Get the dashboard's HTML page."""

@@ -2,7 +2,8 @@
 
 The pool's secret authenticates the built-in admins `gd2` and `glustercli`. Every other user has an
 individual secret, of which the pool stores the public key (see rest/user_keys.py). The secret of a
-user created by 0.2.0 is derived from the pool's secret and expires when that is rotated.
+user created by 0.2.0 is derived from the pool's secret and expires when that is rotated. A user
+can also have API tokens (core/security/api_tokens.py), which clients send without signing anything.
 """
 
 from __future__ import annotations
@@ -10,11 +11,14 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import hmac
+import time
 from typing import NamedTuple
 
 from gd2raft.core import model, users
 from gd2raft.core.plan import CommandError, NotFound
 from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.security import api_tokens
+from gd2raft.core.security.rest_options import metrics_are_public
 from gd2raft.core.users import EVERYTHING, NOTHING, Access, Role, User
 from gd2raft.rest import auth
 from gd2raft.rest.backend import Api, Done
@@ -94,8 +98,15 @@ def secret_of(pool_secret: bytes, user: User) -> bytes:
     return hmac.new(pool_secret, what, hashlib.sha256).hexdigest().encode()
 
 
+def is_public(call: Call, endpoint: Endpoint) -> bool:
+    """Return whether anyone may call the route without authenticating."""
+    return endpoint.public and (endpoint.name != "metrics" or metrics_are_public(call.api.view()))
+
+
 def authenticate(call: Call) -> None:
     """Set the call's user and permissions from its token. Raises Unauthorized."""
+    if _authenticate_api_token(call):
+        return
     for secret in call.api.other_secrets():
         with contextlib.suppress(auth.Unauthorized):
             _authenticate(call, secret)
@@ -107,6 +118,13 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
     header = call.headers.get("Authorization")
     name = auth.claimed_user(header)
     account = account_of(call.api, name, pool_secret)
+    if auth.claims_eddsa(header) and (account is None or not account.public_key):
+        raise auth.refusal(
+            "this is the secret of a user, but no user was named"
+            if name in auth.USERS
+            else "the user does not exist, or this is not that user's secret",
+            "give the name of the secret's user with `--user NAME`, or in the token's iss claim",
+        )
     known = auth.USERS if account is None else (name,)
     secret = pool_secret if account is None else account.token_key(header, pool_secret)
     call.claims = auth.authenticate(header, secret, call.method, call.raw_path, known)
@@ -114,11 +132,42 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
     call.access = NOTHING if account is None else account.access
 
 
+def _authenticate_api_token(call: Call) -> bool:
+    """Authenticate the call by its API token. Return False if it has another kind of token."""
+    sent = auth.bearer_token(call.headers.get("Authorization"))
+    if not sent.startswith(api_tokens.PREFIX):
+        return False
+    if may_be_overheard(call):
+        raise Forbidden(
+            "API tokens are not accepted over plain HTTP",
+            hint="use a URL that begins with https://, and revoke this token if others can read "
+            f"the network; {PROXY_HINT}",
+            code="needs-https",
+        )
+    view = call.api.view()
+    token = api_tokens.matching(view, sent)
+    if token is None or (user := api_tokens.owner(view, token)) is None:
+        raise auth.refusal(
+            "this pool does not know the API token",
+            "the token is incomplete, was revoked or belongs to another pool; create a new one "
+            "with `gd2 token create USER`",
+        )
+    if time.time() >= token.expires:
+        raise auth.refusal(
+            f"API token {token.id} has expired",
+            f"create a new one with `gd2 token create {user.name}`",
+        )
+    call.user, call.access, call.token_key = user.name, Access(user.role, user.volume), token.id
+    return True
+
+
 def check_not_revoked(call: Call) -> None:
     """Raise Unauthorized if the user of a stream was removed or the secret has changed.
 
-    A stream may outlive the `exp` claim of its token.
+    A stream may outlive the `exp` claim of a JWT, but not the expiry of an API token.
     """
+    if _authenticate_api_token(call):
+        return
     header = call.headers.get("Authorization")
     for secret in (call.api.secret(), *call.api.other_secrets()):
         account = account_of(call.api, call.user, secret)
@@ -149,7 +198,7 @@ def authorize(call: Call, endpoint: Endpoint) -> None:
     For a user who is restricted to one volume, routes that can filter by volume return only that
     volume's items.
     """
-    if endpoint.public or call.access == EVERYTHING:
+    if call.access == EVERYTHING or is_public(call, endpoint):
         return
     if not call.access.includes(endpoint.least_role):
         raise _forbidden(call, endpoint.least_role, f"it requires the role {endpoint.least_role}")
@@ -256,6 +305,13 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
             http=410,
         )
     return user_info(view, user, secret), name, 0
+
+
+@ROUTES.add("GET /v1/whoami", "whoami", UserInfo, scope="any")
+async def whoami(call: Call) -> Reply:
+    """Show the user and the role that this request's credentials stand for."""
+    volume = volume_name(call.view(), call.access.volume)
+    return Reply(body=UserInfo(name=call.user, role=call.access.role or "viewer", volume=volume))
 
 
 @ROUTES.add("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)

@@ -17,7 +17,7 @@ from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import by_brick, chosen_bricks, query_peers
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import READ, TIMEOUT, Parameter, Routes
+from gd2raft.rest.routes import BRICK, READ, TIMEOUT, Parameter, Routes
 
 SERVICES_S = 3.0
 TOP_S = 25.0
@@ -33,9 +33,6 @@ COUNT = Parameter(
     "The maximum number of files (default 100).",
     "integer",
     {"minimum": 0, "maximum": TOP_MAX},
-)
-BRICK = Parameter(
-    "brick", "Return only this brick, given as PEER:/path.", bounds={"pattern": "^[^/]+:/"}
 )
 BLOCK_BYTES = Parameter(
     "bs",
@@ -111,7 +108,7 @@ class PeerDump(schemas.Shape, frozen=True, kw_only=True):
     list[BrickAnswer],
     errors=(400, 404),
     path_values={"what": STATUS},
-    parameters=READ,
+    parameters=(*READ, BRICK),
 )
 async def get_status(call: Call) -> Reply:
     """Show the details that the bricks report: clients, mem, inode, fd or callpool.
@@ -120,7 +117,8 @@ async def get_status(call: Call) -> Reply:
     """
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
-    reply = bricks_reply(call, volume, await query_peers(call, volume, "brick-status", {"of": of}))
+    found = await query_peers(call, volume, "brick-status", {"of": of})
+    reply = bricks_reply(call, volume, found, only=call.query.get("brick", ""))
     for brick in reply.body if of == "clients" else ():
         for client in brick.details.get("client", ()):
             client["service"] = is_service(client.get("name"), call.api.services)

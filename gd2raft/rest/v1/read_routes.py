@@ -14,8 +14,9 @@ from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
 from gd2raft.rest.pages import from_cursor, paged, wants_page
+from gd2raft.rest.peer_queries import chosen_bricks
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import KEY, ONLINE, PAGED, READ, VALUE, Routes
+from gd2raft.rest.routes import BRICK, KEY, ONLINE, PAGED, READ, VALUE, Routes
 from gd2raft.rest.v1 import options, transactions
 
 ROUTES = Routes(parameters=READ)
@@ -76,17 +77,20 @@ async def get_volume(call: Call) -> Reply:
 
 
 @ROUTES.add(
-    "GET /v1/volumes/{volume}/bricks", "volume-bricks", list[schemas.BrickStatus], errors=(404,)
+    "GET /v1/volumes/{volume}/bricks",
+    "volume-bricks",
+    list[schemas.BrickStatus],
+    errors=(404,),
+    parameters=(*READ, BRICK),
 )
 async def get_bricks(call: Call) -> Reply:
     """Show the status of a volume's bricks, as reported by their peers."""
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
+    bricks = chosen_bricks(call, volume, call.query.get("brick", ""))
     facts = await call.api.brick_facts(volume)
-    return Reply(
-        body=[schemas.brick_status(volume, b, hosts, facts.get(b.id)) for b in volume.bricks()]
-    )
+    return Reply(body=[schemas.brick_status(volume, b, hosts, facts.get(b.id)) for b in bricks])
 
 
 @ROUTES.add(

@@ -6,6 +6,7 @@ performs no I/O.
 
 from __future__ import annotations
 
+import re
 import struct
 
 from gd2raft.commands import lookup
@@ -41,7 +42,7 @@ def bytes_of(text: str) -> int:
     1572864
     """
     try:
-        size = size_bytes(text)
+        size = size_bytes(re.sub(r"(?i)(?<=[kmgtp])ib$", "b", text))  # GB is 1024-based too.
     except ValueRefused:
         raise Refused(
             f"invalid size {text[:60]!r}",
