@@ -1,8 +1,7 @@
 """Computes from the replicated state which processes should run on this peer.
 
 These are bricks, self-heal daemons and rebalance processes (services.py adds those of features).
-A
-peer may have bricks of thousands of volumes, while nearly every change concerns at most one of
+A peer may have bricks of thousands of volumes, while nearly every change concerns at most one of
 them. The result for each volume is therefore cached until one of its inputs changes. This module
 does not start or stop anything.
 """
@@ -21,11 +20,13 @@ import gd2volgen
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.gluster import multiplexing
+from gd2raft.gluster.attacher import can_attach
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.membership import Membership
-from gd2raft.process import BrickSpec, ProcessManager, ServiceSpec
+from gd2raft.process import BrickSpec, ProcessManager, ServiceSpec, Sharing
 from gd2raft.store.changed_keys import ChangedKeys
 from gd2volgen.description import Description
 
@@ -40,7 +41,7 @@ log = structlog.get_logger("gluster")
 
 
 class _Part(NamedTuple):
-    """The processes that one volume needs here: its bricks and its self-heal daemon.
+    """The processes that one volume needs here: its bricks and its part of the self-heal daemon.
 
     A volume that is not started needs none. `item` is the volume's stored record.
     """
@@ -215,7 +216,7 @@ class DesiredProcesses:
         return _Part(
             item,
             volume,
-            tuple((b, self._brick_spec(view, volume.name, b.path)) for b in mine),
+            tuple((b, self._shared_spec(view, volume, b)) for b in mine),
             heal,
         )
 
@@ -258,12 +259,28 @@ class DesiredProcesses:
             peer_id=self._membership.peer_id,
         )
 
+    def _shared_spec(self, view: model.View, volume: model.Volume, brick: model.Brick) -> BrickSpec:
+        """Return the brick's spec, which lets it share a process if multiplexing is on.
+
+        After multiplexing is turned off, a brick stays in its shared process until it is restarted.
+        """
+        spec = self._brick_spec(view, volume.name, brick.path)
+        bricks_max = multiplexing.bricks_per_process(view.global_options())
+        if not can_attach(spec.volfile_id):
+            bricks_max = 1
+        if bricks_max == 1 and not self._processes.is_shared(brick.path):
+            return spec
+        describer = Describer(view, self._membership.peer_id, self._workdir)
+        volfile = gd2volgen.brick_volfile(describer.describe(volume.with_joining()), brick.index)
+        sharing = multiplexing.sharing_of(volume, volfile, bricks_max)
+        return msgspec.structs.replace(spec, sharing=sharing)
+
     def _heal_spec(self, volume: Description, rekeys: int) -> ServiceSpec:
-        """Return the spec of a self-heal daemon, with a digest of the bricks in its command line.
+        """Return the spec of the volume's part of the self-heal daemon, which all volumes share.
 
         Replacing a brick changes only the address in an xlator's options, and a running self-heal
-        daemon would stay connected to the old brick. The digest makes the supervisor replace the
-        process instead.
+        daemon would stay connected to the old brick. A digest of the bricks makes the supervisor
+        detach the volume and attach it again instead.
         """
         node = f"*replicate*.node-uuid={self._membership.peer_id}"
         places = repr(
@@ -274,7 +291,7 @@ class DesiredProcesses:
             places += repr(tls)
         if rekeys:
             places += f"rekeys {rekeys}"
-        bricks = f"@bricks.digest={hashlib.sha256(places.encode()).hexdigest()[:16]}"
+        digest = hashlib.sha256(places.encode()).hexdigest()[:16]
         return ServiceSpec(
             name=f"shd/{volume.name}",
             process_name="glustershd",
@@ -282,7 +299,8 @@ class DesiredProcesses:
             port_of_daemon=self._port,
             log_file="glustershd.log",
             client_pid=-6,
-            xlator_options=(node, bricks),
+            xlator_options=(node,),
+            sharing=Sharing(group="self-heal", generation=digest),
         )
 
 

@@ -18,6 +18,7 @@ from gd2raft.certificates import volume_tls
 from gd2raft.core import model
 from gd2raft.core.changes import Changes
 from gd2raft.gluster import volume_clients
+from gd2raft.gluster.attacher import Attacher
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.rebalance import Rebalances
@@ -114,6 +115,8 @@ class Reconciler(Worker):
             certificates=certificates,
             wake=self._wake,
         )
+        volfiles = processes.shared_directory / "volfiles"
+        processes.attach_with(Attacher(self.volfiles, lambda: self.server, volfiles))
         self.started_volumes = self._desired.started
         self._starts: dict[str, int] = {}  # How often each started volume has been started.
         self._volume_of: dict[str, str] = {}  # The volume of each desired process, by key.

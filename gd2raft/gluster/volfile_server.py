@@ -24,7 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
-from gd2raft.gluster import caller_version
+from gd2raft.gluster import caller_version, multiplexing
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
@@ -111,7 +111,7 @@ class VolfileServer:
         if not request.connection.is_local:
             return self._remote_reply(request, key)
         if key.startswith("shd/"):
-            return self._shd_reply(key[len("shd/") :])
+            return self._shd_reply(request, key[len("shd/") :])
         if key.startswith("rebalance/"):
             return self._rebalance_reply(key[len("rebalance/") :])
         view = self._membership.view()
@@ -194,12 +194,18 @@ class VolfileServer:
                 seen = self._former.for_brick(view, peer_access.for_brick(view, volume, brick))
                 seen = removed_acls.for_brick(view, seen, running=status.online)
                 spec = gd2volgen.brick_volfile(describer.describe(seen, version), brick.index)
+                if self._processes.is_shared(brick.path) and not self._processes.may_load(
+                    brick.path, multiplexing.settings_of(spec)
+                ):
+                    return None
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 
-    def _shd_reply(self, name: str) -> GetspecReply | None:
+    def _shd_reply(self, request: GetspecRequest, name: str) -> GetspecReply | None:
         volume = self._membership.view().volume(name)
-        if volume is None:
+        # A self-heal daemon attaches any volume whose volfile it receives.
+        is_read = request.connection.program in ADMINISTRATION_TOOLS
+        if volume is None or not (is_read or self._processes.may_load(f"shd/{name}")):
             return None
         spec = gd2volgen.shd_volfile(self._describer().describe(volume))
         # Without the pid file, the self-heal daemon stays idle.

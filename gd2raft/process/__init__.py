@@ -12,6 +12,7 @@ from gd2raft.process.specs import (
     ProcessStatus,
     ProgramSpec,
     ServiceSpec,
+    Sharing,
     Timing,
 )
 
@@ -22,5 +23,6 @@ __all__ = [
     "ProcessStatus",
     "ProgramSpec",
     "ServiceSpec",
+    "Sharing",
     "Timing",
 ]

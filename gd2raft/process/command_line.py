@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from gd2raft.process.specs import BrickSpec, ProgramSpec, ServiceSpec
+from gd2raft.process.specs import BrickSpec, ProgramSpec, ServiceSpec, Sharing
 
 SOCKET_PATH_BYTES_MAX = 106
 """The kernel allows 107 bytes, but GlusterFS counts the terminating NUL twice and refuses those."""
@@ -28,6 +28,8 @@ own socket (observed with 10.3). glusterd's pid files are there too.
 _NAME_BYTES_MAX = 180
 _PORT = "\0"
 NO_LOG = "/dev/null"
+BRICK_MUX = "--brick-mux"
+SELF_HEAL = "glustershd"
 
 
 class Places(msgspec.Struct, frozen=True):
@@ -45,6 +47,11 @@ class Places(msgspec.Struct, frozen=True):
     def program_notes(self) -> str:
         """The directory with the notes that identify running programs (see programs.py)."""
         return f"{self.rundir}/programs"
+
+    @property
+    def shared(self) -> str:
+        """The directory for the files of shared processes (see shared_process.py)."""
+        return f"{self.rundir}/shared"
 
     def socket(self, key: str) -> str:
         name = f"{_digest(key, 16)}.socket"
@@ -106,6 +113,7 @@ class Launch(msgspec.Struct, frozen=True):
     """For a brick, the volfile id that it starts with, followed by other acceptable ones."""
     foreign: bool = False
     """Whether the program is not part of GlusterFS. `pid_file` then names its note."""
+    sharing: Sharing | None = None
 
     def command_line(self, port: int, *, logs: bool = True) -> list[str]:
         """Return the arguments. Pass `logs=False` if the log cannot be opened, so it still starts."""
@@ -152,7 +160,21 @@ def _brick(spec: BrickSpec, places: Places) -> Launch:
         identity=identity,
         volfile_ids=(spec.volfile_id, *spec.volfile_ids_before),
         once=False,
+        sharing=spec.sharing,
     )
+
+
+def as_shared(launch: Launch, places: Places, name: str) -> Launch:
+    """Return the launch of a shared process whose first member is `launch`.
+
+    The process has its own pid file and socket, because it may outlive that member.
+    """
+    pid_file, socket = f"{places.shared}/pids/{name}.pid", places.socket(name)
+    own = {launch.pid_file: pid_file, launch.socket: socket}
+    arguments = tuple(own.get(word, word) for word in launch.arguments)
+    if launch.sign_in_name:
+        arguments += (BRICK_MUX,)
+    return msgspec.structs.replace(launch, pid_file=pid_file, socket=socket, arguments=arguments)
 
 
 def _service(spec: ServiceSpec, places: Places) -> Launch:
@@ -190,6 +212,7 @@ def _service(spec: ServiceSpec, places: Places) -> Launch:
         arguments=arguments,
         identity=arguments,
         once=spec.once,
+        sharing=spec.sharing,
     )
 
 

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine
 from gd2raft.process.pidfd import P_PIDFD, pidfd_open, pidfd_send_signal
+from gd2raft.tasks import wait_until
 
 
 class Handle:
@@ -32,6 +33,7 @@ class Handle:
         """Negative for a signal, as in subprocess. None while running, or if not our child."""
         self._pidfd = pidfd
         self._on_end = on_end
+        self._exited = asyncio.Event()
         self._loop = asyncio.get_running_loop()
         self._loop.add_reader(pidfd, self._readable)
 
@@ -44,6 +46,10 @@ class Handle:
                 os.killpg(self.pid, number)
             else:
                 pidfd_send_signal(self._pidfd, number)
+
+    async def wait(self, timeout_s: float) -> bool:
+        """Return whether the process exits within the timeout."""
+        return await wait_until(lambda: self.ended, self._exited, timeout_s)
 
     def release(self) -> None:
         """Close the handle and leave the process running."""
@@ -61,6 +67,7 @@ class Handle:
                     result.si_status if result.si_code == os.CLD_EXITED else -result.si_status
                 )
         self.release()
+        self._exited.set()
         self._on_end()
 
 

@@ -11,10 +11,9 @@ disappears at reboot. This module only reads and writes small files.
 from __future__ import annotations
 
 import hashlib
+import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-
-import msgspec
 
 from gd2raft.process import procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, option_of
@@ -22,11 +21,14 @@ from gd2raft.process.command_line import CommandLine, Launch, Places, option_of
 DIRECTORY = "from-glusterd"
 ELSEWHERE = "elsewhere"
 """The note that lists the volumes without a brick on this peer."""
+BRICKS = "bricks"
+"""The note that lists the paths of this peer's bricks."""
 
 
-def begin(rundir: Path, elsewhere: Iterable[str]) -> None:
+def begin(rundir: Path, elsewhere: Iterable[str], bricks: Iterable[str] = ()) -> None:
     """Mark the processes that glusterd left running as inherited."""
     (rundir / DIRECTORY).mkdir(parents=True, exist_ok=True)
+    (rundir / DIRECTORY / BRICKS).write_bytes(os.fsencode("\0".join(bricks)))
     (rundir / DIRECTORY / ELSEWHERE).write_text("\n".join(elsewhere))
 
 
@@ -54,23 +56,18 @@ class Inherited:
         """
 
     def processes(self) -> Iterator[tuple[int, CommandLine]]:
-        """Yield each inherited process with the pid file through which it was found.
+        if self._notes.is_dir():
+            yield from (
+                each for each in procfs.running() if self._places.inherits(each[1].pid_file)
+            )
 
-        A self-heal daemon that serves several volumes is yielded once for each volume's pid file.
-        """
-        if not self._notes.is_dir():
-            return
-        shared: dict[int, list[Path]] = {}
-        for path in Path(self._places.glusterd_run).glob("shd/*/*-shd.pid"):
-            shared.setdefault(procfs.read_pid_file(str(path)), []).append(path)
-        for pid, line in procfs.running():
-            if not self._places.inherits(line.pid_file):
-                continue
-            if pid not in shared:
-                yield pid, line
-            for path in shared.get(pid, ()):
-                served = f"shd/{path.parent.name}"
-                yield pid, msgspec.structs.replace(line, pid_file=str(path), volfile_id=served)
+    def brick_names(self) -> dict[str, str]:
+        """Map the directory of each brick, with symbolic links resolved, to the brick's path."""
+        try:
+            paths = os.fsdecode((self._notes / BRICKS).read_bytes()).split("\0")
+        except FileNotFoundError:
+            return {}
+        return {os.path.realpath(path): path for path in paths if path}
 
     def is_as(self, line: CommandLine, launch: Launch) -> bool:
         """Return whether the process matches the launch, as far as that can be determined."""

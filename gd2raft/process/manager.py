@@ -18,12 +18,13 @@ from pathlib import Path
 
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.process import procfs, programs
+from gd2raft.process import adoption, members, procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, key_of_signed_in, launch_of
-from gd2raft.process.handle import open_verified
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
-from gd2raft.process.spawn import Spawned, adopted
+from gd2raft.process.resources import Resources, Terminate
+from gd2raft.process.shared_process import Attacher, Member
+from gd2raft.process.shared_processes import SharedProcesses
 from gd2raft.process.specs import (
     BrickSpec,
     Problem,
@@ -32,7 +33,7 @@ from gd2raft.process.specs import (
     ServiceSpec,
     Timing,
 )
-from gd2raft.process.supervisor import Shared, Supervisor, Terminate
+from gd2raft.process.supervisor import Supervisor
 from gd2raft.tasks import wait_until
 
 _THREADS = 4
@@ -63,7 +64,7 @@ class ProcessManager:
         self._places = Places(rundir, os.path.realpath(logdir), short_rundir(rundir))
         self.inherited = Inherited(self._places)
         timing = timing or Timing()
-        self._shared = Shared(
+        self._resources = Resources(
             places=self._places,
             inherited=self.inherited,
             timing=timing,
@@ -75,6 +76,8 @@ class ProcessManager:
             changed=self._changed,
             done=self._done,
         )
+        self._sharing = SharedProcesses(self._resources)
+        self._scanned = False
         self._log = log
         self._on_change = on_change
         self._supervisors: dict[str, Supervisor] = {}
@@ -85,29 +88,51 @@ class ProcessManager:
 
     # Lifecycle
 
+    @property
+    def shared_directory(self) -> Path:
+        """The directory for the files of shared processes."""
+        return Path(self._places.shared)
+
+    def attach_with(self, attacher: Attacher) -> None:
+        """Set what sends requests to shared processes. Call this before `start`."""
+        self._sharing.attacher = attacher
+
     async def start(self) -> None:
         """Adopt the processes that already run with our rundir.
 
         Nothing is started or stopped before the first call to `follow`.
         """
-        self._executor = self._shared.executor = ThreadPoolExecutor(
+        self._executor = self._resources.executor = ThreadPoolExecutor(
             _THREADS, thread_name_prefix="process"
         )
-        loop = asyncio.get_running_loop()
+        # Without pid files, nothing has been started since boot. The scan of /proc is then skipped,
+        # because it is slow when many daemons share a machine.
+        if any(path.is_dir() for path in Path(self._places.rundir).glob("*")):
+            await self._adopt(only_shared=False)
+
+    async def _adopt(self, *, only_shared: bool) -> None:
         async with asyncio.timeout(_ADOPT_S):
-            found = await loop.run_in_executor(
-                self._executor, _find_all, self._places, self.inherited
+            found = await self._resources.in_thread(
+                lambda: adoption.find_all(self._places, self.inherited, only_shared=only_shared)
             )
-        for held, listens in found:
-            key = held.line.key
-            # A duplicate key belongs to a deleted volume, so that process will never be wanted.
-            if key in self._supervisors:
-                key = f"{key}#{held.pid}"
-            self._supervisor(key).attach(held, online=listens or not held.line.brick_name)
+        self._scanned = True
+        for held, online, notes in found:
+            if notes is None:
+                self._for_adopted(held.line.key, held.pid).attach(held, online=online)
+                continue
+            for member in self._sharing.adopt(held, notes):
+                self._for_adopted(member.key, held.pid).hold_member(
+                    member, held.log_offset, online=online, was_running=True
+                )
+
+    def _for_adopted(self, key: str, pid: int) -> Supervisor:
+        # A duplicate key belongs to a deleted volume, so that process will never be wanted.
+        return self._supervisor(f"{key}#{pid}" if key in self._supervisors else key)
 
     async def close(self) -> None:
         """Release all processes and leave them running."""
         await asyncio.gather(*(supervisor.close() for supervisor in self._supervisors.values()))
+        await self._sharing.close()
         self._supervisors.clear()
         if self._executor is not None:
             self._executor.shutdown(wait=False, cancel_futures=True)
@@ -139,6 +164,10 @@ class ProcessManager:
         assert len(launches) == len(specs), (
             "internal error: two processes have the same brick path or service name"
         )
+        if not self._scanned and any(launch.sharing for launch in launches.values()):
+            await self._adopt(only_shared=True)  # There are some if rundir was deleted.
+        self._sharing.wanted.clear()
+        self._sharing.wanted.update(launches)
         self._told = True
         self._unknown -= launches.keys()
         others = self._supervisors.keys() - launches.keys() - self._unknown
@@ -196,7 +225,10 @@ class ProcessManager:
                 supervisor.resume()
 
     def signal(self, key: str, number: signal.Signals) -> bool:
-        """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running."""
+        """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running.
+
+        Several keys may have the same process, and its pid is then in the status of each.
+        """
         supervisor = self._supervisors.get(key)
         if supervisor is None or supervisor.handle is None:
             return False
@@ -213,7 +245,8 @@ class ProcessManager:
         supervisor = self._supervisors.get(key_of_signed_in(brick_path))
         if supervisor is None:
             line = procfs.command_line_of(pid)
-            if line and line.brick_name == brick_path and self._places.owns(line.pid_file):
+            own = line and self._places.owns(line.pid_file) and pid not in self._sharing.by_pid
+            if line and own and line.brick_name == brick_path:
                 supervisor = self._supervisor(line.key)
         if supervisor is not None and supervisor.signed_in(brick_path, port, pid):
             return True
@@ -251,6 +284,24 @@ class ProcessManager:
         """Return the status of a brick by its path, or of a service by its name."""
         supervisor = self._supervisors.get(key)
         return supervisor.status() if supervisor else ProcessStatus(key=key)
+
+    def is_shared(self, key: str) -> bool:
+        """Return whether the key runs in a process that others can share."""
+        supervisor = self._supervisors.get(key)
+        return supervisor is not None and isinstance(supervisor.handle, Member)
+
+    def may_load(self, key: str, settings: str = "") -> bool:
+        """Return whether a shared process may be sent the key's volfile, which has `settings`.
+
+        It must not load the volfile of a member that is leaving, because that would attach the
+        member again, or apply its settings to the other members.
+        """
+        supervisor = self._supervisors.get(key)
+        return supervisor is not None and supervisor.may_load(settings)
+
+    def running_bricks(self) -> list[tuple[int, CommandLine]]:
+        """Return every brick on this machine with its pid. This blocks, so call it in a thread."""
+        return list(members.running_bricks(self._places))
 
     def log_of(self, key: str) -> str:
         """Return the process's log file, or "" if it is not running."""
@@ -302,7 +353,9 @@ class ProcessManager:
 
     def _supervisor(self, key: str) -> Supervisor:
         if key not in self._supervisors:
-            self._supervisors[key] = Supervisor(key, self._shared, told=self._told)
+            self._supervisors[key] = Supervisor(
+                key, self._resources, self._sharing, told=self._told
+            )
         return self._supervisors[key]
 
     def _decided(self, key: str) -> bool:
@@ -334,25 +387,6 @@ class ProcessManager:
     def _done(self, key: str) -> None:
         self._supervisors.pop(key, None)
         self._changed(key, visibly=False)
-
-
-def _find_all(places: Places, inherited: Inherited) -> list[tuple[Spawned, bool]]:
-    """Return our running and inherited processes, and whether each listens on its port.
-
-    Pid files are in subdirectories of rundir. If there are none, nothing has been started since
-    boot, and the scan of /proc is skipped because it is slow when many daemons share a machine. If
-    rundir was deleted, spawning still adopts a process that is already running.
-    """
-    if not any(path.is_dir() for path in Path(places.rundir).glob("*")):
-        return []
-    found = [(adopted(*program), False) for program in programs.find_all(places)]
-    for pid in procfs.pids_where(lambda line: places.owns(line.pid_file)):
-        if held := open_verified(pid, lambda line: places.owns(line.pid_file)):
-            found.append((adopted(pid, *held), procfs.listens(pid, held[1].port)))
-    for pid, line in inherited.processes():
-        if held := open_verified(pid, line.same_process):
-            found.append((adopted(pid, held[0], line), procfs.listens(pid, line.port)))
-    return found
 
 
 def short_rundir(rundir: str) -> str:

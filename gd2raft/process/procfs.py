@@ -101,6 +101,28 @@ def read_pid_file(path: str) -> int:
     return int(text) if text.isdigit() and len(text) <= 10 else 0
 
 
+def open_files(pid: int, numbers: Iterable[str] | None = None) -> dict[str, str]:
+    """Return the path of each open file by its descriptor, for all descriptors or these."""
+    found = {}
+    with contextlib.suppress(OSError):
+        directory = os.open(f"/proc/{pid}/fd", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            for number in os.listdir(directory) if numbers is None else numbers:
+                try:
+                    found[number] = os.readlink(number, dir_fd=directory)
+                except OSError:
+                    continue
+        finally:
+            os.close(directory)
+    return found
+
+
+def descriptors_of(pid: int, path: str, numbers: Iterable[str] | None = None) -> list[str]:
+    """Return the descriptors through which the process has this file open, even if deleted."""
+    names = path, f"{path} (deleted)"
+    return [number for number, name in open_files(pid, numbers).items() if name in names]
+
+
 def listens(pid: int, port: int) -> bool:
     """Return whether the process listens on this TCP port on any address."""
     return bool(inodes := _listening_inodes(pid, port)) and any(
@@ -123,12 +145,7 @@ def _listening_inodes(pid: int, port: int) -> set[bytes]:
 
 
 def _socket_inodes(pid: int) -> Iterator[bytes]:
-    with contextlib.suppress(OSError):
-        for path in Path(f"/proc/{pid}/fd").iterdir():
-            with contextlib.suppress(OSError):
-                target = str(path.readlink())
-                if target.startswith("socket:["):
-                    yield target[8:-1].encode()
+    return (name[8:-1].encode() for name in open_files(pid).values() if name.startswith("socket:["))
 
 
 def _read(path: str, bytes_max: int) -> bytes:

@@ -51,15 +51,25 @@ class Spawned(msgspec.Struct, frozen=True):
 
 
 def spawn(
-    launch: Launch, places: Places, preferred_port: int, taken: Collection[int], ports: PortRange
+    launch: Launch,
+    places: Places,
+    preferred_port: int,
+    taken: Collection[int],
+    ports: PortRange,
+    shared_pids: Collection[int] = (),
 ) -> Spawned:
-    """Start or adopt the process. Raises Refusal, or OSError from the file system or exec."""
+    """Start or adopt the process. Raises Refusal, or OSError from the file system or exec.
+
+    The processes `shared_pids` are never adopted, because they serve other bricks too.
+    """
     if (running := find_running(launch)) is not None:
-        return running
+        if running.pid not in shared_pids:
+            return running
+        os.close(running.pidfd)
     if launch.foreign:
         return _spawn_program(launch)
     if launch.sign_in_name.startswith("/"):
-        _check_brick(launch.sign_in_name)
+        check_brick(launch.sign_in_name)
     program = find_program(launch.program)
     _make_directories(launch, places)
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
@@ -157,7 +167,7 @@ def find_program(name: str) -> str:
     )
 
 
-def _check_brick(path: str) -> None:
+def check_brick(path: str) -> None:
     """Refuse a brick whose disk is missing. GlusterFS would only report a missing index."""
     if failure := disk_errors.failure_of(path):
         raise Refusal(

@@ -14,6 +14,29 @@ State = Literal["down", "starting", "online", "stopping", "waiting"]
 """A process is "waiting" if it failed or died and will be restarted after its backoff."""
 
 
+class Sharing(msgspec.Struct, frozen=True, kw_only=True):
+    """Lets a brick, or a volume of a service, share a process with others."""
+
+    group: str
+    """A member joins only a process that has a member of the same group."""
+    settings: str = ""
+    """A digest of the options that apply to the whole process.
+
+    A member whose settings change moves to another process, unless all other members change alike.
+    """
+    generation: str = ""
+    """A member is detached and attached again when this value changes."""
+    members_max: int = 0
+    """The most members of one process, or 0 for any number. With 1, nothing new is shared."""
+
+    def kind(self) -> Sharing:
+        """Return the part that members of one process have in common."""
+        return Sharing(group=self.group, settings=self.settings)
+
+    def fits(self, other: Sharing) -> bool:
+        return (self.group, self.settings) == (other.group, other.settings)
+
+
 class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
     """A brick that glusterfsd should serve. Its directory must already exist.
 
@@ -34,6 +57,8 @@ class BrickSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The address to listen on, or empty for all addresses of this machine."""
     extra: tuple[str, ...] = ()
     """Additional arguments for glusterfsd."""
+    sharing: Sharing | None = None
+    """How the brick shares a process. A running brick stays where it is, unless `settings` change."""
 
     @property
     def name(self) -> str:
@@ -67,6 +92,8 @@ class ServiceSpec(msgspec.Struct, frozen=True, kw_only=True):
     """
     bind_address: str = ""
     """The address on which `server` listens, or empty for all addresses of this machine."""
+    sharing: Sharing | None = None
+    """How the service shares a process. GlusterFS supports this only for the self-heal daemon."""
 
 
 class ProgramSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -146,6 +173,10 @@ class Timing(msgspec.Struct, frozen=True, kw_only=True):
 
     After that, a brick that still listens is considered online again, and any other is stuck.
     """
+    join_s: float = 15.0
+    """How long a member waits for a shared process that is starting, before it starts another."""
+    request_s: float = 30.0
+    """Time allowed for a shared process to attach or detach a member. It is killed after that."""
     terminate_s: float = 2.0
     term_s: float = 10.0
     kill_s: float = 10.0

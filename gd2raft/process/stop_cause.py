@@ -11,6 +11,7 @@ import signal
 
 from gd2raft.process import log_errors
 from gd2raft.process.handle import Handle
+from gd2raft.process.shared_process import Member
 
 STOPPED = (
     "it was stopped with a signal or gf_attach, and stays offline until `gd2 volume start VOLUME "
@@ -19,13 +20,16 @@ STOPPED = (
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _SHUTTING_DOWN = r"received signum \((?:15|2)\), shutting down"
 _SHUTTING_DOWN_S = 5.0
-"""Older lines do not count, because all self-heal daemons write to the same log."""
+"""Older lines do not count, because another process may have written them to the same log."""
 _DISK_FAILED = "health-check failed, going down"
 _DISK_FAILED_S = (29.0, 70.0)
-"""A brick sends itself SIGTERM 30 s after it has logged that its disk failed."""
+"""A brick sends itself SIGTERM 30 s after it has logged that its disk failed.
+
+In a shared process it is detached at once instead.
+"""
 
 
-def was_stopped(handle: Handle, log_offset: int, *, signed_out: bool) -> bool:
+def was_stopped(handle: Handle | Member, log_offset: int, *, signed_out: bool) -> bool:
     """Return whether somebody asked the process to exit. Call this as soon as it has exited."""
     log_file, code = handle.line.log_file, handle.exit_code
     if handle.line.foreign:
@@ -39,5 +43,7 @@ def was_stopped(handle: Handle, log_offset: int, *, signed_out: bool) -> bool:
     if not asked:
         return False
     first_s, last_s = _DISK_FAILED_S
+    if isinstance(handle, Member) and handle.detached:
+        first_s = 0.0
     ages = log_errors.ages_of(_DISK_FAILED, log_file, log_offset)
     return not any(first_s <= age_s <= last_s for age_s in ages)

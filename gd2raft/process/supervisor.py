@@ -7,7 +7,10 @@ process only update that state and wake the task.
 A process that fails is restarted with a backoff. One that an administrator stops stays down until
 `resume` is called, or until it is no longer wanted.
 
-Invariant: there is at most one Handle, and its process was verified to use a pid file in our
+A brick or service that shares a process is supervised in the same way. Starting it attaches it to
+that process, and stopping it detaches it (shared_process.py).
+
+Invariant: there is at most one handle, and its process was verified to use a pid file in our
 rundir.
 """
 
@@ -18,61 +21,42 @@ import contextlib
 import os
 import signal
 import time
-from collections.abc import Awaitable, Callable
-from concurrent.futures import Executor
-from dataclasses import dataclass
+from collections.abc import Callable
 
-from structlog.typing import FilteringBoundLogger as Log
-
-from gd2raft.process import log_errors, procfs, stop_cause
+from gd2raft.process import log_errors, members, procfs, stop_cause
 from gd2raft.process.backoff import Backoff
-from gd2raft.process.command_line import CommandLine, Launch, Places
+from gd2raft.process.command_line import CommandLine, Launch
 from gd2raft.process.handle import Handle, describe_exit, open_verified
-from gd2raft.process.inherited import Inherited
-from gd2raft.process.ports import PortRange
-from gd2raft.process.spawn import Spawned, adopted, forget_files, spawn
-from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State, Timing
+from gd2raft.process.resources import Resources
+from gd2raft.process.shared_process import Member
+from gd2raft.process.shared_processes import SharedProcesses
+from gd2raft.process.spawn import Spawned, adopted, forget_files
+from gd2raft.process.specs import Problem, ProcessStatus, Refusal, State
 from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 
-Terminate = Callable[[str, str, float], Awaitable[object]]
+Running = Handle | Member
+"""A process, or a place in a shared process."""
 _STARTS_BEFORE_A_PROBLEM = 2  # One start may lose a race for its port.
-
-
-@dataclass(kw_only=True)
-class Shared:
-    """The resources that all supervisors share, and their callbacks into the manager.
-
-    `ports_taken(key)` returns the ports of all other processes.
-    """
-
-    places: Places
-    inherited: Inherited
-    timing: Timing
-    ports: PortRange
-    slots: asyncio.Semaphore
-    log: Log
-    terminate: Terminate
-    ports_taken: Callable[[str], set[int]]
-    changed: Callable[[str, bool], None]
-    done: Callable[[str], None]
-    executor: Executor | None = None
 
 
 class Supervisor:
     """Supervises one process. It is left alone while `told` is False, until `want` is called."""
 
-    def __init__(self, key: str, shared: Shared, *, told: bool) -> None:
+    def __init__(
+        self, key: str, resources: Resources, sharing: SharedProcesses, *, told: bool
+    ) -> None:
         self.key = key
         self.told = told
         self.wanted: Launch | None = None
-        self.handle: Handle | None = None
+        self.handle: Running | None = None
         self.finished = False
         self.stopped = False
         self._signed_out = False  # By the current or the last process, after it was online.
         self._restart_anyway = False  # The current process is exiting, and must be replaced.
-        self._unexplained: Handle | None = None  # An adopted brick whose SIGNOUT may still arrive.
-        self._shared = shared
-        self._backoff = Backoff(shared.timing)
+        self._unexplained: Running | None = None  # An adopted brick whose SIGNOUT may still arrive.
+        self._resources = resources
+        self._sharing = sharing
+        self._backoff = Backoff(resources.timing)
         self._wake = asyncio.Event()
         self._online_since = 0.0
         self._deadline = 0.0
@@ -101,7 +85,7 @@ class Supervisor:
                 self._end_manual_stop()
         self.wanted = launch
         self.told = True
-        self._fit = self.handle is not None and self._is_as_wanted(self.handle.line)
+        self._fit = self.handle is not None and self._is_as_wanted(self.handle)
         self._touch()
 
     def retry(self) -> None:
@@ -117,39 +101,52 @@ class Supervisor:
 
     def attach(self, held: Spawned, *, online: bool) -> None:
         """Take over a verified process."""
+        handle = Handle(held.pid, held.pidfd, held.line, self._ended)
+        self._hold(handle, held.log_offset, online=online, was_running=held.adopted)
+
+    def hold_member(
+        self, member: Member, log_offset: int, *, online: bool, was_running: bool
+    ) -> None:
+        """Take over a member of a shared process."""
+        member.on_end = self._ended
+        self._hold(member, log_offset, online=online, was_running=was_running)
+
+    def _hold(self, handle: Running, log_offset: int, *, online: bool, was_running: bool) -> None:
         assert self.handle is None
-        self.handle = Handle(held.pid, held.pidfd, held.line, self._ended)
-        self._fit = self._is_as_wanted(held.line)
-        self._port = held.line.port
-        self._log_offset = held.log_offset
+        self.handle, line = handle, handle.line
+        self._fit = self._is_as_wanted(handle)
+        self._port = line.port
+        self._log_offset = log_offset
         self._signed_out = self._restart_anyway = False
         self._end_manual_stop()
         self._online_at = None
-        timing = self._shared.timing
-        patience_s = (
-            timing.grace_s
-            if not held.line.brick_name
-            else timing.adopted_s
-            if held.adopted
-            else timing.sign_in_s
-        )
-        self._deadline = loop_time() + patience_s
-        if held.adopted:
-            self._shared.log.info(
-                "process adopted", key=self.key, pid=held.pid, port=held.line.port, online=online
+        timing = self._resources.timing
+        if line.brick_name or isinstance(handle, Member):
+            self._deadline = loop_time() + (timing.adopted_s if was_running else timing.sign_in_s)
+        else:
+            self._deadline = loop_time() + timing.grace_s
+        if was_running:
+            self._resources.log.info(
+                "process adopted", key=self.key, pid=handle.pid, port=line.port, online=online
             )
-        if online or self._early == held.pid or (self._served and not held.line.brick_name):
+        if online or self._early == handle.pid or (self._served and not line.brick_name):
             self._come_online()
         self._touch()
 
     def signed_in(self, name: str, port: int, pid: int) -> bool:
         """Handle a SIGNIN, and return whether the process is ours and matches its claims."""
+        if pid in self._sharing.by_pid:
+            if self.handle is None or (self.handle.pid, self.handle.line.port) != (pid, port):
+                return False
+            self._come_online()
+            return not self.told or self._fits()
         held = open_verified(
             pid, lambda line: self._is_mine(line) and (line.brick_name, line.port) == (name, port)
         )
         if held is None:
             return False
-        if self.handle is not None and self.handle.pid != pid:
+        is_stray = not self._spawning and members.is_shared(self._resources.places, held[1])
+        if is_stray or (self.handle is not None and self.handle.pid != pid):
             os.close(held[0])
             return False
         if self.handle is None and not self._spawning:
@@ -167,7 +164,9 @@ class Supervisor:
             self._online_since = 0.0
             self._early = None
             self._signed_out = True
-            self._deadline = loop_time() + self._shared.timing.leave_s
+            self._deadline = loop_time() + self._resources.timing.leave_s
+            if isinstance(self.handle, Member):
+                self.handle.process.signed_out(self.handle)
             self._touch()
         elif (handle := self._unexplained) is not None and self._state() == "waiting":
             self._signed_out = True
@@ -203,6 +202,14 @@ class Supervisor:
         if self.wanted is None:
             return self.handle is None and not self._spawning
         return self._rests or (self.online and self._fits() and not self._stopping)
+
+    def may_load(self, settings: str) -> bool:
+        """Return whether a volfile with these process-wide settings may be sent to its process."""
+        if not isinstance(member := self.handle, Member):
+            return member is not None or self._spawning
+        if member.leaving or (self.told and not self._fit):
+            return False
+        return not member.note.identity or member.note.settings == settings
 
     def status(self) -> ProcessStatus:
         handle, online = self.handle, self.online
@@ -261,7 +268,7 @@ class Supervisor:
             try:
                 await self._next()
             except Exception as error:  # This is a bug, but the process must stay supervised.
-                self._shared.log.error(
+                self._resources.log.error(
                     "internal error while supervising a process, trying again; please report "
                     "this bug",
                     key=self.key,
@@ -271,7 +278,7 @@ class Supervisor:
                 self._last_error = repr(error)
                 await asyncio.sleep(1)
         self._touch()
-        self._shared.done(self.key)
+        self._resources.done(self.key)
 
     async def _next(self) -> None:
         if self.handle is not None:
@@ -319,7 +326,7 @@ class Supervisor:
             await self._stop()
 
     async def _start(self) -> None:
-        async with self._shared.slots:
+        async with self._resources.slots:
             if (launch := self.wanted) is None or self.handle is not None or self.stopped:
                 return
             self._early = None
@@ -328,7 +335,7 @@ class Supervisor:
             self._online_at = None
             self._touch()
             try:
-                held = await self._spawn(launch)
+                await self._launch(launch)
             except Refusal as refusal:
                 self._refusal = refusal
                 self._fail(refusal.cause)
@@ -336,78 +343,45 @@ class Supervisor:
                 self._fail(f"cannot start {launch.program}: {error}")
             else:
                 self._refusal = None
-                self.attach(held, online=False)
             finally:
                 self._spawning = False
                 self._touch()
             handle = self.handle
             await self._until(
                 lambda: self.online or self.handle is not handle or not self._fits(),
-                0 if launch.foreign else self._shared.timing.slot_s,  # A program never signs in.
+                0 if launch.foreign else self._resources.timing.slot_s,  # A program never signs in.
             )
 
-    async def _spawn(self, launch: Launch) -> Spawned:
-        """Spawn in a thread. If this times out, the thread continues and a retry adopts its
-        process.
-        """
-        shared = self._shared
-        loop = asyncio.get_running_loop()
-        future = loop.run_in_executor(
-            shared.executor,
-            spawn,
-            launch,
-            shared.places,
-            self._port,
-            shared.ports_taken(self.key),
-            shared.ports,
-        )
-        try:
-            async with asyncio.timeout(shared.timing.spawn_s):
-                return await asyncio.shield(future)
-        except TimeoutError:
-            future.add_done_callback(_drop)
-            raise TimeoutError(
-                f"starting the process did not finish within {shared.timing.spawn_s:g} s"
-            ) from None
-        except asyncio.CancelledError:
-            future.add_done_callback(_drop)
-            raise
+    async def _launch(self, launch: Launch) -> None:
+        if launch.sharing is not None and launch.sharing.members_max != 1:
+            member, log_offset, online = await self._sharing.join(launch, self._port)
+            self.hold_member(member, log_offset, online=online, was_running=False)
+        else:
+            pids = set(self._sharing.by_pid)
+            held = await self._resources.spawn(launch, self._port, shared_pids=pids)
+            self.attach(held, online=False)
 
     async def _stop(self) -> None:
-        """Stop the process with TERMINATE, then SIGTERM, then SIGKILL, each with a timeout.
-
-        The process is still running on return only if it survived all three.
-        """
+        """Stop the process, or leave it if it is shared. A process may survive even SIGKILL."""
         if (handle := self.handle) is None:
             return
         self._stopping = self._restart_anyway = True
         self._touch()
-        self._shared.log.info(
+        self._resources.log.info(
             "stopping a brick or service process",
             key=self.key,
             pid=handle.pid,
             restart=self.wanted is not None,
         )
         try:
-            timing = self._shared.timing
-            if self.online and handle.line.brick_name and await self._terminate(handle.line):
-                await self._until(lambda: handle.ended, timing.terminate_s)
-            for number, patience_s in (
-                (signal.SIGTERM, timing.term_s),
-                (signal.SIGKILL, timing.kill_s),
-            ):
-                if not handle.ended:
-                    self._shared.log.info(
-                        "sending a signal to a brick or service process",
-                        key=self.key,
-                        pid=handle.pid,
-                        signal=number.name,
-                    )
-                    handle.signal(number)
-                    await self._until(lambda: handle.ended, patience_s)
+            if isinstance(handle, Member):
+                await handle.process.remove(handle)
+            else:
+                ask_first = self.online and bool(handle.line.brick_name)
+                await self._resources.stop(self.key, handle, ask_first=ask_first)
             if not handle.ended:
                 self._last_error = f"pid {handle.pid} survived SIGKILL"
-                self._shared.log.error(
+                self._resources.log.error(
                     "a process survived SIGKILL; check dmesg for a hung disk",
                     key=self.key,
                     pid=handle.pid,
@@ -415,21 +389,6 @@ class Supervisor:
         finally:
             self._stopping = False
             self._touch()
-
-    async def _terminate(self, line: CommandLine) -> bool:
-        try:
-            async with asyncio.timeout(self._shared.timing.terminate_s):
-                await self._shared.terminate(
-                    line.socket, line.brick_name, self._shared.timing.terminate_s
-                )
-        except Exception as error:  # Whatever the callback raises, SIGTERM comes next.
-            self._shared.log.warning(
-                "the request to terminate a brick failed, sending SIGTERM",
-                key=self.key,
-                cause=str(error),
-            )
-            return False
-        return True
 
     # Helpers
 
@@ -454,21 +413,25 @@ class Supervisor:
             if handle.exit_code is None:
                 self._unexplained = handle
         # A stale pid file would make scripts signal whichever process gets that pid next.
-        with contextlib.suppress(OSError):
-            forget_files(handle.line)
+        if isinstance(handle, Handle):
+            with contextlib.suppress(OSError):
+                forget_files(handle.line)
         self._touch()
 
-    def _was_stopped(self, handle: Handle) -> bool:
+    def _was_stopped(self, handle: Running) -> bool:
         """A `once` service is always restarted, because it also ends its own runs with SIGTERM."""
         once = self.wanted is not None and self.wanted.once
         if self._stopping or self._restart_anyway or once:
             return False
+        # A process that fails to start can exit with 2 (ENOENT), which is also SIGINT's number.
+        if self._online_at is None and handle.exit_code == signal.SIGINT:
+            return False
         return stop_cause.was_stopped(handle, self._log_offset, signed_out=self._signed_out)
 
-    def _stay_down(self, handle: Handle) -> None:
+    def _stay_down(self, handle: Running) -> None:
         self.stopped = True
         self._last_error = stop_cause.STOPPED
-        self._shared.log.warning(
+        self._resources.log.warning(
             "a process was stopped by hand and is not restarted; to start it, run `gd2 volume "
             "start VOLUME force`",
             key=self.key,
@@ -481,7 +444,7 @@ class Supervisor:
         self.stopped = False
         self._unexplained = None
 
-    def _died(self, handle: Handle) -> None:
+    def _died(self, handle: Running) -> None:
         """Record an unexpected exit. The log is not read if a working process got SIGKILL."""
         if self._online_at is None:
             self._port = 0  # The port may be the cause.
@@ -503,7 +466,7 @@ class Supervisor:
         self._last_error = cause
         delay_s = self._backoff.failed(now, ran_s)
         if self.wanted is not None:
-            self._shared.log.warning(
+            self._resources.log.warning(
                 "process failed", key=self.key, cause=cause, again_in_s=delay_s, **fields
             )
 
@@ -513,7 +476,9 @@ class Supervisor:
             self._failed_starts = 0
             self._signed_out = self._restart_anyway = False
             self._online_at = loop_time() if self._online_at is None else self._online_at
-            self._shared.log.info(
+            if isinstance(self.handle, Member):
+                self._sharing.came_online(self.handle)
+            self._resources.log.info(
                 "process online", key=self.key, pid=self.handle.pid, port=self.handle.line.port
             )
         self._touch()
@@ -528,16 +493,19 @@ class Supervisor:
         """Return whether a process is running and matches the desired launch."""
         return self._fit and self.handle is not None
 
-    def _is_as_wanted(self, line: CommandLine) -> bool:
-        if self.wanted is None:
-            return False
-        if self._shared.places.inherits(line.pid_file):
-            return self._shared.inherited.is_as(line, self.wanted)
+    def _is_as_wanted(self, handle: Running) -> bool:
+        if isinstance(handle, Member):
+            return handle.process.keeps(handle, self.wanted)
+        line = handle.line
+        if self.wanted is None or (self.wanted.sharing and not line.brick_name):
+            return False  # Such a service was started by a release that did not share it.
+        if self._resources.places.inherits(line.pid_file):
+            return self._resources.inherited.is_as(line, self.wanted)
         return line.is_as(self.wanted)
 
     def _is_mine(self, line: CommandLine) -> bool:
         """Return whether the process is ours. Inherited ones are all attached at startup."""
-        return self._shared.places.owns(line.pid_file) or (
+        return self._resources.places.owns(line.pid_file) or (
             self.handle is not None and self.handle.line.pid_file == line.pid_file
         )
 
@@ -546,25 +514,20 @@ class Supervisor:
         self._wake.set()
         status, shown = self.status(), self._shown
         self._shown = status
-        self._shared.changed(
+        self._resources.changed(
             self.key,
             shown is None
             or (status.online, status.pid, status.port) != (shown.online, shown.pid, shown.port),
         )
 
-    async def _listens(self, handle: Handle) -> bool:
-        loop = asyncio.get_running_loop()
-        found = await loop.run_in_executor(
-            self._shared.executor, procfs.listens, handle.pid, handle.line.port
-        )
+    async def _listens(self, handle: Running) -> bool:
+        if isinstance(handle, Member):
+            found = await handle.process.serves(handle)
+        else:
+            pid, port = handle.pid, handle.line.port
+            found = await self._resources.in_thread(lambda: procfs.listens(pid, port))
         return found and self.handle is handle
 
     async def _until(self, condition: Callable[[], bool], timeout_s: float | None) -> bool:
         """Wait for the condition. Return False on timeout."""
         return await wait_until(condition, self._wake, timeout_s)
-
-
-def _drop(future: asyncio.Future[Spawned]) -> None:
-    """Close the pidfd of an abandoned spawn."""
-    if not future.cancelled() and future.exception() is None:
-        os.close(future.result().pidfd)

@@ -14,7 +14,7 @@ from enum import IntEnum, IntFlag
 import msgspec
 
 from gd2raft.sunrpc import client
-from gd2raft.sunrpc.messages import BrickOpReply, brick_op_args
+from gd2raft.sunrpc.messages import BrickOpReply, attach_args, brick_op_args
 from gd2raft.sunrpc.records import RecordError
 from gd2raft.sunrpc.xdr import Reader, XdrError
 
@@ -28,6 +28,9 @@ class BrickOp(IntEnum):
     STATUS = 4
     XLATOR_DEFRAG = 6
     NODE_BITROT = 11
+    ATTACH = 12
+    SVC_ATTACH = 14
+    SVC_DETACH = 15
 
 
 class StatusOf(IntFlag):
@@ -75,9 +78,12 @@ class BrickOpClient:
 
         `name` is the brick's path (its top xlator) or empty. `values` is the input dict.
         """
+        return await self._send(op, brick_op_args(name, op, values or {}))
+
+    async def _send(self, op: BrickOp, args: bytes) -> BrickOpReply:
         try:
             async with asyncio.timeout(self._timeout_s):
-                return await self._exchange(op, brick_op_args(name, op, values or {}))
+                return await self._exchange(op, args)
         except TimeoutError as error:
             raise BrickOpFailed(
                 self._path, op, f"no answer within {self._timeout_s:g} s"
@@ -86,11 +92,24 @@ class BrickOpClient:
             raise BrickOpFailed(self._path, op, str(error)) from error
 
     async def terminate(self, brick: str) -> BrickOpReply:
-        """Ask a brick to exit.
+        """Ask a process to stop serving a brick. It exits if that was its last brick.
 
         The reply is 0 immediately, even for an unknown brick, so wait for the process itself.
         """
         return await self.call(BrickOp.TERMINATE, brick)
+
+    async def attach_brick(self, volfile_path: str) -> BrickOpReply:
+        """Ask a brick process to serve another brick. The file must be named VOLFILE_ID.vol."""
+        return await self.call(BrickOp.ATTACH, volfile_path)
+
+    async def attach_service(self, volfile_id: str, volfile: str, pid_file: str) -> BrickOpReply:
+        """Ask a self-heal daemon to serve another volume, for which it writes `pid_file`."""
+        op = BrickOp.SVC_ATTACH
+        return await self._send(op, attach_args(volfile_id, op, volfile, {"pidfile": pid_file}))
+
+    async def detach_service(self, volfile_id: str) -> BrickOpReply:
+        """Ask a self-heal daemon to stop serving a volume. The reply is 0 for an unknown one."""
+        return await self.call(BrickOp.SVC_DETACH, volfile_id)
 
     async def status(self, volume: str, brick: str, of: StatusOf) -> BrickOpReply:
         reply = await self.call(

@@ -1,6 +1,6 @@
 """One connection, which reads and writes whole records within size limits and deadlines.
 
-It also tracks which volfile the client holds. It knows nothing about programs or the backend.
+It also tracks which volfiles the client holds. It knows nothing about programs or the backend.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class ConnectionClosedError(Exception):
 
 
 class Watch:
-    """The volfile that a connection last requested, and the versions that it knows about.
+    """A volfile that a connection has requested, and the versions that it knows about.
 
     `answered` is False while the first reply is being built, so that a change during that time is
     still noticed. `given` is the hash of the volfile that was sent. `told` is the hash for which
@@ -60,7 +60,8 @@ class Connection:
         self.log_fields = {"connection": info.id, "peer": peer}
         self.connected_at = connected_at
         self.answering = asyncio.Lock()
-        self.watch: Watch | None = None
+        self.watches: dict[str, Watch] = {}
+        """The volfiles by key. Only a local process that serves several members has several."""
         self.unconfirmed = False  # Notified of a change, and not yet known to have applied it.
         self.of_root: bool | None = None  # None until it has been looked up.
         self._reader = reader

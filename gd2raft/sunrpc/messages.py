@@ -127,3 +127,9 @@ def volume_info_refused(op_errno: int, message: str) -> bytes:
 
 def brick_op_args(name: str, op: int, values: Mapping[str, str | bytes]) -> bytes:
     return bytes(Writer().string(name).i32(op).opaque(encode_dict(values)).opaque(b""))
+
+
+def attach_args(name: str, op: int, volfile: str, values: Mapping[str, str]) -> bytes:
+    """Encode a brick operation whose input is a volfile, so that its dict comes last."""
+    body = volfile.encode("utf-8", "surrogateescape")
+    return bytes(Writer().string(name).i32(op).opaque(body).opaque(encode_dict(values)))

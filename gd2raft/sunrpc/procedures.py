@@ -126,7 +126,7 @@ class Procedures:
                     # After an error reply, a mount would not try another server.
                     connection.abort()
                     return b""
-                if connection.watch is None:
+                if not connection.watches:
                     await self.backend.await_bricks(args.key, connection.info)
             async with asyncio.timeout(self._limits.backend_s):
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
@@ -155,7 +155,9 @@ class Procedures:
         if info.is_local and not self._note_user(connection):  # Only root may receive passwords.
             info = msgspec.structs.replace(info, is_local=False)
         request = GetspecRequest(args.key, args.flags, args.xdata, info)
-        watch = connection.watch = Watch(request)
+        if not info.is_local:
+            connection.watches.clear()
+        watch = connection.watches[args.key] = Watch(request)
         reply = await self.backend.getspec(request)
         watch.answered = True
         if reply is None:

@@ -13,13 +13,21 @@ import functools
 import itertools
 import socket
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 
+import msgspec
 from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.security.buffer_budget import BufferBudget
 from gd2raft.sunrpc.addresses import describe, is_local_address, keep_alive
-from gd2raft.sunrpc.backend import Backend, ClientInfo, Limits, Program
+from gd2raft.sunrpc.backend import (
+    Backend,
+    ClientInfo,
+    GetspecReply,
+    GetspecRequest,
+    Limits,
+    Program,
+)
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError, Watch
 from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash, statedump
@@ -28,6 +36,7 @@ from gd2raft.sunrpc.xdr import XdrError
 from gd2raft.tasks import Tasks, cancel_tasks, loop_time
 
 _REFUSAL_LOG_S = 10.0
+_RECONNECT_S = 1.0
 _FETCH_POLL_S = 0.002
 _CONFIRMING_FETCHES = 2
 """GlusterFS does not acknowledge a volfile, but it holds a lock while it applies one, and it needs
@@ -170,7 +179,7 @@ class SunRpcServer:
         if self._closing:
             connection.abort()
             return
-        if (watch := connection.watch) is not None and watch.given:
+        for watch in (each for each in connection.watches.values() if each.given):
             host, came = connection.info.peer_host, connection.connected_at
             self.recent.closed.note(host, watch.group, time.time())
             if not connection.info.is_local:
@@ -181,41 +190,48 @@ class SunRpcServer:
     async def refresh(self, affected: Callable[[str], bool]) -> int:
         """Notify the connections whose volfile has changed, and return how many were notified.
 
-        `affected` receives the group of a connection's last GETSPEC reply, or its key if there is
-        no reply. Each affected connection costs one `Backend.getspec`. A connection whose volfile
+        `affected` receives the group of each volfile that a connection holds, or its key if there
+        was no reply. Each affected volfile costs one `Backend.getspec`. A connection whose volfile
         no longer exists is not notified.
         """
         gate = asyncio.Semaphore(self._limits.refresh_parallel)
 
-        async def one(connection: Connection, watch: Watch) -> bool:
+        def concerned(connection: Connection) -> list[Watch]:
+            return [w for w in connection.watches.values() if not w.answered or affected(w.group)]
+
+        async def one(connection: Connection, watches: list[Watch]) -> bool:
             async with gate, connection.answering:
-                return connection.watch is watch and await self._tell(connection, watch)
+                current = [w for w in watches if connection.watches.get(w.request.key) is w]
+                return await self._tell(connection, current)
 
-        concerned = [
-            (c, w)
-            for c in self._connections.values()
-            if (w := c.watch) and (not w.answered or affected(w.group))
-        ]
-        return sum(
-            await asyncio.gather(*(one(connection, watch) for connection, watch in concerned))
-        )
+        found = [(c, watches) for c in self._connections.values() if (watches := concerned(c))]
+        return sum(await asyncio.gather(*itertools.starmap(one, found)))
 
-    async def _tell(self, connection: Connection, watch: Watch, *, again: bool = False) -> bool:
-        """Send FETCHSPEC if the volfile has changed, or with `again` even if it has not."""
+    async def _tell(
+        self, connection: Connection, watches: Sequence[Watch], *, again: bool = False
+    ) -> bool:
+        """Send FETCHSPEC if one of the volfiles has changed, or with `again` even if none has.
+
+        The process then fetches all its volfiles.
+        """
         try:
-            async with asyncio.timeout(self._limits.backend_s):
-                reply = await self._procedures.backend.getspec(watch.request)
-            # A mounted client exits if it refetches and is refused (ENOTSUP).
-            if reply is None or reply.op_errno:
-                return False
-            changed = (digest := spec_hash(reply)) not in (watch.given, watch.told)
-            if not changed and not again:
+            due = []
+            for watch in watches:
+                async with asyncio.timeout(self._limits.backend_s):
+                    reply = await self._procedures.backend.getspec(watch.request)
+                # A mounted client exits if it refetches and is refused (ENOTSUP).
+                if reply is not None and not reply.op_errno:
+                    changed = (digest := spec_hash(reply)) not in (watch.given, watch.told)
+                    if changed or again:
+                        due.append((watch, digest, changed))
+            if not due:
                 return False
             connection.call_back(fetchspec)
-            watch.told = digest
-            if changed:
-                connection.unconfirmed = True
-                self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
+            for watch, digest, changed in due:
+                watch.told = digest
+                if changed:
+                    connection.unconfirmed = True
+                    self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
         except ConnectionClosedError as error:
             self._log.warning(
                 "GlusterFS RPC connection closed after an error",
@@ -241,29 +257,25 @@ class SunRpcServer:
         Return the number of processes that have not done so within the timeout.
         """
         notified = [
-            c
-            for c in self._connections.values()
-            if c.unconfirmed and c.watch and c.watch.group == group
+            c for c in self._connections.values() if c.unconfirmed and _watches_of(c, group)
         ]
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
-                await asyncio.gather(*map(self._confirm, notified))
+                await asyncio.gather(*(self._confirm(c, group) for c in notified))
         return sum(c.unconfirmed and not c.gone() for c in notified)
 
-    async def _confirm(self, connection: Connection) -> None:
+    async def _confirm(self, connection: Connection, group: str) -> None:
         for _ in range(_CONFIRMING_FETCHES):
-            await self._await_fetch(connection)
+            await self._await_fetch(connection, group)
             async with connection.answering:
-                watch = connection.watch
-                if connection.gone() or not watch:
+                watches = _watches_of(connection, group)
+                if connection.gone() or not await self._tell(connection, watches, again=True):
                     break
-                if not await self._tell(connection, watch, again=True):
-                    break
-        await self._await_fetch(connection)
+        await self._await_fetch(connection, group)
         connection.unconfirmed = False
 
-    async def _await_fetch(self, connection: Connection) -> None:
-        while connection.watch and connection.watch.told and not connection.gone():  # noqa: ASYNC110
+    async def _await_fetch(self, connection: Connection, group: str) -> None:
+        while any(w.told for w in _watches_of(connection, group)) and not connection.gone():  # noqa: ASYNC110
             await asyncio.sleep(_FETCH_POLL_S)
 
     def request_statedump(self, selects: Callable[[ClientInfo], bool], pid: int) -> int:
@@ -273,7 +285,7 @@ class SunRpcServer:
         """
         asked = 0
         for connection in self._connections.values():
-            if selects(_client(connection)):
+            if any(map(selects, _clients(connection))):
                 with contextlib.suppress(ConnectionClosedError):
                     connection.call_back(functools.partial(statedump, pid))
                     asked += 1
@@ -286,17 +298,63 @@ class SunRpcServer:
     def hang_up(self, concerned: Callable[[str], bool]) -> None:
         """Disconnect the clients that have received a volfile whose key matches."""
         for connection in self._connections.values():
-            if (watch := connection.watch) and watch.answered and concerned(watch.request.key):
+            if any(w.answered and concerned(key) for key, w in connection.watches.items()):
                 connection.abort()
 
     def is_fetching(self, group: str) -> bool:
         """Return whether a client of this group was notified of a change and has not refetched."""
-        watches = (connection.watch for connection in self._connections.values())
-        return any(watch and watch.group == group and watch.told for watch in watches)
+        watches = (w for c in self._connections.values() for w in c.watches.values())
+        return any(watch.group == group and watch.told for watch in watches)
+
+    def request_of(self, keys: Collection[str]) -> GetspecRequest | None:
+        """Return a request of the local process that holds one of these volfiles."""
+        return found[1].request if (found := self._holder_of(keys)) else None
+
+    def watch_attached(self, key: str, reply: GetspecReply, others: Collection[str]) -> None:
+        """Record that the process with the volfiles `others` was handed another one directly."""
+        self.unwatch(key)
+        self._tasks.spawn(self._check_attached(key, reply, others, self._watch(key, reply, others)))
+
+    async def _check_attached(
+        self, key: str, reply: GetspecReply, others: Collection[str], connection: Connection | None
+    ) -> None:
+        """Announce a change that happened during the attach.
+
+        A process that is not connected fetches all its volfiles when it connects. If it was
+        connecting during the attach, it may have left this one out.
+        """
+        if connection is None:
+            await asyncio.sleep(_RECONNECT_S)
+            connection = self._watch(key, reply, others)
+        if connection is not None and (watch := connection.watches.get(key)):
+            async with connection.answering:
+                await self._tell(connection, [watch])
+
+    def _watch(self, key: str, reply: GetspecReply, others: Collection[str]) -> Connection | None:
+        if (found := self._holder_of(others)) is None:
+            return None
+        connection, other = found
+        watch = Watch(msgspec.structs.replace(other.request, key=key))
+        watch.answered, watch.group, watch.given = True, reply.group or key, spec_hash(reply)
+        connection.watches.setdefault(key, watch)
+        return connection
+
+    def _holder_of(self, keys: Collection[str]) -> tuple[Connection, Watch] | None:
+        """Return the oldest match, because `gluster system getspec` can request any volfile too."""
+        for connection in self._connections.values():
+            for key in connection.watches.keys() & keys:
+                if (watch := connection.watches[key]).given:
+                    return connection, watch
+        return None
+
+    def unwatch(self, key: str) -> None:
+        """Forget a volfile that its process no longer serves."""
+        for connection in self._connections.values():
+            connection.watches.pop(key, None)
 
     def clients(self) -> list[ClientInfo]:
-        """Return all open connections, oldest first."""
-        return [_client(connection) for connection in self._connections.values()]
+        """Return all open connections, oldest first, once for each volfile that they hold."""
+        return [client for each in self._connections.values() for client in _clients(each)]
 
     async def close(self) -> None:
         """Drop all connections immediately. GlusterFS processes reconnect automatically.
@@ -309,8 +367,16 @@ class SunRpcServer:
         await cancel_tasks(*self._tasks)
 
 
-def _client(connection: Connection) -> ClientInfo:
-    info, watch = connection.info, connection.watch
+def _watches_of(connection: Connection, group: str) -> list[Watch]:
+    return [watch for watch in connection.watches.values() if watch.group == group]
+
+
+def _clients(connection: Connection) -> list[ClientInfo]:
+    return [_client(connection, watch) for watch in connection.watches.values() or [None]]
+
+
+def _client(connection: Connection, watch: Watch | None) -> ClientInfo:
+    info = connection.info
     return ClientInfo(
         info.id,
         watch.request.key if watch else "",

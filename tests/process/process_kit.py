@@ -182,6 +182,7 @@ class Rig:
         listener.setblocking(False)
         self.server = SunRpcServer(self, log=log)
         self._accepting = asyncio.create_task(self._accept(listener, self.server))
+        self._accepting.add_done_callback(lambda _: listener.close())  # It may never have run.
 
     async def _accept(self, listener: socket.socket, server: SunRpcServer) -> None:
         with listener:

@@ -23,14 +23,16 @@ async def rotate(
 ) -> Answer:
     """Rotate the logs of `bricks` (ids). Return {"log": path, "kept": old log} by brick id."""
     found: Answer = {}
+    by_log: dict[str, Answer] = {}  # The bricks of a shared process have one log.
     for brick in context.bricks(volume):
         if brick.id in arguments["bricks"]:
-            found[brick.id] = await _rotate(context, brick)
+            if (log := context.processes.log_of(brick.path)) not in by_log:
+                by_log[log] = await _rotate(context, brick, log)
+            found[brick.id] = by_log[log]
     return found
 
 
-async def _rotate(context: FeatureContext, brick: model.Brick) -> Answer:
-    log = context.processes.log_of(brick.path)
+async def _rotate(context: FeatureContext, brick: model.Brick, log: str) -> Answer:
     if not log:
         return {"error": "the brick is not running"}
     names = (f"{log}.{second}" for second in itertools.count(int(time.time())))

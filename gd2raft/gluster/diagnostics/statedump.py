@@ -34,10 +34,13 @@ async def dump(
     sections = [str(s) for s in arguments.get("sections", ())]
     directory = volume.options.get(PATH_OPTION) or DIRECTORY
     await asyncio.to_thread(_check, directory)
-    dumped = []
+    dumped: list[dict[str, Any]] = []
     for key in _keys(context, volume, arguments["what"]):
         status = context.processes.status(key)
         if not status.pid:
+            continue
+        if any(each["pid"] == status.pid for each in dumped):  # One dump covers a shared process.
+            dumped.append({"key": key, "pid": status.pid})
             continue
         options = Path(DIRECTORY) / f"glusterdump.{status.pid}.options"
         await asyncio.to_thread(_write, options, sections)

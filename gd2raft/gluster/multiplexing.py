@@ -1,0 +1,68 @@
+"""Decides which bricks may share a process while cluster.brick-multiplex is on.
+
+The rules are glusterd's. Bricks share a process if their volumes have the same options, apart from
+a few that each brick applies for itself, and the shared storage volume is kept apart. In addition,
+a brick leaves its process when an option changes that would also affect the other bricks there.
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+
+from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.process import Sharing
+
+OPTION = "cluster.brick-multiplex"
+LIMIT = "cluster.max-bricks-per-process"
+DEFAULT_LIMIT = 250
+_MAY_DIFFER = (
+    "*auth*",
+    "*event-threads",
+    "diagnostics.brick-log*",
+    "diagnostics.client-log*",
+    "user.*",
+)
+_PER_BRICK = ("option auth.", "option auth-path ", "option event-threads ", "subvolumes ")
+_OPTIONAL_XLATORS = ("type debug/", "type user/")
+
+
+def bricks_per_process(global_options: Mapping[str, str]) -> int:
+    """Return the most bricks that a process may serve, or 0 for any number."""
+    if not truth(global_options.get(OPTION, "off")):
+        return 1
+    limit = global_options.get(LIMIT, "")
+    return int(limit) if limit.isdecimal() else DEFAULT_LIMIT
+
+
+def sharing_of(volume: model.Volume, brick_volfile: str, bricks_max: int) -> Sharing:
+    options = sorted(
+        (name, value)
+        for name, value in volume.options.items()
+        if not any(fnmatchcase(name, pattern) for pattern in _MAY_DIFFER)
+    )
+    return Sharing(
+        group=_digest((is_for_peers_only(volume.name), options)),
+        settings=settings_of(brick_volfile),
+        members_max=bricks_max,
+    )
+
+
+def settings_of(brick_volfile: str) -> str:
+    """Return a digest of the parts of a brick's volfile that concern its whole process.
+
+    A process has one protocol/server xlator, which takes its options (such as TLS and root-squash)
+    from whichever volfile changed last. A further xlator makes the process replace its whole graph.
+    """
+    lines = [line.strip() for line in brick_volfile.splitlines()]
+    server = lines[lines.index("type protocol/server") :]
+    xlators = [line for line in lines if line.startswith(_OPTIONAL_XLATORS)]
+    return _digest((xlators, sorted(line for line in server if not line.startswith(_PER_BRICK))))
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(repr(value).encode()).hexdigest()[:16]
