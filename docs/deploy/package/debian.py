@@ -8,7 +8,7 @@ The package includes all Python dependencies in their locked versions, so it ins
 for several Python versions. /usr/bin/python3 therefore finds matching packages even after a system
 upgrade. Files that are the same for all versions are stored once, in `shared`.
 
-    /usr/lib/gd2raft/bin/{python3,gd2,gd2raft}      /usr/bin has links to the last two
+    /usr/lib/gd2raft/bin/                           python3, and the commands that /usr/bin links to
     /usr/lib/gd2raft/shared/                        gd2raft, and packages for any Python
     /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for Python 3.N
 
@@ -37,7 +37,11 @@ PYTHONS = ((3, 11), (3, 12), (3, 13))
 PARTS = bundle.ROOT / "docs/deploy/package/debian"
 HOME = Path("usr/lib/gd2raft")
 SHARED = HOME / "shared"
-PROGRAMS = {"gd2": "gd2cli.main", "gd2raft": "gd2raft.main"}
+PROGRAMS = {
+    "gd2": "gd2cli.main",
+    "gd2raft": "gd2raft.main",
+    "gd2raft-glusterd": "gd2raft.as_glusterd",
+}
 OWN_FILES = re.compile(r"gd2raft-[^/]*\.data/data/share/gd2raft/root/(.*[^/])")
 MOVES = {
     "usr/local/lib/systemd/system/": "usr/lib/systemd/system/",

@@ -32,6 +32,7 @@ def files() -> dict[str, str]:
     tree = main.command()
     found = {f"man/man1/{name}.1": page for name, page in pages(tree).items()}
     found["man/man8/gd2raft.8"] = daemon_page()
+    found["man/man8/gd2raft-glusterd.8"] = entry_point_page()
     for path, kind in COMPLETIONS.items():
         made = kind(tree, {}, "gd2", COMPLETE_VARIABLE)
         # Avoid source(), which checks the bash version of the build machine.
@@ -115,6 +116,35 @@ def daemon_page() -> str:
         "...]",
         {"DESCRIPTION": paragraphs(description), "KEYS": table(keys), "EXIT STATUS": text(DAEMON_STATUS), "SEE ALSO": text(also)},
     )  # fmt: skip
+
+
+def entry_point_page() -> str:
+    description = (
+        "gd2raft-glusterd starts gd2raft(8) with the command line of glusterd(8), for init scripts "
+        "and containers. It reads glusterd.vol, moves to the background, and returns when the "
+        "daemon serves requests. If /etc/gd2raft/gd2raft.toml exists, the daemon reads it too. "
+        "Otherwise, it keeps its state in the directory gd2raft of glusterd's working directory.\n\n"
+        "glusterd's other options are accepted, and the log lists them as having no effect."
+    )
+    options = [
+        ("-N, --no-daemon", "Stay in the foreground."),
+        ("--debug", "Stay in the foreground and log everything to standard error."),
+        ("-p, --pid-file FILE", "Write the pid to FILE. The default is /run/glusterd.pid."),
+        ("-f, --volfile FILE", "Read FILE in place of /etc/glusterfs/glusterd.vol."),
+        ("-l, --log-file FILE", "Write the daemon's log to FILE."),
+        ("-L, --log-level LEVEL", "Log at the level DEBUG, INFO, WARNING or ERROR."),
+        ("--xlator-option management.OPTION=VALUE", "Override an option of the volfile."),
+    ]
+    sections = {
+        "DESCRIPTION": paragraphs(description),
+        "OPTIONS": table(options),
+        "EXIT STATUS": text(
+            "0 when the daemon is ready, 1 if it cannot start, and 2 for a usage or configuration error."
+        ),
+        "SEE ALSO": text("gd2raft(8), gd2(1)."),
+    }
+    what = "start gd2raft with glusterd's command line"
+    return page("gd2raft-glusterd", 8, what, "gd2raft-glusterd [OPTION...]", sections)
 
 
 def first_sentence(command: click.Command) -> str:

@@ -20,8 +20,8 @@ from gd2raft.gluster.glusterd_files import logs, peer_file, pid_files, volume_fi
 from gd2raft.process.command_line import GLUSTER_RUN
 
 NAME = "glusterd's files"
-SMALL_POOL = 16
-"""Up to this many peers, each has the files of all volumes. Otherwise it has those of its own."""
+SMALL_POOL_PEERS, SMALL_POOL_VOLUMES = 16, 100
+"""In a pool up to this size, each peer has the files of all volumes, and not only of its own."""
 RETRY_S = 60.0
 SETTLE_S = 2.0
 """The longest time for which the answer to a `gluster` command waits for the files."""
@@ -81,7 +81,7 @@ class GlusterdFiles:
                 self._peer_changed(event.key.removeprefix(model.PEERS))
             else:
                 self._all_changed = True
-        self._all_changed |= events is None
+        self._all_changed |= events is None or (self._is_small_pool and not self._is_small_now())
         if self._all_changed or self._changed:
             self._wake()
 
@@ -90,9 +90,16 @@ class GlusterdFiles:
             self._changed.add(name)
 
     def _peer_changed(self, peer_id: str) -> None:
-        """A peer's host name is in the files of its volumes, and a small pool may have grown."""
-        self._all_changed |= self._is_small_pool
+        """Update the files that contain the peer's host name."""
         self._changed.update(name for name, peers in self._peers_of.items() if peer_id in peers)
+
+    def _is_small_now(self) -> bool:
+        reader = self._context.view().reader
+        peers, volumes = model.PEERS, model.VOLUMES
+        return (
+            len(reader.list(peers)) <= SMALL_POOL_PEERS
+            and len(reader.list(volumes)) <= SMALL_POOL_VOLUMES
+        )
 
     def _own_volumes(self) -> set[str]:
         claims = self._context.view().brick_claims(self._context.peer_id)
@@ -147,7 +154,7 @@ class GlusterdFiles:
 
     async def _update_all(self, workdir: Path) -> None:
         view = self._context.view()
-        self._is_small_pool = len(view.reader.list(model.PEERS)) <= SMALL_POOL
+        self._is_small_pool = self._is_small_now()
         self._changed |= (
             {volume.name for volume in view.volumes()}
             if self._is_small_pool

@@ -1,0 +1,80 @@
+"""`bench upstream` counts honestly, and its sandbox keeps a test away from this machine."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from bench.upstream import attempt, run
+from bench.upstream.attempt import Result, Settings, Tap
+
+OK = "ok   1 [  1/  2] <  10> 'first'\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "timed_out", "outcome"),
+    [
+        (f"1..1\n{OK}", False, "passed"),
+        (f"1..2\n{OK}", False, "failed"),
+        (f"1..2\n{OK}", True, "timeout"),
+        (f"1..2\n{OK}not ok   2 [  1/  2] <  11> 'second'\n", True, "failed"),
+        ("", False, "failed"),
+    ],
+)
+def test_only_a_test_that_completes_all_its_checks_passes(
+    text: str, timed_out: bool, outcome: str
+) -> None:
+    assert Tap.parse(text).verdict(timed_out=timed_out)[0] == outcome
+
+
+def results(test: str, *attempts: str) -> list[Result]:
+    return [Result(test, one.split()[0], "gd2raft", one.split()[1]) for one in attempts]
+
+
+def test_a_rerun_is_reported_and_a_fix_is_not_a_rerun() -> None:
+    history = {
+        "flaky": results("flaky", "failed new", "passed new"),
+        "fixed": results("fixed", "failed old", "passed new"),
+        "known": results("known", "failed new"),
+        "broken": results("broken", "passed old", "timeout new"),
+    }
+    known = {"known": "why"}
+    summary = run.summarize([*history, "missing"], history, known)
+    assert (summary.passed, summary.passed_on_rerun) == (["flaky", "fixed"], ["flaky"])
+    assert (summary.unexpected_failures, summary.not_run) == (["broken"], ["missing"])
+    settings = Settings(Path(), Path(), "gd2raft", "new", 1, 1)
+    assert [test for test in history if run.is_due(history[test], settings, 1, known)] == ["broken"]
+
+
+def test_every_known_failure_is_in_the_published_list() -> None:
+    assert set(run.known_failures()) <= set(run.read_list(run.HERE / "tests.txt"))
+
+
+def test_only_tests_inside_the_source_are_run(tmp_path: Path) -> None:
+    (tmp_path / "source").mkdir()
+    (tmp_path / "outside.t").touch()
+    with pytest.raises(ValueError, match="is not a test"):
+        run.find_tests(tmp_path / "source", ["../outside.t"])
+
+
+@pytest.mark.real
+def test_a_test_runs_against_the_entry_point_in_a_disposable_machine(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    source, trace = tmp_path / "source", f"/etc/{tmp_path.name}"
+    files = {
+        "extras/glusterd.vol.in": "option working-directory @GLUSTERD_WORKDIR@\n",
+        "tests/env.rc.in": "",
+        "tests/include.rc": "",
+        "tests/own.t": f'echo 1..1; touch {trace}; glusterd && pidof gd2raft && echo "{OK}"',
+    }
+    for name, text in files.items():
+        (source / name).parent.mkdir(parents=True, exist_ok=True)
+        (source / name).write_text(text)
+    monkeypatch.setattr(run, "TOOLS", {})
+    monkeypatch.setattr(attempt, "POLL_S", 0.05)
+    assert run.main([str(source), "tests", f"--out={tmp_path}/out", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out.splitlines()[-1])["passed"] == ["tests/own.t"]
+    assert not Path(trace).exists()
