@@ -18,6 +18,7 @@ import gd2raft.steps
 from gd2raft import __version__
 from gd2raft.core.amend import amended
 from gd2raft.core.extensions import load_all
+from gd2raft.core.follow_ups import followed
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
 from gd2raft.core.pool import feature_levels
@@ -66,15 +67,20 @@ class Registry:
             *(endpoint for f in features for endpoint in f.routes),
         )
         for feature in features:
-            self._amend(feature)
-
-    def _amend(self, feature: Feature) -> None:
-        for name, amend in feature.amend.items():
-            if name not in self.commands:
-                raise BadExtension(
-                    f"feature {feature.name!r} amends the command {name!r}, which does not exist"
+            for name, amend in feature.amend.items():
+                self.commands[name] = amended(self._extended(feature, name), amend)
+        for feature in features:
+            for name, further in feature.follow_ups.items():
+                self.commands[name] = followed(
+                    self._extended(feature, name), further, self.commands
                 )
-            self.commands[name] = amended(self.commands[name], amend)
+
+    def _extended(self, feature: Feature, name: str) -> Command[Any]:
+        if name not in self.commands:
+            raise BadExtension(
+                f"feature {feature.name!r} amends the command {name!r}, which does not exist"
+            )
+        return self.commands[name]
 
 
 @cache

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from gd2raft.core.amend import Amend
+from gd2raft.core.follow_ups import FollowUps
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
@@ -33,6 +34,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     commands: Sequence[Command[Any]] = ()
     amend: Mapping[str, Amend] = {}
     """Changes to the plans of other commands, by command name."""
+    follow_ups: Mapping[str, FollowUps] = {}
+    """Further commands that run in the transaction of another command, by its name."""
     health: Sequence[HealthCheck] = ()
     pool_file: Sequence[Section] = ()
     """The keys that it adds to the file of `gd2 apply`."""

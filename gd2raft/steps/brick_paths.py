@@ -14,7 +14,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.paths import overlap, within
+from gd2raft.core.volumes import shared_storage
 from gd2raft.mount_table import mount_points
 from gd2raft.steps.step import DiskAway, StepFailed
 
@@ -150,6 +152,8 @@ def _is_near(
 
 def check_no_state(path: str) -> None:
     """Reject a path inside the state directory of any daemon on this machine, even with force."""
+    if path == f"{WORKDIR}/{shared_storage.BRICK_DIRECTORY}":
+        return
     for directory in _upwards(path):
         for files, daemon in STATE_FOLDERS:
             if all(os.path.exists(directory / name) for name in files):

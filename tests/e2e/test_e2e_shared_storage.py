@@ -1,7 +1,8 @@
-"""Only peers may mount gluster_shared_storage."""
+"""Shared storage: the option that creates and mounts it, and that only peers may mount it."""
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -10,9 +11,14 @@ from kit.network import defaults, health_says, mounted
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+from bench.georep.machine import kill
+from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
+from bench.rig.sides import count
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SHARED = "gluster_shared_storage"
+MOUNT_POINT = "/run/gluster/shared_storage"
 
 
 def writes(pool: Pool, machine: Machine, volume: str, source: str | Path) -> bool:
@@ -68,3 +74,79 @@ def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
 
         until(former_peer_is_refused, "the brick refuses the former peer's mount")
         assert (own / "file").read_text() == "text"
+
+
+def switch(site: Site, value: str) -> None:
+    site.gluster("volume", "set", "all", "cluster.enable-shared-storage", value)
+
+
+def mounts(site: Site) -> list[int]:
+    """Return how often each server has the volume mounted."""
+    tables = (Path(f"/proc/{host.pid}/mounts").read_text() for host in site.hosts)
+    return [table.count(f" {MOUNT_POINT} fuse.glusterfs ") for table in tables]
+
+
+def shared_file(site: Site, at: int) -> Path:
+    return site.hosts[at].path(f"{MOUNT_POINT}/file")
+
+
+def test_the_option_creates_mounts_and_deletes_the_volume() -> None:
+    with sites(GD2RAFT, peers=[2], spare=[1]) as (site,):
+        switch(site, "enable")
+        assert mounts(site) == [1, 1, 0]
+        shared_file(site, 0).write_text("text")
+        assert shared_file(site, 1).read_text() == "text"
+        assert "1 x 2 = 2" in site.gluster("volume", "info", SHARED).stdout
+
+        site.probe(2)
+        until(lambda: shared_file(site, 2).read_text() == "text", "a new peer mounts it")
+        site.reboot(1)
+        until(lambda: shared_file(site, 1).read_text() == "text", "it is mounted after a boot")
+        site.until_connected()
+        switch(site, "enable")
+        site.gluster("volume", "reset", "all")
+        assert mounts(site) == [1, 1, 1]
+
+        # Enabling the option again also repairs a mount whose client has died.
+        host = site.hosts[2]
+        kill(host, [p for p, argv in host.processes().items() if argv[-1] == MOUNT_POINT])
+        switch(site, "enable")
+        assert shared_file(site, 2).read_text() == "text"
+
+        switch(site, "disable")
+        assert mounts(site) == [0, 0, 0]
+        assert SHARED not in site.gluster("volume", "list").stdout
+        assert count(site.hosts, "glusterfsd") == 0
+
+        # A failure on one peer leaves the option, and the former bricks, as they were.
+        former = site.hosts[0].path("/var/lib/glusterd/ss_brick/file")
+        site.run("mount", "-o", "remount,bind,ro", "/var/lib/glusterd", at=2)
+        failed = site.gd2("volume", "set", "all", "enable-shared-storage", "enable", check=False)
+        assert failed.returncode and "read-only" in failed.stderr
+        assert "disable" in site.gluster("volume", "get", "all", "enable-shared-storage").stdout
+        assert former.read_text() == "text"
+
+        site.run("mount", "-o", "remount,bind,rw", "/var/lib/glusterd", at=2)
+        switch(site, "enable")
+        assert mounts(site) == [1, 1, 1] and not shared_file(site, 0).exists()
+        assert "1 x 3 = 3" in site.gluster("volume", "info", SHARED).stdout
+
+
+@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="long: GD2_LONG=1 runs it")
+def test_shared_storage_that_glusterd_made_is_taken_over() -> None:
+    with sites(GLUSTERD, peers=[2]) as (site,):
+        switch(site, "enable")
+        fstabs = [host.path("/etc/fstab") for host in site.hosts]
+        until(lambda: all(SHARED in each.read_text() for each in fstabs), "glusterd's hook has run")
+        with shared_file(site, 0).open("w") as stays_open:
+            site.take_over()
+            stays_open.write("text")
+        assert mounts(site) == [1, 1]
+        site.reboot(1)
+        until(lambda: shared_file(site, 1).read_text() == "text", "it is mounted after a boot")
+        site.until_connected()
+
+        switch(site, "disable")
+        assert mounts(site) == [0, 0] and not any(SHARED in each.read_text() for each in fstabs)
+        switch(site, "enable")
+        assert mounts(site) == [1, 1]

@@ -5,6 +5,8 @@ internal password, and only root on a peer receives a volfile that contains the 
 """
 
 NAME = "gluster_shared_storage"
+BRICK_DIRECTORY = "ss_brick"
+"""Its brick on each peer, which is the only brick inside glusterd's working directory."""
 
 
 def is_for_peers_only(volume_name: str) -> bool:
