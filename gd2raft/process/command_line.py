@@ -83,7 +83,9 @@ class Places(msgspec.Struct, frozen=True):
         if isinstance(spec, BrickSpec):
             return f"{self.rundir}/vols/{spec.volume}/{_file_name(spec.brick_path, always_digest=True)}.pid"
         kind, _, of = spec.name.partition("/")
-        return f"{self.rundir}/{kind}/{_file_name(of)}/{_file_name(of)}-{kind}.pid"
+        # Monitors search the process list for glusterd's names, such as bitd.pid and v1-shd.pid.
+        name = _file_name(of) if kind == "gluster" else f"{_file_name(of)}-{kind}"
+        return f"{self.rundir}/{kind}/{_file_name(of)}/{name}.pid"
 
     def log_file(self, spec: BrickSpec | ServiceSpec | ProgramSpec) -> str:
         if isinstance(spec, BrickSpec):

@@ -186,3 +186,10 @@ def test_a_socket_stays_where_earlier_releases_put_it_if_glusterfs_can_listen_th
     rundir = "/" + "r" * (length - len("//0123456789abcdef.socket"))
     path = Places(rundir, "/log", "/run/gd2raft-0123").socket("shd/v")
     assert (path.startswith(rundir), len(path) == length) == (stays, stays)
+
+
+def test_the_pid_file_of_a_peer_wide_service_has_glusterds_name() -> None:
+    bitd = ServiceSpec(
+        name="gluster/bitd", process_name="bitd", host="h", port_of_daemon=1, log_file="bitd.log"
+    )
+    assert PLACES.pid_file(bitd) == "/run/gd2raft/gluster/bitd/bitd.pid"

@@ -37,7 +37,7 @@ class QuotaList:
         self._remote = context.instance(RemoteVolumes)
         self._starting = asyncio.Lock()
         self._mounts = context.mounts
-        self._quotad = context.mounts.rundir / "gluster" / "quotad" / "quotad-gluster.pid"
+        self._quotad = context.mounts.rundir / "gluster" / "quotad" / "quotad.pid"
         self._held: dict[str, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
 
