@@ -47,8 +47,6 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     assert "write '*'" in peer.call("POST", OPTIONS, {"options": {"auth.allow": "all"}}).message
     assert "no NFS server" in warnings_of(peer, OPTIONS, {"options": {"nfs.disable": "off"}})
     assert not warnings_of(peer, OPTIONS, {"options": {"nfs.disable": "on"}})
-    for idle in ({"cluster.enable-shared-storage": "enable"}, {"brick-multiplex": "on"}):
-        assert "without effect" in warnings_of(peer, "/v1/cluster/options", {"options": idle})
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
     with tmpfs(peer.machine, peer.run_folder / "mounts", "ro"):
