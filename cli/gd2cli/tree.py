@@ -120,6 +120,22 @@ TREE = {
         },
         {"expand": "add-brick"},
     ),
+    "snapshot": Branch(
+        "Take, mount, restore and schedule volume snapshots.",
+        {
+            "create": Leaf("snapshot_commands:create", "Take a snapshot of a volume."),
+            "list": Leaf("snapshot_commands:list", "List snapshots."),
+            "info": Leaf("snapshot_commands:info", "Show the details of snapshots."),
+            "status": Leaf("snapshot_commands:status", "Show the bricks and storage of snapshots."),
+            "activate": Leaf("snapshot_commands:activate", "Let clients read a snapshot."),
+            "deactivate": Leaf("snapshot_commands:deactivate", "Stop serving a snapshot."),
+            "clone": Leaf("snapshot_commands:clone", "Create a volume from a snapshot."),
+            "restore": Leaf("snapshot_commands:restore", "Return a volume to a snapshot."),
+            "delete": Leaf("snapshot_commands:delete", "Delete snapshots."),
+            "config": Leaf("snapshot_commands:config", "Show or change limits and settings."),
+            "schedule": Leaf("snapshot_commands:schedule", "Take snapshots regularly."),
+        },
+    ),
     "device": Branch(
         "Manage storage for volumes that are created by size.",
         {

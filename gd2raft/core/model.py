@@ -87,6 +87,7 @@ SPACES = "space/"
 COPIES = "copies/"
 EVENTS = "events/"
 FEATURES = "features/"
+SNAPSHOTS = f"{FEATURES}snapshot/volumes/"
 
 
 def peer_key(peer_id: str) -> str:
@@ -258,6 +259,10 @@ class View:
 
     def volumes(self) -> list[Volume]:
         return self._records(VOLUMES, Volume)
+
+    def snapshot_names(self, volume: str) -> list[str]:
+        """Return the names of a volume's snapshots, which released fields of a volume show."""
+        return [key.rpartition("/")[2] for key, _ in self.reader.list(f"{SNAPSHOTS}{volume}/")]
 
     def brick_claims(self, peer_id: str) -> Mapping[str, BrickClaim]:
         """Return the claims of all bricks on the peer, by path."""

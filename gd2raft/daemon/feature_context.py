@@ -33,10 +33,12 @@ class DaemonFeatureContext:
         mounts: MountPlace,
         state_dir: Path,
         services: Sequence[VolumeService],
+        bind_address: str = "",
     ) -> None:
         self.processes = processes
         self.mounts = mounts
         self.state_dir = state_dir
+        self.bind_address = bind_address
         self.services = services
         self.has_glusterd_socket = False
         self._pool = pool

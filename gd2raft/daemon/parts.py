@@ -225,6 +225,7 @@ class Parts:
             mounts=self.mounts,
             state_dir=config.state,
             services=registry.services,
+            bind_address=config.client_host,
         )
         self.features = FeatureServices(self.context, registry.feature_services, registry.volfiles)
         self.gluster = Reconciler(
@@ -345,7 +346,10 @@ class Parts:
             self.glusterd_files.command_answered,
         )
         self.sunrpc = SunRpcServer(
-            self.gluster.volfiles, log=structlog.get_logger("sunrpc"), programs=[cli]
+            self.gluster.volfiles,
+            log=structlog.get_logger("sunrpc"),
+            programs=[cli],
+            lookups=self.features.lookups,
         )
         self.gluster.server = self.sunrpc
         self.stale = stale_volfiles.StaleVolfiles(

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
 import msgspec
 import structlog
@@ -11,11 +12,24 @@ from gd2raft.core import model
 from gd2raft.core.volumes import volume_services
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process import BrickSpec, ProgramSpec, ServiceSpec
-from gd2raft.sunrpc.backend import GetspecReply
+from gd2raft.sunrpc.backend import GetspecReply, ServedLookup
 
 Spec = BrickSpec | ServiceSpec | ProgramSpec
 
 log = structlog.get_logger("gluster")
+
+
+class Lookup(msgspec.Struct, frozen=True, kw_only=True):
+    """A procedure of GlusterFS's handshake program, through which a service queries its daemon."""
+
+    name: str
+    procedure: int
+    answer: Callable[[FeatureContext, Mapping[str, str]], Mapping[str, str]]
+    """Receives the request's dictionary from a process on this machine, and returns the reply's."""
+    callback: int
+    """The callback procedure that makes the process query again when the answer has changed."""
+    watches: tuple[str, ...] = ()
+    """The key prefixes that `answer` depends on."""
 
 
 class Service(volume_services.VolumeService, frozen=True, kw_only=True):
@@ -33,6 +47,7 @@ class Service(volume_services.VolumeService, frozen=True, kw_only=True):
     """Other key prefixes that `processes` depends on. A service that also runs on peers without
     bricks must list "volumes/" if it depends on volumes.
     """
+    lookups: tuple[Lookup, ...] = ()
 
 
 class Volfiles(msgspec.Struct, frozen=True, kw_only=True):
@@ -60,9 +75,15 @@ class FeatureServices:
         self._volfiles = sorted(volfiles, key=lambda each: -len(each.prefix))
         self._prefixes = tuple(each.prefix for each in volfiles)
         self._specs: dict[str, list[Spec]] = {}
+        lookups = [lookup for service in services for lookup in service.lookups]
+        self.lookups = [
+            ServedLookup(each.name, each.procedure, each.callback, partial(each.answer, context))
+            for each in lookups
+        ]
         self.watches = tuple(
             {prefix for each in services for prefix in each.watches}
             | {prefix for each in volfiles for prefix in each.watches}
+            | {prefix for each in lookups for prefix in each.watches}
         )
 
     def specs(self) -> list[Spec]:

@@ -3,29 +3,12 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import Mapping
 
 from gd2raft.commands import lookup
-from gd2raft.gluster_cli.call import NO_VOLUME, NOT_SUPPORTED, Call, Refusal
+from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 
-NO_SNAPSHOTS: Mapping[int, Values] = {
-    6: {"snapcount": "0"},
-    10: {"snapcount": "0", "snap-driven": "1"},
-    7: {"status.snapcount": "0"},
-}
-"""The responses to `snapshot list`, `info` and `status`, which report that there are none."""
 GEOREP_STATUS = 4
-
-
-async def snapshot(call: Call) -> Values:
-    if (none := NO_SNAPSHOTS.get(call.number("type"))) is None:
-        raise Refusal("snapshots are not supported by gd2raft", NOT_SUPPORTED)
-    if (name := call.values.get("volname", "")) and call.view().volume(name) is None:
-        raise Refusal(f"Volume ({name}) does not exist", NO_VOLUME)
-    if name := call.values.get("snapname", ""):
-        raise Refusal(f"Snapshot ({name}) does not exist")
-    return none
 
 
 async def geo_replication(call: Call) -> Values:

@@ -29,7 +29,7 @@ TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
 NO_CLIENTS = "the brick refused the status request"
 """The error that daemons before 0.5.0 report for a brick without clients."""
-NFS, SNAPD = 0x800, 0x4000
+NFS = 0x800
 CLIENT_KINDS = ("fuse", "gfapi")
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
 
@@ -48,8 +48,6 @@ async def volume_status(call: Call) -> Values:
     if cmd & NFS:
         raise Refusal("NFS servers are not supported by gd2raft", NOT_SUPPORTED)
     service = next((each for each in call.api.services if cmd & each.status_flag), None)
-    if service is None and cmd & SNAPD:
-        raise Refusal(why_no_snapd(volume))
     if service and (why := why_not(service, volume)):
         raise Refusal(why)
     plain = not cmd & (0xFF | ONE_BRICK)
@@ -90,12 +88,6 @@ def why_not(service: VolumeService, volume: model.Volume) -> str:
     if not service.option or truth(volume.options.get(service.option, "off")):
         return ""
     return service.disabled.format(volume=volume.name)
-
-
-def why_no_snapd(volume: model.Volume) -> str:
-    if truth(volume.options.get("features.uss", "off")):
-        return "snapshots are not supported by gd2raft"
-    return f"Volume {volume.name} does not have uss enabled"
 
 
 def numbered(rows: Mapping[int, Values]) -> Values:

@@ -64,7 +64,6 @@ PLACEHOLDERS: dict[int | str, Procedure] = {
     30: Procedure(missing.mount, for_all=True),
     37: Procedure(partial(missing.refused, "copying files to all peers is")),
     38: Procedure(partial(missing.refused, "running commands on all peers is")),
-    39: Procedure(missing.snapshot),
     42: Procedure(partial(missing.refused, "NFS-Ganesha is")),
 }
 """Procedures that only refuse. A feature may replace them."""

@@ -66,7 +66,7 @@ def described(info: VolumeInfo, options: dict[str, str], op_version: int) -> dic
         "transport": "0",
         "volume_id": info.id,
         "rebalance": "0",
-        "snap_count": "0",
+        "snap_count": str(len(info.snap_list)),
     }
     for number, brick in enumerate(bricks, 1):
         found[f"brick{number}"] = f"{brick.host}:{brick.path}"

@@ -338,6 +338,7 @@ def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:
         state=volume.state,
         subvols=subvols,
         metadata=volume.metadata,
+        snap_list=view.snapshot_names(volume.name),
         capacity=volume.capacity,
     )
 

@@ -123,6 +123,18 @@ class Backend(Protocol):
     def event_notify(self, op: int, info: Mapping[str, str]) -> None: ...
 
 
+class ServedLookup(msgspec.Struct, frozen=True):
+    """A handshake procedure that the daemon adds. `answer` maps one dictionary to another.
+
+    A caller receives the procedure `callback` when its last answer is out of date.
+    """
+
+    name: str
+    procedure: int
+    callback: int
+    answer: Callable[[Mapping[str, str]], Mapping[str, str]]
+
+
 class Caller(msgspec.Struct, frozen=True):
     """The caller of a Program. `gone()` returns whether it has stopped waiting."""
 

@@ -22,6 +22,7 @@ from gd2raft.sunrpc import portmap
 from gd2raft.sunrpc.backend import Backend, Caller, GetspecReply, GetspecRequest, Limits
 from gd2raft.sunrpc.backend import Program as OtherProgram
 from gd2raft.sunrpc.connection import Connection, Watch
+from gd2raft.sunrpc.lookups import Lookups
 from gd2raft.sunrpc.oncrpc import (
     AcceptStat,
     Call,
@@ -66,6 +67,7 @@ class Procedures:
     ) -> None:
         self.backend = backend
         self.recent = RecentClients()
+        self.lookups = Lookups(())
         self.withholds: Callable[[str], Awaitable[bool]] | None = None
         self._others = {program.number: program for program in others}
         self._limits = limits
@@ -81,6 +83,8 @@ class Procedures:
             return encode_rpc_mismatch(call.xid)
         if (other := self._others.get(call.program)) is not None:
             return await self._ask_other(connection, call, other)
+        if self.lookups.serves(call):
+            return encode_success(call.xid, self.lookups.answer(connection, call))
         found = _find(call)
         if not isinstance(found, Procedure):
             return encode_error(call.xid, *found)

@@ -27,8 +27,10 @@ from gd2raft.sunrpc.backend import (
     GetspecRequest,
     Limits,
     Program,
+    ServedLookup,
 )
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError, Watch
+from gd2raft.sunrpc.lookups import Lookups
 from gd2raft.sunrpc.oncrpc import CALL, message_type
 from gd2raft.sunrpc.procedures import Procedures, fetchspec, spec_hash, statedump
 from gd2raft.sunrpc.records import RecordError
@@ -59,9 +61,11 @@ class SunRpcServer:
         log: Log,
         is_local: Callable[[str], bool] = is_local_address,
         programs: Sequence[Program] = (),
+        lookups: Sequence[ServedLookup] = (),
     ) -> None:
         self._limits = limits or Limits()
         self._procedures = Procedures(backend, self._limits, log, programs)
+        self._lookups = self._procedures.lookups = Lookups(lookups)
         self.recent = self._procedures.recent
         self._log = log
         self._is_local = is_local
@@ -175,6 +179,7 @@ class SunRpcServer:
 
     async def _forget(self, connection: Connection) -> None:
         del self._connections[connection.info.id]
+        self._lookups.forget(connection)
         self._budget.hold(connection, 0)
         if self._closing:
             connection.abort()
@@ -194,6 +199,7 @@ class SunRpcServer:
         was no reply. Each affected volfile costs one `Backend.getspec`. A connection whose volfile
         no longer exists is not notified.
         """
+        self._lookups.notify()
         gate = asyncio.Semaphore(self._limits.refresh_parallel)
 
         def concerned(connection: Connection) -> list[Watch]:

@@ -189,7 +189,7 @@ def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
         ),
         (40, {"volname": "v1", "barrier": "maybe"}, "Failed to reconfigure barrier."),
         (2, {"hostname": "node9", "flags": "0"}, "node9 is not part of cluster"),
-        (SNAPSHOT, {"type": "1"}, "snapshots are not supported by gd2raft"),
+        (SNAPSHOT, {"type": "4", "snapname": "s9"}, "Snapshot (s9) does not exist"),
         (99, {}, "gd2raft has no procedure 99"),
     ],
 )

@@ -261,6 +261,7 @@ def test_every_route_answers_as_its_description_says(rest: Rest) -> None:
             or endpoint.name
             in (*LAST, *JOBS, *REPAIRS, *QUOTA, *BITROT, *DEVICES, *LATER, *RECOVERY)
             or endpoint.name == "volume-start"
+            or endpoint.name.startswith("snapshot-")  # See test_rest_snapshot.py.
         ):
             continue
         answer = rest.ask(endpoint.method, fill(endpoint.path), BODIES.get(endpoint.name))

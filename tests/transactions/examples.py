@@ -170,6 +170,11 @@ REPLACED = {
     "force": True,
 }
 IN_MAINTENANCE = ("peer-maintenance-enter", {"peer": "node2", "force": True})
+SNAPSHOT_READY = (all_features, CREATED, STARTED)
+SNAPSHOT = ("snapshot-create", {"volname": "v1", "snapname": "s1"})
+S1 = {"snapshot": "s1"}
+ACTIVATING = ("snapshot-config", {"activate-on-create": True})
+SCHEDULED = ("snapshot-schedule", {"volume": "v1", "daily": 7})
 QUOTA = ("quota-enable", {"volume": "v1"})
 DIRECTORY = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
 LIMITED = ("quota-limit", {"volume": "v1", "path": "/d", "size": "10MB", "gfid": DIRECTORY})
@@ -234,6 +239,20 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     ),
     "quota-disable": (Example({"volume": "v1"}, (CREATED, STARTED, QUOTA, LIMITED)),),
     "quota-edit": (Example({"volume": "v1", "soft-timeout": "30s"}, (CREATED, STARTED, QUOTA)),),
+    "snapshot-create": (
+        Example(SNAPSHOT[1], SNAPSHOT_READY),
+        Example(SNAPSHOT[1], (*SNAPSHOT_READY, ACTIVATING)),
+    ),
+    "snapshot-activate": (Example(S1, (*SNAPSHOT_READY, SNAPSHOT)),),
+    "snapshot-deactivate": (Example(S1, (*SNAPSHOT_READY, ACTIVATING, SNAPSHOT)),),
+    "snapshot-delete": (Example(S1, (*SNAPSHOT_READY, ACTIVATING, SNAPSHOT)),),
+    "snapshot-clone": (Example({**S1, "clonename": "v2"}, (*SNAPSHOT_READY, SNAPSHOT)),),
+    "snapshot-restore": (
+        Example(S1, (*SNAPSHOT_READY, SNAPSHOT, ("volume-stop", {"volume": "v1"}))),
+    ),
+    "snapshot-config": (Example(ACTIVATING[1], (all_features,)),),
+    "snapshot-schedule": (Example(SCHEDULED[1], SNAPSHOT_READY),),
+    "snapshot-unschedule": (Example({"volume": "v1"}, (*SNAPSHOT_READY, SCHEDULED)),),
     "quota-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
     "quota-inodes-enable": (
         Example({"volume": "v1"}, (CREATED, STARTED, quota_of_an_old_cluster)),

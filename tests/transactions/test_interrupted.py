@@ -93,9 +93,7 @@ def values(state: KeyValueState) -> dict[str, bytes]:
 
 
 def is_guard(key: str) -> bool:
-    return key in ("volumes", "peers", "quota", "devices") or (
-        key.startswith((model.BRICKS, model.LEFTOVERS, model.SPACES)) and key.count("/") < 2
-    )
+    return model.guard_of(f"{key}/x") == key
 
 
 def check(world: World, before: dict[str, bytes], plan: Plan) -> None:

@@ -328,7 +328,7 @@ def brick_graph(description: Description, subvol: Subvol, brick: BrickDescriptio
     facts: set[str] = {subvol.type, *tls_facts(brick)}
     if brick.type == "arbiter":
         facts.add("arbiter")
-    if is_for_peers_only(description.name):
+    if is_for_peers_only(description.snapshot_of or description.name):
         facts.add("peers-only")
     if len(description.subvols) > 1 or (subvol.type == "distribute" and len(subvol.bricks) > 1):
         facts.add("distributed")

@@ -1,0 +1,158 @@
+"""Examines the bricks before a snapshot is taken, and warns about commands that affect snapshots."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands import lookup
+from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.plan import NotFound
+from gd2raft.core.volumes import heal_sources
+from gd2raft.core.volumes.heal_sources import Found, Marks
+from gd2raft.core.wording import counted, some
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.commands import restore
+from gd2raft.features.snapshot.commands.create import SnapshotCreate, Survey
+from gd2raft.features.snapshot.commands.restore import SnapshotRestore
+from gd2raft.gluster.diagnostics.query import Answer, Query
+
+QUERY_S = 12.0
+IN_FLIGHT_S = 0.2
+"""The time that a write gets to reach all bricks of a disperse set."""
+
+
+async def _online(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
+    return {b.id: context.processes.status(b.path).online for b in context.bricks(volume)}
+
+
+BRICKS_ONLINE = Query("bricks-online", _online)
+
+
+async def prepared(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
+    """Return the request with the suffix of its name and the state of the volume's bricks."""
+    suffix = time.strftime("_GMT-%Y.%m.%d-%H.%M.%S", time.gmtime()) if request.timestamp else ""
+    try:
+        survey = await _survey(context, lookup.volume(context.view(), request.volname))
+    except NotFound:  # The plan refuses the request with the proper message.
+        survey = Survey()
+    return msgspec.structs.replace(request, suffix=suffix, survey=survey)
+
+
+async def _survey(context: FeatureContext, volume: model.Volume) -> Survey:
+    numbers = range(0 if volume.kind == "distribute" else len(volume.subvols))
+    online, sets = await asyncio.gather(
+        _merged(context, volume, BRICKS_ONLINE.name, {}, volume.peer_ids()),
+        asyncio.gather(*(_examine(context, volume, number) for number in numbers)),
+    )
+    down = {b.id for b in volume.bricks() if not online.get(b.id)}
+    return Survey(
+        down=tuple(sorted(down.union(*(lost for lost, _ in sets)))),
+        stale=tuple(sorted(brick for _, stale in sets for brick in stale)),
+    )
+
+
+async def _examine(
+    context: FeatureContext, volume: model.Volume, number: int
+) -> tuple[set[str], set[str]]:
+    """Return the ids of a subvolume's bricks whose disk is lost, and of those that are stale."""
+    subvol = volume.subvols[number]
+    peers = tuple(dict.fromkeys(brick.peer_id for brick in subvol.bricks))
+
+    async def marks(gfids: list[str]) -> Found:
+        found = await _merged(context, volume, "heal-marks", {"set": number, "gfids": gfids}, peers)
+        return msgspec.convert(found, dict[str, Marks])
+
+    first = later = await marks([])
+    if gfids := sorted({gfid for each in first.values() for gfid in each.versions}):
+        await asyncio.sleep(IN_FLIGHT_S)
+        later = await marks(gfids)
+    lost = {brick.id for brick in subvol.bricks if heal_sources.is_lost(brick, later)}
+    return lost, heal_sources.stale_bricks(subvol, first, later)
+
+
+async def _merged(
+    context: FeatureContext,
+    volume: model.Volume,
+    query: str,
+    arguments: dict[str, Any],
+    peers: tuple[str, ...],
+) -> Answer:
+    answers = await context.query_peers(volume, query, arguments, peers=peers, timeout_s=QUERY_S)
+    return {k: v for each in answers.values() if not each.error for k, v in each.value.items()}
+
+
+async def _after_create(context: FeatureContext, request: SnapshotCreate) -> list[str]:
+    view = context.view()
+    if (snapshot := records.find(view, request.snapname + request.suffix)) is None:
+        return []
+    warnings, volume = [], snapshot.volume
+    if missing := [b for b in snapshot.source.bricks() if b.id not in snapshot.copies]:
+        names = some([brick_name(view, brick) for brick in missing])
+        warnings.append(f"the snapshot has all files, but no copy of {names}")
+    count = len(view.snapshot_names(volume))
+    if count > records.soft_limit(view, volume):
+        warnings.append(
+            f"volume {volume} has {counted(count, 'snapshot')}, and no more than "
+            f"{records.hard_limit(view, volume)} can be taken"
+        )
+    return warnings
+
+
+def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
+    """Describe what a restore does besides replacing the files."""
+    volume = lookup.volume(view, snapshot.volume)
+    effects = [
+        f"option {name} changes from {current or 'its default'} to {restored or 'its default'}"
+        for name, current, restored in restore.option_changes(snapshot, volume)
+    ]
+    effects += [
+        f"brick {brick} is not restored and stays stopped; empty it, start the volume, and run "
+        f"`gd2 volume reset-brick {volume.name} {brick} {brick} commit`"
+        for brick in restore.uncopied(view, snapshot, volume)
+    ]
+    if snapshot.quota_limits is None:
+        effects.append(
+            "the quota limits of the snapshot's time apply, but the list is not restored"
+        )
+    return effects
+
+
+async def _before_restore(
+    context: FeatureContext, request: SnapshotRestore, timeout_s: float
+) -> list[str]:
+    try:
+        return restore_effects(context.view(), records.lookup(context.view(), request.snapshot))
+    except NotFound:
+        return []
+
+
+async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list[str]:
+    view = context.view()
+    volume = lookup.volume(view, request.volume)
+    snapshots = records.of_volume(view, volume.name)
+    if not (names := [s.name for s in snapshots if restore.obstacle(view, s, volume)]):
+        return []
+    return [
+        "these snapshots keep the former bricks, so they can be mounted and cloned but no longer "
+        f"restored in place: {some(names, 5)}"
+    ]
+
+
+ENTRIES = (
+    Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
+    Admission(requests=(SnapshotRestore,), wait=_before_restore),
+    Admission(
+        requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),
+        warnings=_after_change_of_bricks,
+    ),
+)

@@ -1,0 +1,125 @@
+"""Runs the brick processes of activated snapshots on this peer, and reports on them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.devices.copies import backends
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.commands.common import FOLLOW, FollowSnapshot
+from gd2raft.features.snapshot.records import Snapshot
+from gd2raft.features.snapshot.volfiles import served
+from gd2raft.gluster.brick_status import brick_facts
+from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.services import Service
+from gd2raft.process import BrickSpec
+from gd2raft.rest.backend import BrickFacts
+from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
+
+
+class _Activated:
+    """Caches the activated snapshots with a brick here, which every change of a volume needs."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._guard: object = None
+        self._snapshots: list[Snapshot] = []
+
+    def snapshots(self) -> list[Snapshot]:
+        view, here = self._context.view(), self._context.peer_id
+        if (guard := view.reader.get(records.PREFIX.rstrip("/"))) is not self._guard:
+            every = records.all_snapshots(view)
+            self._snapshots = [s for s in every if s.active and here in s.source.peer_ids()]
+            self._guard = guard
+        return self._snapshots
+
+
+def _specs(context: FeatureContext) -> Iterator[BrickSpec]:
+    for snapshot in context.instance(_Activated).snapshots():
+        found = served(context.view(), snapshot)
+        for brick in context.bricks(found.volume):
+            if brick.id in snapshot.copies:
+                volfile_id, *before = found.brick_ids(context, brick)
+                yield BrickSpec(
+                    volume=found.volume.name,
+                    brick_path=brick.path,
+                    volfile_id=volfile_id,
+                    volfile_ids_before=tuple(before),
+                    host=context.mounts.host,
+                    port_of_daemon=context.mounts.port,
+                    bind_address=context.bind_address,
+                    peer_id=context.peer_id,
+                )
+
+
+SERVICE = Service(
+    "Snapshot Brick", "snaps/{volume}", processes=_specs, watches=(records.SNAPSHOTS,)
+)
+
+
+async def _follow(context: StepContext, arguments: FollowSnapshot) -> Facts:
+    processes = context.features.processes
+    await context.features.update_processes()
+    processes.resume(arguments.paths.__contains__)
+    processes.retry(arguments.paths)
+    if problems := await processes.settled(arguments.paths, FOLLOW.timeout_s - 5):
+        raise StepFailed(
+            "; ".join(map(str, problems[:5])),
+            hint=f"the daemon keeps trying; `gd2 snapshot status {arguments.snapshot}` shows "
+            "which bricks are running",
+        )
+    return {}
+
+
+STEP = StepCode(FOLLOW, _follow)
+
+
+class Named(msgspec.Struct, frozen=True):
+    snapshot: str
+
+
+class BrickReport(msgspec.Struct, frozen=True):
+    """The process of a snapshot's brick, and the space of its copy. `size` is in bytes."""
+
+    facts: BrickFacts = BrickFacts()
+    device: str = ""
+    group: str = ""
+    size: int = 0
+    data_percent: float | None = None
+
+
+async def _report(context: FeatureContext, volume: model.Volume, named: Named) -> Answer:
+    """Return a BrickReport for each copy on this peer, by brick id."""
+    view = context.view()
+    if (snapshot := records.find(view, named.snapshot)) is None:
+        raise QueryFailed(f"this peer does not know snapshot {named.snapshot}; try again")
+    facts: dict[str, BrickFacts] = {}
+    if snapshot.active:
+        facts |= await brick_facts(
+            served(view, snapshot).volume, context.peer_id, context.processes
+        )
+    own = {
+        b: c for b, c in records.copies_of(view, snapshot).items() if c.peer_id == context.peer_id
+    }
+    reports = await asyncio.gather(
+        *(_of_copy(c, facts.get(b, BrickFacts())) for b, c in own.items())
+    )
+    return dict(zip(own, map(msgspec.to_builtins, reports), strict=True))
+
+
+async def _of_copy(copy: DiskCopy, facts: BrickFacts) -> BrickReport:
+    try:
+        usage = await backends.usage(copy)
+    except ProvisionFailed as error:
+        return BrickReport(msgspec.structs.replace(facts, error=str(error)))
+    return BrickReport(facts, usage.device, usage.group, usage.size, usage.data_percent)
+
+
+REPORT = Query("snapshot-bricks", _report, Named)

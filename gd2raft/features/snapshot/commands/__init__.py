@@ -1,0 +1,1 @@
+"""The commands that change snapshots. These modules perform no I/O."""

@@ -1,0 +1,70 @@
+"""snapshot activate and deactivate: start or stop serving a snapshot to clients."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from gd2raft.commands import disk_copies, refusals
+from gd2raft.core import plan
+from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.commands import common
+from gd2raft.features.snapshot.records import Snapshot
+
+
+class SnapshotActivate(Request, frozen=True, kw_only=True):
+    """`force` also works on an activated snapshot, and restarts its bricks that are down."""
+
+    snapshot: str
+    force: bool = False
+
+
+class SnapshotDeactivate(Request, frozen=True, kw_only=True):
+    snapshot: str
+
+
+def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
+    snapshot = records.lookup(view, request.snapshot)
+    if snapshot.active and not request.force:
+        raise refusals.already_so(f"snapshot {snapshot.name} is already activated")
+    copies = list(records.copies_of(view, snapshot).values())
+    mounted = disk_copies.mount(view, _switched(view, snapshot, active=True), copies)
+    return common.followed(mounted, snapshot, copies)
+
+
+def plan_deactivate(view: View, request: SnapshotDeactivate, ids: Ids) -> Plan:
+    snapshot = records.lookup(view, request.snapshot)
+    if not snapshot.active:
+        raise refusals.already_so(f"snapshot {snapshot.name} is already deactivated")
+    copies = list(records.copies_of(view, snapshot).values())
+    stopped = common.followed(_switched(view, snapshot, active=False), snapshot, copies)
+    return disk_copies.unmount(view, stopped, copies)
+
+
+def _switched(view: View, snapshot: Snapshot, *, active: bool) -> Plan:
+    change = plan.put(view, snapshot.key, replace(snapshot, active=active))
+    return replace(common.locked(snapshot), changes=(change,))
+
+
+ACTIVATE = Command(
+    name="snapshot-activate",
+    request=SnapshotActivate,
+    role="operator",
+    scope="pool",
+    plan=plan_activate,
+    route=Route("POST", "/v1/snapshots/{snapshot}/activate", 200, "snapshot"),
+    summary="Start the bricks of a snapshot, so that clients can mount it.",
+    event="SNAPSHOT_ACTIVATED",
+    audited=("snapshot", "force"),
+)
+DEACTIVATE = Command(
+    name="snapshot-deactivate",
+    request=SnapshotDeactivate,
+    role="operator",
+    scope="pool",
+    plan=plan_deactivate,
+    route=Route("POST", "/v1/snapshots/{snapshot}/deactivate", 200, "snapshot"),
+    summary="Stop the bricks of a snapshot. Its data is kept.",
+    event="SNAPSHOT_DEACTIVATED",
+    audited=("snapshot",),
+)

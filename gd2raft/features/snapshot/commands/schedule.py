@@ -1,0 +1,129 @@
+"""snapshot schedule: set or remove the schedule of a volume. scheduler.py carries it out."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from gd2raft.commands import lookup
+from gd2raft.core import plan
+from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.records import PERIODS, Schedule
+
+
+class SnapshotSchedule(Request, frozen=True, kw_only=True):
+    """Each period has the number of snapshots to keep, or 0 to take none in that period.
+
+    `at` is the time of day as HH:MM in UTC. Hourly snapshots use its minute. A field that is left
+    out keeps its value.
+    """
+
+    volume: str
+    hourly: int | None = None
+    daily: int | None = None
+    weekly: int | None = None
+    monthly: int | None = None
+    at: str = ""
+
+
+class SnapshotUnschedule(Request, frozen=True, kw_only=True):
+    volume: str
+
+
+def plan_schedule(view: View, request: SnapshotSchedule, ids: Ids) -> Plan:
+    feature_levels.require(view, "snapshots", "some peers run a daemon without volume snapshots")
+    name = lookup.volume(view, request.volume).name
+    old = records.schedule_of(view, name) or Schedule(volume=name, keep={})
+    given: dict[str, int] = {
+        p: count for p in PERIODS if (count := getattr(request, p)) is not None
+    }
+    keep: dict[str, int] = {p: count for p, count in {**old.keep, **given}.items() if count}
+    _check_counts(view, name, keep)
+    new = replace(
+        old,
+        keep=keep,
+        offset_s=offset_of(request.at) if request.at else old.offset_s,
+        taken={period: at for period, at in old.taken.items() if period in keep},
+    )
+    return _stored(name, plan.put(view, records.SCHEDULES + name, new))
+
+
+def _check_counts(view: View, volume: str, keep: dict[str, int]) -> None:
+    if not keep or min(keep.values()) < 0:
+        raise Refused(
+            "a schedule must keep a positive number of hourly, daily, weekly or monthly snapshots",
+            hint=f"for example `gd2 snapshot schedule {volume} --daily 7`; to remove the "
+            f"schedule, run `gd2 snapshot schedule {volume} off`",
+            code="bad-schedule",
+        )
+    # A new snapshot is taken before the oldest is deleted.
+    if (total := sum(keep.values())) >= (limit := records.hard_limit(view, volume)):
+        raise Refused(
+            f"the schedule keeps {total} snapshots and needs room for one more, but volume "
+            f"{volume} may have only {limit}",
+            hint="keep fewer snapshots, or raise snap-max-hard-limit with `gd2 snapshot config`",
+            code="bad-schedule",
+        )
+
+
+def offset_of(at: str) -> int:
+    """Convert a time of day to seconds, or raise Refused.
+
+    >>> offset_of("02:30"), time_of(9000)
+    (9000, '02:30')
+    """
+    if not (match := re.fullmatch(r"([01]?[0-9]|2[0-3]):([0-5][0-9])", at)):
+        raise Refused(
+            f"{at[:20]!r} is not a time of day",
+            hint="use HH:MM in UTC, for example 02:30",
+            code="bad-schedule",
+        )
+    return int(match[1]) * 3600 + int(match[2]) * 60
+
+
+def time_of(offset_s: int) -> str:
+    return f"{offset_s // 3600:02}:{offset_s // 60 % 60:02}"
+
+
+def plan_unschedule(view: View, request: SnapshotUnschedule, ids: Ids) -> Plan:
+    name = lookup.volume(view, request.volume).name
+    if records.schedule_of(view, name) is None:
+        raise no_schedule(name)
+    return _stored(name, plan.delete(records.SCHEDULES + name))
+
+
+def no_schedule(volume: str) -> NotFound:
+    return NotFound(
+        f"volume {volume} has no snapshot schedule",
+        hint=f"set one, for example with `gd2 snapshot schedule {volume} --daily 7`",
+        code="schedule-not-found",
+    )
+
+
+def _stored(volume: str, change: plan.Change) -> Plan:
+    return Plan(locks=(f"volume/{volume}",), changes=(change,), result={"volume": volume})
+
+
+PATH = "/v1/volumes/{volume}/snapshot-schedule"
+SET = Command(
+    name="snapshot-schedule",
+    request=SnapshotSchedule,
+    role="admin",
+    plan=plan_schedule,
+    route=Route("POST", PATH, 200, "snapshot-schedule"),
+    summary="Take snapshots of a volume regularly, and delete the expired ones.",
+    event="SNAPSHOT_SCHEDULE_SET",
+    audited=(*PERIODS, "at"),
+)
+REMOVE = Command(
+    name="snapshot-unschedule",
+    request=SnapshotUnschedule,
+    role="admin",
+    plan=plan_unschedule,
+    route=Route("DELETE", PATH, 204, "none"),
+    summary="Remove the snapshot schedule of a volume. Its snapshots are kept.",
+    event="SNAPSHOT_SCHEDULE_REMOVED",
+)

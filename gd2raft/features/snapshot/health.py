@@ -1,0 +1,68 @@
+"""The health findings about snapshots. The core reports on their disks and processes."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.wording import counted, some
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.commands.create import is_complete
+
+MISSED = Code(
+    "SNAPSHOT_MISSED",
+    Severity.WARNING,
+    "A scheduled snapshot failed, or was taken more than 15 minutes late. The finding ends with "
+    "the next snapshot that is taken on time. See [schedules](../operate/snapshots.md#schedules).",
+    "Fix the cause that the finding names. The leader retries a failed run automatically.",
+    "gd2 snapshot schedule {volume}",
+)
+LIMIT = Code(
+    "SNAPSHOT_LIMIT",
+    Severity.WARNING,
+    "A volume has more snapshots than its soft limit. At the hard limit, no more can be taken.",
+    "Delete snapshots that you no longer need, or change the limits with `gd2 snapshot config`.",
+    "gd2 snapshot list {volume}",
+)
+LOST = Code(
+    "SNAPSHOT_LOST",
+    Severity.WARNING,
+    "A snapshot is missing files, because peers that held its bricks were detached by force.",
+    "Take a new snapshot, and delete the damaged one.",
+    "gd2 snapshot list {volume}",
+)
+
+
+def _missed(view: model.View) -> Iterator[Finding]:
+    for schedule in records.all_schedules(view):
+        if schedule.missed:
+            name = schedule.volume
+            what = f"a scheduled snapshot of volume {name} was missed: {schedule.missed}"
+            yield Finding(MISSED.name, what, About.VOLUME, name, "", name, schedule.missed_at)
+
+
+def _near_limit(view: model.View) -> Iterator[Finding]:
+    counts = Counter(key.split("/")[-2] for key, _ in view.reader.list(records.SNAPSHOTS))
+    for name, count in counts.items():
+        if count > records.soft_limit(view, name):
+            limit = records.hard_limit(view, name)
+            what = f"volume {name} has {counted(count, 'snapshot')}, and its limit is {limit}"
+            yield Finding(LIMIT.name, what, About.VOLUME, name, volume=name)
+
+
+def _lost(view: model.View) -> Iterator[Finding]:
+    damaged: dict[str, list[str]] = {}
+    for snapshot in records.all_snapshots(view):
+        bricks = snapshot.source.bricks()
+        gone = {b.id for b in bricks if b.id not in snapshot.copies or not view.peer(b.peer_id)}
+        if gone and not is_complete(snapshot.source, gone, set(snapshot.stale)):
+            damaged.setdefault(snapshot.volume, []).append(snapshot.name)
+    for name, snapshots in damaged.items():
+        what = f"these snapshots of volume {name} have lost too many bricks: {some(snapshots, 5)}"
+        yield Finding(LOST.name, what, About.VOLUME, name, volume=name)
+
+
+CHECKS = (HealthCheck(MISSED, _missed), HealthCheck(LIMIT, _near_limit), HealthCheck(LOST, _lost))

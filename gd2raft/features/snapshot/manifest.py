@@ -1,0 +1,48 @@
+"""Lists what volume snapshots add to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.snapshot import (
+    admission,
+    bricks,
+    gluster_cli,
+    health,
+    pool_file,
+    records,
+    rest,
+    scheduler,
+    snapd,
+    volfiles,
+)
+from gd2raft.features.snapshot.commands import (
+    activation,
+    amendments,
+    clone,
+    config,
+    create,
+    delete,
+    restore,
+    schedule,
+)
+
+FEATURE = Feature(
+    name="snapshot",
+    records=records.KEY_SPACES,
+    commands=(
+        *(create.COMMAND, activation.ACTIVATE, activation.DEACTIVATE, delete.COMMAND),
+        *(clone.COMMAND, restore.COMMAND, config.COMMAND, schedule.SET, schedule.REMOVE),
+    ),
+    amend={"volume-delete": amendments.delete_volume, "peer-remove": amendments.detach_peer},
+    health=health.CHECKS,
+    pool_file=pool_file.SECTIONS,
+    admission=admission.ENTRIES,
+    routes=rest.ROUTES,
+    replies=rest.REPLIES,
+    gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
+    steps=(bricks.STEP,),
+    queries=(admission.BRICKS_ONLINE, bricks.REPORT),
+    services=(bricks.SERVICE, snapd.SERVICE),
+    volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
+    controllers=(scheduler.CONTROLLER, snapd.CONTROLLER),
+)

@@ -1,0 +1,182 @@
+"""The stored snapshots, limits and schedules.
+
+Keys, below features/snapshot/:
+    volumes/VOLUME/NAME    Snapshot. Names are unique in the pool.
+    settings               Settings
+    limits/VOLUME          Limit
+    schedules/VOLUME       Schedule
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal, get_args
+
+from gd2raft.core import model
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.model import Record
+from gd2raft.core.plan import NotFound
+from gd2raft.core.storage import disk_copies
+from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.storage.disk_copies import DiskCopy
+
+PREFIX = f"{model.FEATURES}snapshot/"
+SNAPSHOTS = model.SNAPSHOTS
+SETTINGS = f"{PREFIX}settings"
+LIMITS = f"{PREFIX}limits/"
+SCHEDULES = f"{PREFIX}schedules/"
+
+HARD_LIMIT_MAX = 256
+
+Period = Literal["hourly", "daily", "weekly", "monthly"]
+PERIODS: tuple[Period, ...] = get_args(Period)
+
+
+class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A volume at one instant.
+
+    volume_id: The id of the read-only volume that serves the snapshot.
+    source: The volume's record at that instant, with the bricks and options of that time.
+    created: In epoch seconds.
+    copies: The id of each brick's DiskCopy, by brick id. A brick that was down has none.
+    stale: The ids of copied bricks that were waiting for self-heal.
+    quota_limits: The volume's quota records by the last part of their key, or None if there were
+        too many to keep.
+    periods: For a scheduled snapshot, the periods in which it was the first.
+    """
+
+    id: str
+    name: str
+    volume_id: str
+    source: model.Volume
+    created: float
+    copies: dict[str, str]
+    stale: tuple[str, ...] = ()
+    description: str = ""
+    active: bool = False
+    quota_limits: dict[str, dict[str, Any]] | None = {}
+    periods: tuple[str, ...] = ()
+
+    @property
+    def volume(self) -> str:
+        """The name of the volume of which the snapshot was taken."""
+        return self.source.name
+
+    @property
+    def volume_name(self) -> str:
+        """The name of the volume that serves the snapshot."""
+        return hex_of(self.volume_id)
+
+    @property
+    def key(self) -> str:
+        return f"{SNAPSHOTS}{self.volume}/{self.name}"
+
+
+class Settings(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The settings of the pool. `hard_limit` is the most snapshots that one volume may have."""
+
+    hard_limit: int = HARD_LIMIT_MAX
+    soft_limit_percent: int = 90
+    auto_delete: bool = False
+    activate_on_create: bool = False
+
+
+class Limit(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A volume's own hard limit. The lower of this and the pool's limit applies."""
+
+    hard_limit: int = HARD_LIMIT_MAX
+
+
+class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Takes a snapshot of a volume in every period that `keep` lists. Times are in epoch seconds.
+
+    keep: The number of snapshots to keep, by period.
+    offset_s: How long after midnight UTC a day begins. Hours begin at the same minute.
+    taken: The time of the latest snapshot, by period.
+    missed_at, missed: When a run was first missed, and why. The next punctual run clears both.
+    """
+
+    volume: str
+    keep: dict[str, int]
+    offset_s: int = 0
+    taken: dict[str, float] = {}
+    missed_at: float = 0.0
+    missed: str = ""
+
+
+KEY_SPACES = (
+    KeySpace(SNAPSHOTS, Snapshot),
+    KeySpace(SETTINGS, Settings),
+    KeySpace(LIMITS, Limit),
+    KeySpace(SCHEDULES, Schedule),
+)
+
+
+def of_volume(view: model.View, volume: str) -> list[Snapshot]:
+    """Return the snapshots of a volume, oldest first."""
+    return _oldest_first(view, f"{SNAPSHOTS}{volume}/")
+
+
+def all_snapshots(view: model.View) -> list[Snapshot]:
+    """Return the snapshots of all volumes, oldest first."""
+    return _oldest_first(view, SNAPSHOTS)
+
+
+def _oldest_first(view: model.View, prefix: str) -> list[Snapshot]:
+    return sorted(
+        model.read_all(view.reader, prefix, Snapshot), key=lambda each: (each.created, each.name)
+    )
+
+
+def find(view: model.View, name: str) -> Snapshot | None:
+    for key, item in view.reader.list(SNAPSHOTS):
+        if key.rpartition("/")[2] == name:
+            return model.load(key, item.value, Snapshot)
+    return None
+
+
+def lookup(view: model.View, name: str) -> Snapshot:
+    """Return the snapshot with this name or id, or raise NotFound."""
+    found = find(view, name) or next((s for s in all_snapshots(view) if s.id == name), None)
+    if found is None:
+        raise NotFound(
+            f"snapshot {name[:300]} does not exist",
+            hint="`gd2 snapshot list` shows the snapshots",
+            code="snapshot-not-found",
+        )
+    return found
+
+
+def copies_of(view: model.View, snapshot: Snapshot) -> dict[str, DiskCopy]:
+    """Return the snapshot's copies by brick id, except those that left with a detached peer."""
+    return {
+        brick.id: copy
+        for brick in snapshot.source.bricks()
+        if brick.id in snapshot.copies
+        and (copy := disk_copies.find(view, brick.peer_id, snapshot.copies[brick.id]))
+    }
+
+
+def settings(view: model.View) -> Settings:
+    return model.read(view.reader, SETTINGS, Settings) or Settings()
+
+
+def own_limit(view: model.View, volume: str) -> int:
+    return (model.read(view.reader, LIMITS + volume, Limit) or Limit()).hard_limit
+
+
+def hard_limit(view: model.View, volume: str) -> int:
+    """Return the most snapshots that the volume may have."""
+    return min(settings(view).hard_limit, own_limit(view, volume))
+
+
+def soft_limit(view: model.View, volume: str) -> int:
+    """Return the number of snapshots above which there is a warning, or the oldest is deleted."""
+    return hard_limit(view, volume) * settings(view).soft_limit_percent // 100
+
+
+def schedule_of(view: model.View, volume: str) -> Schedule | None:
+    return model.read(view.reader, SCHEDULES + volume, Schedule)
+
+
+def all_schedules(view: model.View) -> list[Schedule]:
+    return model.read_all(view.reader, SCHEDULES, Schedule)

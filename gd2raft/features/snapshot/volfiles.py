@@ -1,0 +1,101 @@
+"""Describes the read-only volume that serves a snapshot, and renders its volfiles.
+
+The volume has the layout and options of the snapshot's time. Its password, certificates and access
+rules are the current ones of the original volume, so that changes to them protect snapshots too.
+
+Volfile ids, in which ID is the name of that volume:
+    snaps/NAME/VOLUME            a mount
+    snaps/NAME/ID/ID             snapd, which serves .snaps
+    snaps/NAME/ID/ID.HOST.PATH   a brick
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+import gd2volgen
+from gd2raft.commands import disk_copies
+from gd2raft.core import model
+from gd2raft.core.security import peer_access, volume_tls
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot.commands.common import options_of
+from gd2raft.features.snapshot.records import Snapshot
+from gd2raft.gluster.services import Volfiles
+from gd2raft.gluster.volgen_input import describer_of
+from gd2volgen import Description
+
+PREFIX = "snaps/"
+OPTIONS_LEFT_OUT = (
+    *("features.quota", "features.inode-quota", "features.quota-deem-statfs"),
+    *("features.uss", "changelog.changelog"),
+)
+"""These options need a service, or only concern writes."""
+
+
+class Served(NamedTuple):
+    """A snapshot and the volume that serves it."""
+
+    snapshot: Snapshot
+    volume: model.Volume
+
+    def describe(self, context: FeatureContext) -> Description:
+        described = describer_of(context).describe(self.volume)
+        return replace(described, snapshot=self.snapshot.name, snapshot_of=self.snapshot.volume)
+
+    def brick_ids(self, context: FeatureContext, brick: model.Brick) -> list[str]:
+        """Return the volfile ids of a local brick, beginning with the current one.
+
+        A running brick cannot switch TLS, so that setting is part of the id, which restarts it.
+        """
+        tls = ".tls" if volume_tls.spoken(self.volume, brick) == "on" else ""
+        above = f"/{PREFIX}{self.snapshot.name}/{self.volume.name}"
+        names = describer_of(context).brick_ids(self.volume.name, brick.path)
+        return [f"{above}/{name}{tls}" for name in names]
+
+
+def served(view: model.View, snapshot: Snapshot) -> Served:
+    source, copies = snapshot.source, records.copies_of(view, snapshot)
+    current = view.volume(snapshot.volume) or source
+    paths = {
+        brick.id: copies[brick.id].path
+        if brick.id in copies
+        else disk_copies.brick_path(snapshot.volume_id, number, brick)
+        for number, brick in enumerate(source.bricks(), 1)
+    }
+    options = options_of(snapshot, current)
+    volume = replace(
+        source.with_bricks(lambda brick: replace(brick, path=paths[brick.id], tls="")),
+        id=snapshot.volume_id,
+        name=snapshot.volume_name,
+        state=model.VolumeState.STARTED if snapshot.active else model.VolumeState.STOPPED,
+        username=current.username,
+        password=current.password,
+        tls=current.tls,
+        running_tls=current.running_tls,
+        options={name: value for name, value in options.items() if name not in OPTIONS_LEFT_OUT},
+    )
+    return Served(snapshot, volume)
+
+
+def render(context: FeatureContext, key: str, is_local: bool) -> str | None:
+    name, _, rest = key.removeprefix(PREFIX).partition("/")
+    snapshot = records.find(context.view(), name)
+    if snapshot is None or not snapshot.active:
+        return None
+    if is_for_peers_only(snapshot.volume) and not is_local:
+        return None
+    found, own = served(context.view(), snapshot), snapshot.volume_name
+    if rest.removesuffix(".tcp") in (snapshot.volume, own, f"{own}/{own}"):
+        return gd2volgen.client_volfile(found.describe(context), is_local)
+    for brick in context.bricks(found.volume) if is_local else ():
+        if f"/{key}" in found.brick_ids(context, brick):
+            seen = found._replace(volume=peer_access.for_brick(context.view(), found.volume, brick))
+            return gd2volgen.brick_volfile(seen.describe(context), brick.index)
+    return None
+
+
+VOLFILES = Volfiles(prefix=PREFIX, render=render, remote=True, watches=(records.SNAPSHOTS,))

@@ -1,0 +1,276 @@
+"""Volume snapshots with real bricks and mounts, on a btrfs file system for each peer."""
+
+from __future__ import annotations
+
+import errno
+import hashlib
+import os
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from kit.machine import run_well
+from kit.peer import Peer
+from kit.pool import NO_SPINNING, Mount, Pool, open_pool
+from kit.waiting import until
+from searches import long_only
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+DISK = "/run/disk"
+
+
+@pytest.fixture(scope="module")
+def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
+    """Three peers in namespaces. Their mounts end with the namespaces."""
+    with open_pool(3, tmp_path_factory.mktemp("p"), "namespaces") as made:
+        for peer in made.peers:
+            image = peer.folder / "disk.img"
+            image.touch()
+            os.truncate(image, 2 << 30)
+            run_well(peer.machine, ["mkfs.btrfs", "-q", image])
+            run_well(peer.machine, ["mkdir", DISK])
+            run_well(peer.machine, ["mount", "-o", "loop", image, DISK])
+        yield made.start().form()
+
+
+def volume(pool: Pool, name: str, peers: tuple[int, ...] = (0, 1, 2), **shape: int) -> Mount:
+    """Create, start and mount a volume whose bricks are in subvolumes of their own."""
+    bricks = []
+    for number, peer in enumerate(pool[each] for each in peers):
+        run_well(peer.machine, ["btrfs", "-q", "subvolume", "create", f"{DISK}/{name}{number}"])
+        bricks.append(f"{peer.address}:{DISK}/{name}{number}/brick")
+    body = {"name": name, "bricks": bricks, "force": True, "options": NO_SPINNING, **shape}
+    pool[0].must("POST", "/v1/volumes", body)
+    pool[0].must("POST", f"/v1/volumes/{name}/start")
+    return pool.mount(name)
+
+
+def fill(root: Path, generation: str) -> dict[str, str]:
+    """Overwrite, add and rename files, and return the checksums of all files."""
+    (root / "d").mkdir(exist_ok=True)
+    for number in range(4):
+        (root / "d" / f"same-{number}").write_bytes(os.urandom(20_000))
+        (root / "new").write_bytes(os.urandom(100))
+        (root / "new").rename(root / f"{generation}-{number}")  # Some of these need link files.
+    return checksums(root)
+
+
+def checksums(root: Path) -> dict[str, str]:
+    files = (path for path in root.rglob("*") if path.is_file())
+    return {str(f.relative_to(root)): hashlib.sha256(f.read_bytes()).hexdigest() for f in files}
+
+
+def read(pool: Pool, source: str, peer: int = 1) -> dict[str, str]:
+    mount = pool.mount(source, peer)
+    try:
+        return checksums(mount.path)
+    finally:
+        mount.detach()
+
+
+def gluster(peer: Peer, *words: str) -> str:
+    ran = peer.gluster(*words)
+    assert ran.code == 0, ran
+    return ran.out
+
+
+def xml(peer: Peer, *words: str) -> ElementTree.Element:
+    return ElementTree.fromstring(gluster(peer, "--xml", "snapshot", *words))
+
+
+def take(peer: Peer, name: str, of: str) -> None:
+    peer.must("POST", "/v1/snapshots", {"snapname": name, "volname": of})
+
+
+def copies_on(peer: Peer) -> list[str]:
+    store = peer.machine.seen(Path(DISK)) / ".gd2-copies"
+    return os.listdir(store) if store.exists() else []
+
+
+def snapshot_mounts(peer: Peer) -> list[str]:
+    table = peer.machine.run(["cat", "/proc/self/mounts"]).stdout
+    return [line.split()[1] for line in table.splitlines() if " /run/gluster/snaps/" in line]
+
+
+def online(peer: Peer, snapshot: str) -> list[bool]:
+    status = peer.get(f"/v1/snapshots/{snapshot}/status")
+    return [each["brick"]["online"] for each in status["snapbrickstatus"]]
+
+
+def power_off(peer: Peer) -> None:
+    """Kill everything on the peer, and remove the mounts that only the daemon would make again."""
+    peer.kill()
+    for pid in peer.machine.gluster_processes():
+        peer.machine.run(["kill", f"-{int(signal.SIGKILL)}", str(pid)])
+    until(lambda: not peer.machine.gluster_processes(), "its processes have exited")
+    for point in snapshot_mounts(peer):
+        run_well(peer.machine, ["umount", "-l", point])
+    run_well(peer.machine, ["rm", "-rf", "/run/gluster/snaps"])
+
+
+def findings(peer: Peer) -> dict[str, str]:
+    return {each["code"]: each["what"] for each in peer.get("/v1/health")["findings"]}
+
+
+def clear(pool: Pool, *volumes: str) -> None:
+    """Delete the volumes with their snapshots, and check that nothing of them is left."""
+    for mount in pool.mounts:
+        mount.detach()
+    pool.mounts.clear()
+    pool[0].gd2_done("snapshot", "delete", "all")
+    for name in volumes:
+        pool.remove(name)
+    for peer in pool.peers:
+        until(lambda: not (copies_on(peer) or snapshot_mounts(peer)), "no copy is left")  # noqa: B023
+        until(lambda: not peer.brick_pids(), "no brick is left")  # noqa: B023
+
+
+def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Pool) -> None:
+    first, second, third = pool.peers
+    live = volume(pool, "rep", replica=3)
+    monday = fill(live.path, "monday")
+    said = gluster(
+        first, "snapshot", "create", "mon", "rep", "no-timestamp", "description", "a <b>"
+    )
+    assert said == "snapshot create: success: Snap mon created successfully\n"
+    tuesday = fill(live.path, "tuesday")
+    gluster(first, "volume", "set", "rep", "features.uss", "enable")
+    later = xml(second, "create", "tue", "rep").findtext("snapCreate/snapshot/name") or ""
+    assert later.startswith("tue_GMT-")
+    assert gluster(third, "snapshot", "list", "rep").split() == ["mon", later]
+    assert first.get("/v1/volumes/rep")["snap-list"] == ["mon", later]
+    assert xml(first, "info", "mon").findtext(".//description") == "a <b>"
+    assert "Snaps Available           : 254" in gluster(first, "snapshot", "info", "volume", "rep")
+    assert (
+        "Snapshot mon already exists"
+        in first.gluster("snapshot", "create", "mon", "rep", "no-timestamp").err
+    )
+
+    assert not snapshot_mounts(first)
+    gluster(first, "snapshot", "activate", "mon")
+    running = [each.text for each in xml(first, "status").iter("brick_running")]
+    assert running == ["Yes"] * 3 + ["No"] * 3
+    old = pool.mount("snaps/mon/rep", 1)
+    assert checksums(old.path) == monday
+    with pytest.raises(OSError) as refusal:
+        (old.path / "d" / "same-0").write_text("changed")
+    assert refusal.value.errno == errno.EROFS
+    old.detach()
+
+    # snapd learns of an activation while it is running.
+    until(lambda: checksums(live.path / ".snaps" / "mon") == monday, ".snaps shows the snapshot")
+    first.gd2_done("snapshot", "activate", later)
+    until(lambda: checksums(live.path / ".snaps" / later) == tuesday, ".snaps shows the second one")
+    assert "Snapshot Daemon on localhost" in gluster(first, "volume", "status", "rep", "snapd")
+    gluster(first, "snapshot", "deactivate", later)
+    assert len(snapshot_mounts(first)) == 1
+
+    assert "needs to be stopped" in first.gluster("snapshot", "restore", "mon").err
+    live.detach()
+    paths = pool.online("rep").keys()
+    first.must("POST", "/v1/volumes/rep/stop")
+    assert first.call("DELETE", "/v1/volumes/rep").status == 424
+    restored = first.gd2_done("snapshot", "restore", "mon")
+    assert "option features.uss changes from enable to its default" in restored.err
+    assert [len(copies_on(peer)) for peer in pool.peers] == [2, 2, 2]
+    first.must("POST", "/v1/volumes/rep/start")
+    assert pool.online("rep").keys() == paths
+    assert read(pool, "rep") == monday
+
+    gluster(second, "snapshot", "clone", "twin", later)
+    first.must("POST", "/v1/volumes/twin/start")
+    twin = pool.mount("twin")
+    assert checksums(twin.path) == tuesday
+    changed = fill(twin.path, "twin")
+
+    # The peer returns from a power cut to serve one snapshot and the clone, and to delete the other.
+    power_off(third)
+    until(lambda: sum(peer["online"] for peer in first.peers()) == 2, "the peer counts as offline")
+    gluster(first, "snapshot", "delete", later)
+    assert (len(copies_on(first)), len(copies_on(third))) == (2, 3)
+    third.start().ready()
+    until(lambda: online(first, "mon") == [True] * 3, "the snapshot is served again")
+    until(lambda: len(copies_on(third)) == 2, "the returning peer has deleted its copy")
+    pool.online("twin")
+    assert read(pool, "snaps/mon/rep", 2) == monday
+    assert read(pool, "twin", 2) == changed
+    clear(pool, "rep", "twin")
+
+
+def test_force_takes_a_snapshot_without_one_arbiter_brick_and_it_can_be_restored(
+    pool: Pool,
+) -> None:
+    first, second, _ = pool.peers
+    live = volume(pool, "arb", replica=3, arbiter=1)
+    fill(live.path, "early")
+    brick, path = f"{second.address}:{DISK}/arb1/brick", f"{DISK}/arb1/brick"
+    second.kill_process(pool.online("arb")[brick], signal.SIGTERM)
+    until(lambda: not pool.brick_status("arb")[1]["online"], "the brick is down")
+    wanted = fill(live.path, "degraded")
+    assert "add `force`" in first.gd2("snapshot", "create", "s", "arb", "no-timestamp").err
+    assert brick in first.gd2_done("snapshot", "create", "s", "arb", "no-timestamp", "force").err
+    first.gd2_done("snapshot", "activate", "s")
+    assert online(first, "s") == [True, False, True]
+    assert read(pool, "snaps/s/arb") == wanted
+
+    first.gd2_done("volume", "start", "arb", "force")
+    fill(live.path, "late")
+    live.detach()
+    first.must("POST", "/v1/volumes/arb/stop")
+    assert first.call("POST", "/v1/snapshots/s/restore").code == "snapshot-incomplete"
+    assert "reset-brick" in first.gd2_done("snapshot", "restore", "s", "force").err
+    first.must("POST", "/v1/volumes/arb/start")
+    assert [each["online"] for each in pool.brick_status("arb")] == [True, False, True]
+    assert read(pool, "arb") == wanted
+
+    run_well(second.machine, ["rm", "-r", path])
+    first.gd2_done("volume", "reset-brick", "arb", brick, brick, "commit")
+
+    def healed() -> bool:
+        found = checksums(second.machine.seen(Path(path)))
+        return {name: s for name, s in found.items() if not name.startswith(".")} == wanted
+
+    until(healed, "self-heal has refilled the brick", 100)
+    clear(pool, "arb")
+
+
+@pytest.mark.parametrize(
+    ("name", "peers", "shape"),
+    [
+        ("spread", (0, 1, 2), {}),
+        ("coded", (0, 1, 2), {"disperse": 3, "disperse-redundancy": 1}),
+        pytest.param("both", (0, 1, 2, 0), {"replica": 2}, marks=long_only),
+    ],
+)
+def test_other_types_of_volume_are_served_and_restored(
+    pool: Pool, name: str, peers: tuple[int, ...], shape: dict[str, int]
+) -> None:
+    live = volume(pool, name, peers, **shape)
+    wanted = fill(live.path, "early")
+    take(pool[0], "s", name)
+    fill(live.path, "late")
+    pool[0].must("POST", "/v1/snapshots/s/activate")
+    assert read(pool, f"snaps/s/{name}") == wanted
+    live.detach()
+    for path in (f"volumes/{name}/stop", "snapshots/s/restore", f"volumes/{name}/start"):
+        pool[0].must("POST", f"/v1/{path}")
+    assert read(pool, name) == wanted
+    clear(pool, name)
+
+
+def test_a_schedule_reports_a_missed_run_and_catches_up(pool: Pool) -> None:
+    first = pool[0]
+    volume(pool, "timed", (0,)).detach()
+    first.must("POST", "/v1/volumes/timed/stop")
+    first.gd2_done("snapshot", "schedule", "timed", "--daily", "2", "--weekly", "1")
+    assert "not started" in until(lambda: findings(first).get("SNAPSHOT_MISSED"), "it is reported")
+    first.must("POST", "/v1/volumes/timed/start")
+    (group,) = until(lambda: first.get("/v1/snapshots"), "the run is repeated", 60)
+    assert group["snaps"][0]["periods"] == ["daily", "weekly"]
+    until(lambda: "SNAPSHOT_MISSED" not in findings(first), "the finding has ended")
+    assert "timed-auto_GMT-" in first.gd2_done("snapshot", "list").out
+    first.gd2_done("snapshot", "schedule", "timed", "off")
+    clear(pool, "timed")
