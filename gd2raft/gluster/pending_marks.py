@@ -13,6 +13,8 @@ from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
 PENDING = struct.pack(">III", 1, 1, 1)
+DIRTY = "trusted.afr.dirty"
+ENTRIES_DIRTY = struct.pack(">III", 0, 0, 1)
 
 
 def mark(brick: str, clients: Iterable[str]) -> None:
@@ -30,6 +32,19 @@ def unmark(brick: str, clients: Iterable[str]) -> None:
         except OSError as error:
             if error.errno != errno.ENODATA:
                 raise
+
+
+def mark_empty(brick: str) -> None:
+    """Mark an empty copy as dirty, so that self-heal never deletes files to match it.
+
+    Raises OSError.
+    """
+    os.setxattr(brick, DIRTY, ENTRIES_DIRTY)
+
+
+def unmark_empty(brick: str) -> None:
+    with contextlib.suppress(OSError):
+        os.removexattr(brick, DIRTY)
 
 
 def index_root(brick: str) -> None:

@@ -13,7 +13,9 @@ import uuid
 import msgspec
 
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
+from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.gluster import pending_marks
 from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
@@ -73,7 +75,22 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
         reset=not arguments.keep and (context.peer_id, arguments.path) in in_use,
         devices=[device.path for device in devices.of_peer(view, context.peer_id)],
     )
-    return await in_thread(_prepare, context, arguments, known)
+    facts = await in_thread(_prepare, context, arguments, known)
+    if arguments.empty and known.joining and _heals_copies(volume):
+        await in_thread(_mark_new_copy, arguments.path)
+    return facts
+
+
+def _heals_copies(volume: model.Volume | None) -> bool:
+    """Return whether the replicate xlator will fill an empty brick that joins the volume."""
+    started = volume is not None and volume.state is model.VolumeState.STARTED
+    return started and volume is not None and volume.kind != "disperse"
+
+
+def _mark_new_copy(path: str) -> None:
+    with explained(path):
+        if not brick_contents.user_entry(path):
+            pending_marks.mark_empty(path)
 
 
 async def undo(context: StepContext, arguments: PrepareBrick) -> Facts:
@@ -182,6 +199,8 @@ def _not_ours(note: Note) -> None:
 
 
 def _unmark(note: Note) -> None:
+    if not brick_contents.user_entry(note.path):
+        pending_marks.unmark_empty(note.path)
     if note.mark:
         os.setxattr(note.path, VOLUME_ID, bytes.fromhex(note.mark))
     else:

@@ -14,24 +14,21 @@ with the others once and clears the mark.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
-import struct
 from pathlib import Path
 
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
+from gd2raft.gluster import pending_marks
 from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
-DIRTY = "trusted.afr.dirty"
 REPLACED = "trusted.replace-brick"
 CLIENT_PID = -12
 """The special client pid for adding or replacing bricks.
 
 AFR rejects REPLACED from any other client (observed with GlusterFS 10.3).
 """
-ENTRIES_DIRTY = struct.pack(">III", 0, 0, 1)
 CONNECT_S = 20.0
 POLL_S = 0.1
 
@@ -45,8 +42,7 @@ async def do(context: StepContext, arguments: MarkPendingHeal) -> Facts:
 
 
 async def undo(context: StepContext, arguments: MarkPendingHeal) -> Facts:
-    with contextlib.suppress(OSError):
-        await in_thread(os.removexattr, arguments.path, DIRTY)
+    await in_thread(pending_marks.unmark_empty, arguments.path)
     return {}
 
 
@@ -89,7 +85,7 @@ def _mark(root: Path, arguments: MarkPendingHeal) -> None:
     try:
         # A dirty root makes AFR merge the directories, which would bring deleted files back.
         if not brick_contents.user_entry(arguments.path):
-            os.setxattr(arguments.path, DIRTY, ENTRIES_DIRTY)
+            pending_marks.mark_empty(arguments.path)
         os.setxattr(root, REPLACED, f"{arguments.volume}-client-{arguments.index}\0".encode())
     except OSError as error:
         raise StepFailed(

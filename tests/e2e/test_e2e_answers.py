@@ -67,7 +67,9 @@ def test_a_copy_is_added_while_self_heal_is_off_and_filled_once_it_is_on(pool: P
     mount = pool.mount("v")
     (mount.path / "file").write_text("data")
     mount.detach()
-    pool[0].gd2_done("volume", "add-brick", "v", "replica", 3, pool[2].brick("v"), "force")
+    added = pool[0].gd2_done("volume", "add-brick", "v", "replica", 3, pool[2].brick("v"), "force")
+    assert "new copies stay empty" in added.err
+    assert any(os.getxattr(pool[2].brick_folder("v"), "trusted.afr.dirty"))
     copy = pool[2].brick_folder("v") / "file"
     assert not copy.exists()
     pool[0].gd2_done("volume", "heal", "v", "enable")

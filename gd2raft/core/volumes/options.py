@@ -216,31 +216,6 @@ def default_of(option: Option, volume_type: VolumeType | None = None, replicas: 
     return option.default if option.value is None else option.value
 
 
-def idle_nfs_options(given: Iterable[str], options: Mapping[str, str]) -> str:
-    """Return a warning if any `given` option is meant for Gluster's own NFS server, or else "".
-
-    `options` holds the volume's options after the change.
-
-    >>> idle_nfs_options(["nfs.disable", "nlm"], {"nfs.disable": "no", "nfs.nlm": "on"})[:34]
-    'nfs.disable, nfs.nlm: stored witho'
-    >>> idle_nfs_options(["nfs.disable"], {"nfs.disable": "on", "nfs.nlm": "on"})
-    ''
-    """
-    full = (name if "." in name else f"nfs.{name}" for name in given)
-    idle = [
-        name
-        for name in full
-        if name.startswith(("nfs.", "performance.nfs.")) and name in options
-        if not (name == "nfs.disable" and truth(options[name]))
-    ]
-    if not idle:
-        return ""
-    return (
-        f"{', '.join(idle)}: stored without effect, "
-        "since gd2raft starts no NFS server; export the volume with NFS-Ganesha (Debian: nfs-ganesha-gluster)"
-    )
-
-
 ADDRESS_FAMILY = "transport.address-family"
 
 

@@ -15,22 +15,24 @@ from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
 from gd2raft.commands.volume_create import VolumeCreate
+from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.webhook_add import URL, WebhookAdd
+from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import ALWAYS_TOLD
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
+from gd2raft.core.volumes.option_effects import awaiting_restart, without_effect
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.core.volumes.options import idle_nfs_options
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.peers.reach import Reach
+from gd2volgen.tables import option_table
 
-SHARED_STORAGE, MULTIPLEX = "cluster.enable-shared-storage", "cluster.brick-multiplex"
 NAMES_MAX = 16
 """The most host names in auth.allow and auth.reject that are resolved."""
 
@@ -103,22 +105,31 @@ async def _after_webhook_add(_: FeatureContext, request: WebhookAdd) -> list[str
 
 
 async def _after_cluster_set(context: FeatureContext, request: ClusterSet) -> list[str]:
-    given = {name if "." in name else f"cluster.{name}" for name in request.options}
-    warnings = []
-    if SHARED_STORAGE in given:
-        warnings.append(
-            f"{SHARED_STORAGE}: stored without effect; create, mount or delete the volume gluster_shared_storage like any other volume"
-        )
-    if MULTIPLEX in given and truth(context.view().global_options().get(MULTIPLEX, "off")):
-        warnings.append(
-            f"{MULTIPLEX}: stored without effect, because every brick runs in its own process"
-        )
-    return warnings
+    view = context.view()
+    warnings = without_effect(option_table(), request.options, view.global_options())
+    pending = awaiting_restart(option_table(), request.options)
+    return warnings + pending if pending and any(map(_is_started, view.volumes())) else warnings
+
+
+def _is_started(volume: model.Volume) -> bool:
+    return volume.state is model.VolumeState.STARTED
+
+
+async def _after_expand(context: FeatureContext, request: VolumeExpand) -> list[str]:
+    volume = context.view().volume(request.volume)
+    if volume is None or not request.replica:
+        return []
+    if truth(volume.options.get("cluster.self-heal-daemon", "on")):
+        return []
+    return [
+        f"the self-heal daemon of volume {volume.name} is disabled, so new copies stay empty until "
+        f"you run: gd2 volume heal {volume.name} enable"
+    ]
 
 
 async def _after_create(context: FeatureContext, request: VolumeCreate) -> list[str]:
     volume = context.view().volume(request.name)
-    return [idle_nfs_options(request.options, volume.options)] if volume else []
+    return without_effect(option_table(), request.options, volume.options) if volume else []
 
 
 async def _after_option_change(
@@ -128,7 +139,8 @@ async def _after_option_change(
         return []
     return [
         removed_acls.still_in_effect(volume),
-        idle_nfs_options(request.options, volume.options),
+        *without_effect(option_table(), request.options, volume.options),
+        *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
         volume_tls.pending(volume),
     ]
 
@@ -143,5 +155,6 @@ ENTRIES = (
     Admission(requests=(WebhookAdd,), warnings=_after_webhook_add),
     Admission(requests=(ClusterSet,), warnings=_after_cluster_set),
     Admission(requests=(VolumeCreate,), warnings=_after_create),
+    Admission(requests=(VolumeExpand,), warnings=_after_expand),
     Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
 )

@@ -1,0 +1,95 @@
+"""Lists the options that are accepted but have no effect, or none yet, and words the warnings.
+
+Existing scripts set these options, so they are not refused. A test checks that every option that
+is not listed here reaches a volfile or is read by the daemon.
+"""
+
+from __future__ import annotations
+
+import fnmatch
+from collections.abc import Iterable, Iterator, Mapping
+
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
+
+NO_EFFECT: Mapping[str, tuple[str, ...]] = {
+    "gd2raft starts no NFS server; export the volume with NFS-Ganesha (Debian: "
+    "nfs-ganesha-gluster)": ("nfs.*", "performance.nfs.*"),
+    "gd2raft does not run the gfproxy daemon; mount the volume without --thin-client": (
+        "config.gfproxyd",
+        "features.failover-hosts",
+        "features.timeout",
+    ),
+    "GlusterFS no longer uses it": (
+        "cluster.data-change-log",
+        "cluster.entry-change-log",
+        "cluster.metadata-change-log",
+        "cluster.self-heal-readdir-size",
+        "cluster.strict-readdir",
+        "cluster.use-compound-fops",
+        "config.memory-accounting",
+    ),
+    "GlusterFS reads it only on macOS": ("storage.xattr-user-namespace-mode",),
+    "it tunes how glusterd copies volumes between peers": ("glusterd.vol_count_per_thread",),
+    "gd2raft does not manage the volume gluster_shared_storage; create, mount or delete it like "
+    "any other volume": ("cluster.enable-shared-storage",),
+    "every brick runs in its own process": (
+        "cluster.brick-graceful-cleanup",
+        "cluster.brick-multiplex",
+        "cluster.max-bricks-per-process",
+    ),
+}
+"""Maps each reason to the patterns of the option names that it applies to."""
+
+GLOBAL_THREADING, LOCALTIME = "config.global-threading", "cluster.localtime-logging"
+AT_BRICK_START = (GLOBAL_THREADING, LOCALTIME)
+"""The options that bricks receive on their command line."""
+
+
+def why_no_effect(name: str) -> str:
+    """Return the reason why the option with this full name has no effect, or "" if it has one."""
+    for reason, patterns in NO_EFFECT.items():
+        if any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns):
+            return reason
+    return ""
+
+
+def without_effect(
+    table: OptionTable, given: Iterable[str], stored: Mapping[str, str]
+) -> list[str]:
+    """Return warnings about the `given` options that have no effect.
+
+    `stored` holds the options after the change. A default value causes no warning, because it
+    asks for nothing.
+    """
+    by_reason: dict[str, list[str]] = {}
+    for option in _known(table, given):
+        value, reason = stored.get(option.name), why_no_effect(option.name)
+        if reason and value is not None and not _is_default(option, value):
+            by_reason.setdefault(reason, []).append(option.name)
+    return [
+        f"{', '.join(names)}: stored without effect, because {reason}"
+        for reason, names in by_reason.items()
+    ]
+
+
+def awaiting_restart(table: OptionTable, given: Iterable[str]) -> list[str]:
+    """Return warnings about the `given` options that running bricks do not apply."""
+    return [
+        f"{option.name}: running bricks apply the change when they next start"
+        for option in _known(table, given)
+        if option.name in AT_BRICK_START
+    ]
+
+
+def _known(table: OptionTable, names: Iterable[str]) -> Iterator[Option]:
+    for name in names:
+        try:
+            yield find(table, name)
+        except OptionRefused:
+            continue  # This is a user.* option.
+
+
+def _is_default(option: Option, value: str) -> bool:
+    default = default_of(option)
+    return value == default or (truth(value) is not None and truth(value) == truth(default))
