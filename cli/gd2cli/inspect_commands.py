@@ -165,6 +165,7 @@ def profile_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
         rows = [
             [f["name"], f["hits"], f["avg-us"], f["min-us"], f["max-us"]] for f in stats["fops"]
         ]
+        rows += [[u["name"], u["hits"], "", "", ""] for u in stats.get("upcalls", ())]
         lines.append(table(["Call", "Number", "Average us", "Min us", "Max us"], rows, paint))
         if stats["blocks"]:
             lines.append(
@@ -218,18 +219,28 @@ def top_lines(brick: dict[str, Any], paint: Paint) -> list[str]:
 
 
 def statedump(session: Session, words: Parsed) -> None:
-    what = [word for word in words.rest if word in DUMPED]
-    sections = [word for word in words.rest if word in SECTIONS]
-    unknown = [word for word in words.rest if word not in (*DUMPED, *SECTIONS)]
+    rest = list(words.rest)
+    body = dumped_client(rest[1:]) if rest[:1] == ["client"] else dumped_processes(rest)
+    answer = session.write("POST", "volumes", words.name(0), "statedump", body=body)
+    session.show(answer, lambda dumps: dumps_text(dumps, session.paint))
+
+
+def dumped_client(rest: list[str]) -> dict[str, Any]:
+    host, _, pid = rest[0].rpartition(":") if len(rest) == 1 else ("", "", "")
+    if not host or not (pid.isascii() and pid.isdigit() and len(pid) < 10):
+        raise WordError("client must be followed by HOST:PID", "for example: client web1:4242")
+    return {"client": {"host": host.strip("[]"), "pid": int(pid)}}
+
+
+def dumped_processes(rest: list[str]) -> dict[str, Any]:
+    what = [word for word in rest if word in DUMPED]
+    sections = [word for word in rest if word in SECTIONS]
+    unknown = [word for word in rest if word not in (*DUMPED, *SECTIONS)]
     if unknown:
         raise WordError(
             f"unexpected word {unknown[0]!r}", "possible: " + ", ".join((*DUMPED, *SECTIONS))
         )
-    body: dict[str, Any] = dict.fromkeys(what or ["bricks"], True)
-    answer = session.write(
-        "POST", "volumes", words.name(0), "statedump", body={**body, "sections": sections}
-    )
-    session.show(answer, lambda dumps: dumps_text(dumps, session.paint))
+    return {**dict.fromkeys(what or ["bricks"], True), "sections": sections}
 
 
 def dumps_text(peers: list[dict[str, Any]], paint: Paint) -> str:
@@ -271,13 +282,15 @@ COMMANDS = {
     ),
     "statedump": Spec(
         Grammar(
-            "VOLUME [shd|quotad] [all|mem|iobuf|callpool|priv|fd|inode|history]...",
+            "VOLUME [shd|quotad] [all|mem|iobuf|callpool|priv|fd|inode|history]... | VOLUME client "
+            "HOST:PID",
             names=("VOLUME",),
             rest="WORD",
         ),
         "Make the bricks of a volume dump their internal state to files.\n\n"
         "Name shd or quotad to dump that service instead of the bricks. Name one or more "
-        "sections to limit what is dumped.",
+        "sections to limit what is dumped. With client, the libgfapi program with that pid on that "
+        "host writes a dump on its own machine.",
         statedump,
     ),
     "barrier": Spec(

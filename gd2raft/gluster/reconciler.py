@@ -21,6 +21,7 @@ from gd2raft.gluster import volume_clients
 from gd2raft.gluster.attacher import Attacher
 from gd2raft.gluster.desired_processes import DesiredProcesses
 from gd2raft.gluster.former_connections import FormerConnections
+from gd2raft.gluster.process_flags import with_flags
 from gd2raft.gluster.rebalance import Rebalances
 from gd2raft.gluster.rebalance_process import key_of as rebalance_key
 from gd2raft.gluster.server_quorum import ServerQuorum
@@ -236,6 +237,8 @@ class Reconciler(Worker):
             own = self._membership.view().peer(self._membership.peer_id)
             if own is not None and own.bricks_suspended:
                 bricks, services = [], []
+            view = self._membership.view()
+            bricks, services = with_flags(view, bricks), with_flags(view, services)
             self._remember(bricks, services)
             # A stale state may lack a volume or show it as stopped, so it must not stop anything.
             await self._processes.follow(

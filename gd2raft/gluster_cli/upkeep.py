@@ -12,8 +12,12 @@ from gd2raft.rest.v1.maintenance import ClearedLocks, RotatedLog
 
 
 async def statedump(call: Call) -> Values:
-    """Dump the state of the bricks or of quotad. `options` is a space-separated list."""
+    """Dump the state of bricks, quotad or a client. `options` is a space-separated list."""
     words = call.values.get("options", "").split()
+    if len(words) == 3 and words[0] == "client" and words[2].isdecimal():
+        client = {"host": words[1], "pid": int(words[2])}
+        await call.change("POST", "/v1/volumes/{volume}/statedump", {"client": client})
+        return {}
     if unknown := [word for word in words if word not in (*SECTIONS, *DUMPED)]:
         raise Refusal(
             f"statedump has no option {unknown[0]}; `gluster volume help` lists the valid options"

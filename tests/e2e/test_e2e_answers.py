@@ -106,12 +106,19 @@ def gfapi_client(peer: Peer, dumps: Path) -> Iterator[int]:
             client.kill()
 
 
-def test_gluster_reports_libgfapi_clients_and_upcalls(pool: Pool, tmp_path: Path) -> None:
+def test_gluster_lists_and_dumps_libgfapi_clients_and_reports_upcalls(
+    pool: Pool, tmp_path: Path
+) -> None:
     pool.made("v", peers=[0], options={"features.cache-invalidation": "on"})
     pool.online("v")
-    with gfapi_client(pool[1], tmp_path):
+    with gfapi_client(pool[1], tmp_path) as pid:
         listed = pool[0].gluster("volume", "status", "v", "client-list").out
         assert re.search(r"^gfapi\S* +1$", listed, re.MULTILINE), listed
+        assert pool[0].gluster("volume", "statedump", "v", "client", f"localhost:{pid}").code == 0
+        until(lambda: list(tmp_path.glob(f"glusterdump.{pid}.dump.*")), "the client has dumped")
+        pool[0].gd2_done("volume", "statedump", "v", "client", f"127.0.0.1:{pid}")
+        absent = pool[0].gd2("volume", "statedump", "v", "client", "192.0.2.99:1")
+        assert "no client of volume v is connected from 192.0.2.99" in absent.err
 
     pool[0].gd2_done("volume", "profile", "v", "start")
     first, second = pool.mount("v").path / "file", pool.mount("v").path / "file"
@@ -154,3 +161,26 @@ def test_gluster_gets_the_refusals_that_glusterd_gives(pool: Pool, tmp_path: Pat
     assert pool[0].gluster("volume", "set", "v", "server.statedump-path", tmp_path).code == 0
     commit = ("volume", "remove-brick", "v", "replica", 2, pool[2].brick("v"), "commit")
     assert "is not decommissioned" in pool[0].gluster(*commit).err
+
+
+def test_options_for_the_command_line_reach_bricks_and_services(pool: Pool) -> None:
+    peer = pool[0]
+
+    def command_lines(program: str) -> list[list[str]]:
+        found = peer.machine.gluster_processes().values()
+        return [argv for argv in found if os.path.basename(argv[0]) == program]
+
+    pool.made("v", replica=3, options={"config.global-threading": "on"})
+    settings = ("cluster.localtime-logging", "enable", "cluster.daemon-log-level", "WARNING")
+    try:
+        assert "when they next start" in peer.gd2_done("volume", "set", "all", *settings).err
+        wanted = {"--localtime-logging", "--log-level=WARNING"}
+        until(lambda: any(map(wanted.issubset, command_lines("glusterfs"))), "the new flags apply")
+        peer.gd2_done("volume", "stop", "v")
+        peer.gd2_done("volume", "start", "v")
+        (brick,) = command_lines("glusterfsd")
+        assert {"--localtime-logging", "--global-threading"} <= set(brick)
+    finally:
+        peer.must("DELETE", "/v1/cluster/options", {"all": True})
+    warned = peer.gluster("volume", "set", "v", "config.gfproxyd", "on").out
+    assert warned.startswith("volume set: success\nWarning: config.gfproxyd: stored without")

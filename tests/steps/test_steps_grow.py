@@ -79,6 +79,10 @@ def test_the_look_ends_in_time(brick: Path) -> None:
     assert look(brick, -1) is None
 
 
+def view_with_self_heal() -> SimpleNamespace:
+    return SimpleNamespace(volume=lambda _: SimpleNamespace(options={}))
+
+
 class Heals:
     """A context whose self-heal does what it is told to:
 
@@ -91,6 +95,7 @@ class Heals:
         self.asked = 0
         self.listed = 0
         self.kept: list[str] = []
+        self.view = view_with_self_heal
 
     def keep_healing(self, volume: str) -> None:
         assert self.asked == self.begins_at
@@ -157,8 +162,9 @@ def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
 ) -> None:
     monkeypatch.setattr(replica_mark, "FILL_REPLICA", SimpleNamespace(timeout_s=0))
     kept: list[str] = []
+    context = SimpleNamespace(keep_healing=kept.append, view=view_with_self_heal)
     with pytest.raises(StepFailed, match="has not started"):
-        run("replica.fill", SimpleNamespace(keep_healing=kept.append), arguments(brick))
+        run("replica.fill", context, arguments(brick))
     assert kept == ["v"]
 
 

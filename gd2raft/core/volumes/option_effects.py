@@ -33,11 +33,7 @@ NO_EFFECT: Mapping[str, tuple[str, ...]] = {
     "it tunes how glusterd copies volumes between peers": ("glusterd.vol_count_per_thread",),
     "gd2raft does not manage the volume gluster_shared_storage; create, mount or delete it like "
     "any other volume": ("cluster.enable-shared-storage",),
-    "every brick runs in its own process": (
-        "cluster.brick-graceful-cleanup",
-        "cluster.brick-multiplex",
-        "cluster.max-bricks-per-process",
-    ),
+    "gd2raft itself decides how a brick is stopped": ("cluster.brick-graceful-cleanup",),
 }
 """Maps each reason to the patterns of the option names that it applies to."""
 

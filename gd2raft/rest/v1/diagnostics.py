@@ -6,7 +6,9 @@ These routes do not change the pool's state.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Annotated, Any
+
+import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
@@ -26,6 +28,8 @@ PROFILES = ("info", "info-incremental", "info-cumulative", "info-clear")
 PROFILE_OPTIONS = tuple(f"{option}{peek}" for option in PROFILES for peek in ("", "-peek"))
 TOPS = ("open", "read", "write", "opendir", "readdir", "read-perf", "write-perf", "clear")
 DUMPED = ("bricks", "shd", "quotad")
+CLIENT_DUMPS = "/var/run/gluster"
+"""Where a libgfapi client writes its statedump, unless its program has chosen another directory."""
 SECTIONS = ("all", "mem", "iobuf", "callpool", "priv", "fd", "inode", "history")
 TOP_MAX, BLOCK_BYTES_MAX, BLOCKS_MAX = 1000, 16 << 20, 100_000
 COUNT = Parameter(
@@ -73,10 +77,18 @@ class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
+class DumpedClient(Request, frozen=True, kw_only=True):
+    """A libgfapi client: the name or address of its machine, and its pid there."""
+
+    host: Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+    pid: Annotated[int, msgspec.Meta(ge=1, le=(1 << 31) - 1)]
+
+
 class StatedumpRequest(Request, frozen=True, kw_only=True):
     """Selects the processes that write a statedump on every peer of the volume.
 
-    `sections` restricts the dump to the listed sections.
+    `sections` restricts the dump to the listed sections. `client` selects a libgfapi client instead,
+    which writes the dump on its own machine.
     """
 
     volume: str
@@ -84,6 +96,7 @@ class StatedumpRequest(Request, frozen=True, kw_only=True):
     shd: bool = False
     quotad: bool = False
     sections: list[str] = []
+    client: DumpedClient | None = None
 
 
 class Dumped(schemas.Shape, frozen=True, kw_only=True):
@@ -245,6 +258,14 @@ async def dump(call: Call) -> Reply:
     request = await call.parsed(StatedumpRequest)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     what = [name for name in DUMPED if getattr(request, name)]
+    if request.client is not None:
+        if what or request.sections:
+            raise Refused(
+                "a client's statedump cannot be combined with other processes or with sections",
+                hint="request them separately",
+                code="bad-request",
+            )
+        return Reply(body=await dump_client(call, volume, request.client))
     if not what:
         raise Refused(
             "no process is selected for the statedump",
@@ -267,6 +288,24 @@ async def dump(call: Call) -> Reply:
             code="no-dump",
         )
     return Reply(body=dumps)
+
+
+async def dump_client(call: Call, volume: model.Volume, client: DumpedClient) -> list[PeerDump]:
+    """Send the request through whichever peer the client fetched its volfile from."""
+    peers = sorted({*call.api.online(), call.api.peer_id})
+    arguments = {"host": client.host, "pid": client.pid}
+    found = await call.api.ask(volume, "client-statedump", arguments, peers=peers, timeout_s=TOP_S)
+    dumps = [Dumped(key=f"client {client.host}", pid=client.pid)]
+    asked = [peer_id for peer_id, answered in found.items() if answered.value.get("asked")]
+    if not asked:
+        cause = found[call.api.peer_id].error
+        raise Refused(
+            "no statedump was requested: "
+            + (cause or f"no client of volume {volume.name} is connected from {client.host}"),
+            hint=f"`gd2 volume status {volume.name} clients` lists the clients' addresses",
+            code="no-dump",
+        )
+    return [PeerDump(peer_id=peer_id, folder=CLIENT_DUMPS, dumps=dumps) for peer_id in asked]
 
 
 def peer_dump(peer_id: str, answered: Answered) -> PeerDump:
