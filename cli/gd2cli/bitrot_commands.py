@@ -112,5 +112,6 @@ COMMANDS = {
         "checks them against their signatures. Use `scrub status` to see the corrupted files "
         "that it has found.",
         bitrot,
+        examples=("gd2 volume bitrot data enable", "gd2 volume bitrot data scrub status"),
     )
 }

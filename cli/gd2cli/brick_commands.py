@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.maintenance_commands import confirm_outage
@@ -11,9 +12,11 @@ from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
 from gd2cli.volume_words import FLAGS, brick_flags, brick_problem
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.waiting import WAIT, check_completed, check_waitable, until_job_ends
+from gd2cli.words import Grammar, Parsed, Word, WordError, flags
 
 if TYPE_CHECKING:
+    from gd2cli.client import Answer
     from gd2cli.session import Session
 
 STYLES = {
@@ -28,11 +31,21 @@ MOVE_OLD = (
     "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
     "rebalance {} start"
 )
-REMOVE_ACTIONS = ("start", "stop", "status", "commit", "force")
-REBALANCE_ACTIONS = ("start", "stop", "status")
+REMOVE_ACTIONS = {
+    "start": "Begin to migrate the bricks' files to the other bricks.",
+    "stop": "Cancel the removal.",
+    "status": "Show the progress of the migration.",
+    "commit": "Remove the bricks after the migration has completed.",
+    "force": "Remove the bricks immediately, without migrating their files.",
+}
+REBALANCE_ACTIONS = {
+    "start": "Begin to move files.",
+    "stop": "Stop moving files.",
+    "status": "Show the progress on each peer.",
+}
 
 
-def action_of(words: Parsed, actions: tuple[str, ...], usage: str) -> str:
+def action_of(words: Parsed, actions: Collection[str], usage: str) -> str:
     """Return the action that the user gave, or raise WordError unless there is exactly one."""
     given = [a for a in actions if words.flag(a)]
     if len(given) != 1:
@@ -85,8 +98,9 @@ def remove_brick(session: Session, words: Parsed) -> None:
         raise WordError("no bricks were specified", "specify each brick to remove as PEER:/path")
     action = action_of(words, REMOVE_ACTIONS, REMOVE_USAGE)
     name, bricks = words.name(0), list(words.rest)
+    check_waitable(words, action in ("start", "status"), "start or status")
     if action == "status":
-        show_remove_status(session, name, bricks)
+        show_job(session, words, removal_of(session, name, bricks))
         return
     body: dict[str, Any] = {"bricks": bricks}
     if words.count("replica") and action != "stop":
@@ -110,18 +124,13 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body=body,
     )
     if action in ("start", "stop"):
-        session.show(
-            answer,
-            lambda job: (
-                f"volume remove-brick {action}: {name}: success\n" + job_text(job, session.paint)
-            ),
-        )
+        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n")
     else:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
 
 
-def show_remove_status(session: Session, name: str, bricks: list[str]) -> None:
-    """Show the status of a removal. As in gluster, the bricks must be those being removed."""
+def removal_of(session: Session, name: str, bricks: list[str]) -> Answer:
+    """Return the job of a removal. As in gluster, the bricks must be those being removed."""
     answer = session.get("volumes", name, "remove-brick")
     known = {path_of(b) for b in answer.data["bricks"]} if isinstance(answer.data, dict) else set()
     wrong = [b for b in bricks if path_of(b) not in known]
@@ -130,7 +139,7 @@ def show_remove_status(session: Session, name: str, bricks: list[str]) -> None:
             f"incorrect brick {wrong[0]} for volume {name}: its removal was not started",
             hint="these bricks are being removed: " + ", ".join(answer.data["bricks"]),
         )
-    session.show(answer, lambda job: job_text(job, session.paint))
+    return answer
 
 
 def path_of(brick: str) -> str:
@@ -144,8 +153,9 @@ def path_of(brick: str) -> str:
 
 def rebalance(session: Session, words: Parsed) -> None:
     action, name = action_of(words, REBALANCE_ACTIONS, REBALANCE_USAGE), words.name(0)
+    check_waitable(words, action != "stop", "start or status")
     if action == "status":
-        session.report("volumes", name, "rebalance", text=job_text)
+        show_job(session, words, session.get("volumes", name, "rebalance"))
         return
     body = {}
     if action == "start":
@@ -158,15 +168,10 @@ def rebalance(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
     hint = (
         f"\ncheck the progress with: gd2 volume rebalance {name} status"
-        if action == "start"
+        if action == "start" and not words.flag("wait")
         else ""
     )
-    session.show(
-        answer,
-        lambda job: (
-            f"volume rebalance {action}: {name}: success\n{job_text(job, session.paint)}{hint}"
-        ),
-    )
+    show_job(session, words, answer, f"volume rebalance {action}: {name}: success\n", hint)
 
 
 def list_jobs(session: Session, words: Parsed) -> None:
@@ -190,8 +195,17 @@ def list_jobs(session: Session, words: Parsed) -> None:
     session.show(session.get("jobs"), render)
 
 
-def show_job(session: Session, words: Parsed) -> None:
-    session.report("jobs", words.name(0), text=job_text)
+def show_by_id(session: Session, words: Parsed) -> None:
+    show_job(session, words, session.get("jobs", words.name(0)))
+
+
+def show_job(session: Session, words: Parsed, job: Answer, head: str = "", tail: str = "") -> None:
+    """Show a job. With --wait, show it once it has ended, and fail unless it has completed."""
+    if words.flag("wait"):
+        job = until_job_ends(session, job.data["id"])
+    session.show(job, lambda data: head + job_text(data, session.paint) + tail)
+    if words.flag("wait"):
+        check_completed(job.data)
 
 
 def status_cell(status: str) -> Cell:
@@ -240,20 +254,33 @@ def clock(seconds: Any) -> str:
     return f"{whole // 3600}:{whole // 60 % 60:02}:{whole % 60:02}"
 
 
-REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force [accept-loss]"
-REBALANCE_USAGE = "VOLUME [fix-layout] start [force] | stop | status"
+REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force [accept-loss] [--wait]"
+REBALANCE_USAGE = "VOLUME [fix-layout] start [force] [--wait] | stop | status [--wait]"
 COMMANDS = {
     "add-brick": Spec(
         Grammar(
             "VOLUME [replica N [arbiter 1]] BRICK... [force] | VOLUME size SIZE [distribute N]",
             names=("VOLUME",),
             words=(
-                Word("size", "text"),
-                Word("distribute", "count"),
-                Word("replica", "count"),
-                Word("arbiter", "count", after="replica", example="replica 3 arbiter 1"),
-                Word("force"),
-                *(Word(flag, flag_only=True) for flag in FLAGS),
+                Word("size", "text", help="The capacity to add, such as 50GiB."),
+                Word(
+                    "distribute",
+                    "count",
+                    help="The number of sets over which the added size is spread.",
+                ),
+                Word("replica", "count", help="The new number of copies of each file."),
+                Word(
+                    "arbiter",
+                    "count",
+                    after="replica",
+                    example="replica 3 arbiter 1",
+                    help="The added bricks are arbiters, which store only metadata.",
+                ),
+                Word(
+                    "force",
+                    help="Skip the checks of the bricks' locations, such as the root partition.",
+                ),
+                *flags(FLAGS, flag_only=True),
             ),
             rest="BRICK",
             rest_check=brick_problem,
@@ -265,15 +292,23 @@ COMMANDS = {
         "With size instead of bricks, new sets are placed automatically on devices (see `gd2 "
         "device`).",
         add_brick,
+        examples=(
+            "gd2 volume add-brick data node4:/bricks/data node5:/bricks/data node6:/bricks/data",
+            "gd2 volume add-brick data size 50GiB",
+        ),
     ),
     "remove-brick": Spec(
         Grammar(
             REMOVE_USAGE,
             names=("VOLUME",),
             words=(
-                Word("replica", "count"),
-                *(Word(a) for a in REMOVE_ACTIONS),
-                Word("accept-loss"),
+                Word("replica", "count", help="The new, lower number of copies of each file."),
+                *flags(REMOVE_ACTIONS),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                ),
+                WAIT,
             ),
             rest="BRICK",
             rest_check=brick_problem,
@@ -286,22 +321,38 @@ COMMANDS = {
         "disappear from the volume. Reducing the replica count requires force and migrates no "
         "data.\n\n" + ACCEPT_LOSS,
         remove_brick,
+        examples=(
+            "gd2 volume remove-brick scratch node4:/bricks/scratch start --wait",
+            "gd2 volume remove-brick scratch node4:/bricks/scratch commit",
+        ),
     ),
     "rebalance": Spec(
         Grammar(
             REBALANCE_USAGE,
             names=("VOLUME",),
-            words=(Word("fix-layout"), *(Word(a) for a in REBALANCE_ACTIONS), Word("force")),
+            words=(
+                Word("fix-layout", help="Let new files use the new bricks, but move no files."),
+                *flags(REBALANCE_ACTIONS),
+                Word("force", help="Move files even to bricks that have less free space."),
+                WAIT,
+            ),
         ),
         "Redistribute files over the bricks of a volume, typically after add-brick.\n\n"
         "With fix-layout, no files are moved, but new files can be stored on the new bricks. "
         "With force, files are moved even to bricks that have less free space.",
         rebalance,
+        examples=("gd2 volume rebalance data start --wait",),
     ),
     "list": Spec(
-        Grammar(""), "List the latest rebalance or remove-brick job of each volume.", list_jobs
+        Grammar(""),
+        "List the latest rebalance or remove-brick job of each volume.",
+        list_jobs,
+        examples=("gd2 job list",),
     ),
     "show": Spec(
-        Grammar("JOB", names=("JOB",)), "Show the progress of a job on each of its peers.", show_job
+        Grammar("JOB [--wait]", names=("JOB",), words=(WAIT,)),
+        "Show the progress of a job on each of its peers.",
+        show_by_id,
+        examples=("gd2 job show 9d0c7e52-6f1b-4a83-b1de-35c0a7f4e9b2 --wait",),
     ),
 }

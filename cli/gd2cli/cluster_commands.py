@@ -239,12 +239,19 @@ COMMANDS = {
         "Print the daemon's OpenAPI document (/openapi.json), which describes every REST route "
         "with its request and response.",
         openapi,
+        examples=("gd2 cluster openapi > openapi.json",),
     ),
     "voters": Spec(
         Grammar(
             "[N|auto] [replace-after SECONDS]",
             optional=("N",),
-            words=(Word("replace-after", "count"),),
+            words=(
+                Word(
+                    "replace-after",
+                    "count",
+                    help="Replace a voter that has been offline for this long.",
+                ),
+            ),
         ),
         "Show the voters (the peers that elect the leader and confirm changes), or set their "
         "number.\n\n"
@@ -252,6 +259,7 @@ COMMANDS = {
         "depends on the size of the pool. With replace-after, a voter that is offline for that "
         "many seconds is replaced by a learner (a non-voting peer).",
         voters,
+        examples=("gd2 cluster voters 5",),
     ),
     "status": Spec(
         Grammar(""),
@@ -259,5 +267,6 @@ COMMANDS = {
         "The result is the view of the peer that receives the request. The command also works "
         "without a quorum.",
         status,
+        examples=("gd2 cluster status",),
     ),
 }

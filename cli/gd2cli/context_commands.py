@@ -32,7 +32,7 @@ POOL_SECRET = (
 def login(session: Session, words: Parsed) -> None:
     name = words.name(0) or "default"
     if name == LOCAL:
-        raise WordError("the context `local` is built in", "choose another name")
+        raise WordError("the context `local` is built in; choose another name")
     contexts.check_name(name)
     settings = _completed(session.settings)
     user, ca = _verified(settings)
@@ -139,7 +139,7 @@ def remove(session: Session, words: Parsed) -> None:
     )
 
 
-NAME = Grammar("NAME", names=("NAME",))
+NAME = Grammar("CONTEXT", names=("CONTEXT",))
 COMMANDS = {
     "login": Spec(
         Grammar("[NAME]", optional=("NAME",)),

@@ -126,27 +126,50 @@ COMMANDS = {
         Grammar(
             "PEER PATH [provisioner lvm|loop] [size SIZE] [tags NAME=VALUE,...]",
             names=("PEER", "PATH"),
-            words=(Word("provisioner", "text"), Word("size", "text"), Word("tags", "text")),
+            words=(
+                Word(
+                    "provisioner",
+                    "text",
+                    help="lvm for a disk (the default), or loop for a directory.",
+                ),
+                Word("size", "text", help="The space that bricks may use in a directory."),
+                Word(
+                    "tags", "text", help="Labels by which `gd2 volume create` can select devices."
+                ),
+            ),
         ),
         "Add a disk or directory of a peer as storage for volumes that are created by size.\n\n"
         "With provisioner lvm (the default), PATH is a disk. With provisioner loop, PATH is a "
         "directory, and each brick is a file system in a file there. For a directory, size "
         "limits the space that bricks may use, and defaults to the free space.",
         add,
+        examples=(
+            "gd2 device add node1 /dev/sdb",
+            "gd2 device add node1 /srv/bricks provisioner loop size 500GiB",
+        ),
     ),
     "list": Spec(
         Grammar("[PEER]", optional=("PEER",)),
         "List all devices, or the devices of one peer.",
         list_devices,
+        examples=("gd2 device list node1",),
     ),
     "info": Spec(
-        Grammar("DEVICE", names=("DEVICE",)), f"Show a device and the bricks on it. {WHICH}", info
+        Grammar("DEVICE", names=("DEVICE",)),
+        f"Show a device and the bricks on it. {WHICH}",
+        info,
+        examples=("gd2 device info node1:/dev/sdb",),
     ),
     "remove": Spec(
-        Grammar("DEVICE [force]", names=("DEVICE",), words=(Word("force"),)),
+        Grammar(
+            "DEVICE [force]",
+            names=("DEVICE",),
+            words=(Word("force", help="Remove the device even if its peer is offline."),),
+        ),
         f"Remove a device that has no bricks. {WHICH} With force, the device is removed even if "
         "its peer is offline.",
         remove,
+        examples=("gd2 device remove node1:/dev/sdb",),
     ),
     "set": Spec(
         Grammar("DEVICE online|offline|failed", names=("DEVICE", "STATE")),
@@ -154,12 +177,14 @@ COMMANDS = {
         "An offline device receives no new bricks. The bricks of a failed device are moved to "
         "other devices and healed there.",
         set_state,
+        examples=("gd2 device set node1:/dev/sdb offline",),
     ),
     "resync": Spec(
         Grammar("DEVICE", names=("DEVICE",)),
         f"Measure a device again after its disk was enlarged. {WHICH} A device that was added "
         "with an explicit size keeps that size.",
         resync,
+        examples=("gd2 device resync node1:/dev/sdb",),
     ),
     "tags": Spec(
         Grammar(TAGS_USAGE, names=("DEVICE", "CHANGE"), rest="TAG"),
@@ -168,5 +193,6 @@ COMMANDS = {
         "arbiter=required|disabled|supported controls whether arbiter bricks are placed on the "
         "device.",
         tags,
+        examples=("gd2 device tags node1:/dev/sdb update tier=ssd",),
     ),
 }

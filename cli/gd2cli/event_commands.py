@@ -92,12 +92,23 @@ COMMANDS = {
         Grammar(
             "[VOLUME] [since TIME] [last N] [--follow]",
             optional=("VOLUME",),
-            words=(Word("since", "text"), Word("last", "count"), Word("follow", flag_only=True)),
+            words=(
+                Word(
+                    "since", "text", help="Show all events of this period, such as 30m, 2h or 7d."
+                ),
+                Word("last", "count", help="Show only this many of the newest events."),
+                Word(
+                    "follow",
+                    flag_only=True,
+                    help="Keep printing new events until you press Ctrl-C.",
+                ),
+            ),
         ),
         "Show what changed in the pool, when, and who changed it.\n\n"
         "By default the last 100 events are shown. Use since with a duration such as 30m, 2h or "
         "7d to show all events of that period, and last to show only the newest N. With "
         "--follow, new events are printed until you press Ctrl-C.",
         events,
+        examples=("gd2 events data since 2h", "gd2 events --follow"),
     )
 }

@@ -11,13 +11,14 @@ from gd2cli.repair_commands import brick_of
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, table
 from gd2cli.volume_text import begun_text, brick_name
+from gd2cli.waiting import WAIT, check_waitable, until_healed
 from gd2cli.words import Grammar, Parsed, WordError, check_word
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
 USAGE = (
-    "VOLUME [full | enable | disable | granular-entry-heal enable|disable | info "
+    "VOLUME [--wait | full | enable | disable | granular-entry-heal enable|disable | info "
     "[summary|split-brain] | statistics heal-count | "
     "split-brain bigger-file FILE | latest-mtime FILE | source-brick BRICK [FILE]]"
 )
@@ -28,6 +29,11 @@ MARKS = {"split-brain": "Is in split-brain", "possibly-healing": "Possibly under
 
 def heal(session: Session, words: Parsed) -> None:
     name, rest = words.name(0), list(words.rest)
+    check_waitable(words, not rest, "a plain `volume heal VOLUME`")
+    if words.flag("wait"):
+        session.write("POST", "volumes", name, "heal", query={"type": "index"})
+        session.show(until_healed(session, name), lambda _: f"volume heal: {name}: fully healed")
+        return
     first = rest.pop(0) if rest else ""
     ACTIONS[check_word(first, ACTIONS, USAGE)](session, name, rest)
 
@@ -186,7 +192,7 @@ ACTIONS: dict[str, Callable[[Session, str, list[str]], None]] = {
 }
 COMMANDS = {
     "heal": Spec(
-        Grammar(USAGE, names=("VOLUME",), rest="WORD"),
+        Grammar(USAGE, names=("VOLUME",), words=(WAIT,), rest="WORD"),
         "Start or inspect self-heal, or resolve split-brain.\n\n"
         "Without further arguments, the files that are known to need healing are healed now. "
         "With full, every file is checked. Use enable and disable to switch the self-heal daemon "
@@ -194,5 +200,10 @@ COMMANDS = {
         "Use info to list the files that need healing. Use split-brain to choose the good copy "
         "of a file by size, by modification time or by brick.",
         heal,
+        examples=(
+            "gd2 volume heal data info summary",
+            "gd2 volume heal data --wait",
+            "gd2 volume heal data split-brain latest-mtime /reports/may.txt",
+        ),
     ),
 }

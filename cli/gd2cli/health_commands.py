@@ -135,12 +135,21 @@ COMMANDS = {
         Grammar(
             "[check] | mute CODE [for TIME] | unmute CODE",
             optional=("CHANGE", "CODE"),
-            words=(Word("check"), Word("for", "text", example="mute PEER_OFFLINE for 2h")),
+            words=(
+                Word("check", help="Exit with 1 if the pool is not healthy."),
+                Word(
+                    "for",
+                    "text",
+                    example="mute PEER_OFFLINE for 2h",
+                    help="How long the code stays muted, such as 2h or 7d.",
+                ),
+            ),
         ),
         "Show problems with peers and volumes, when they began, and how to fix them.\n\n"
         "With --check, the exit code is 1 if the pool is not healthy.\n\n"
         "Use mute to exclude a code from the health status, either for a duration such as 30m, "
         "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.",
         health,
+        examples=("gd2 health --check", "gd2 health mute PLAIN_HTTP for 7d"),
     )
 }

@@ -207,8 +207,20 @@ def confirm_outage(session: Session, volume: str, bricks: Sequence[str], replica
         session.confirm(f"Clients may lose access to volume {volume}:{reasons}")
 
 
-WAIT = (Word("wait"), Word("for", "text", after="wait", example="--wait for 30m"))
-CHECK = (Word("accept", "text"), Word("keep-bricks"))
+WAIT = (
+    Word("wait", help="Wait until the peer can be stopped or, after exit, until it is healed."),
+    Word(
+        "for",
+        "text",
+        after="wait",
+        example="--wait for 30m",
+        help="How long to wait, such as 30m or 2h.",
+    ),
+)
+CHECK = (
+    Word("accept", "text", help="Volumes without redundancy that may go offline."),
+    Word("keep-bricks", help="Only the daemon stops, and the bricks keep running."),
+)
 
 COMMANDS = {
     "ok-to-stop": Spec(
@@ -224,6 +236,7 @@ COMMANDS = {
         "volume after accept. With keep-bricks, the check assumes that only the daemons stop. "
         "With --wait, the check is repeated for as long as the obstacles are temporary.",
         ok_to_stop,
+        examples=("gd2 peer ok-to-stop node2", "gd2 peer ok-to-stop node2 --wait for 30m"),
     ),
     "maintenance": Spec(
         Grammar(
@@ -231,7 +244,11 @@ COMMANDS = {
             "PEER exit [--wait [for TIME]] | PEER [status]",
             names=("PEER",),
             rest="ACTION",
-            words=(*CHECK, Word("force"), *WAIT),
+            words=(
+                *CHECK,
+                Word("force", help="Enter maintenance even if that causes an outage."),
+                *WAIT,
+            ),
         ),
         "Take a peer out of service for a reboot or a repair, and bring it back.\n\n"
         "`enter` runs the checks of ok-to-stop, hands over leadership and stops the peer's "
@@ -240,5 +257,6 @@ COMMANDS = {
         "`exit` starts the bricks again. With --wait, it shows the progress of self-heal and "
         "returns when the peer is fully healed.",
         maintenance,
+        examples=("gd2 peer maintenance node2 enter", "gd2 peer maintenance node2 exit --wait"),
     ),
 }

@@ -198,6 +198,7 @@ COMMANDS = {
         "Apply a group with `gd2 volume set VOLUME group NAME`. Each file in "
         "/var/lib/glusterd/groups on the peer that receives the request is also a group.",
         group,
+        examples=("gd2 volume group show virt",),
     ),
     "set": Spec(
         SET_GRAMMAR,
@@ -205,28 +206,35 @@ COMMANDS = {
         "Use `all` instead of a volume name to set pool-wide options. Use `group NAME` to apply "
         "an option group, and `help` to list the available options.",
         set_options,
+        examples=(
+            "gd2 volume set data performance.cache-size 256MB",
+            "gd2 volume set data group virt",
+        ),
     ),
     "set-pool": Spec(
         Grammar("KEY VALUE [KEY VALUE ...]", rest="KEY VALUE"),
         "Set pool-wide options. This is the same as `volume set all`.",
         set_pool,
+        examples=("gd2 cluster set rest.plain-http local",),
     ),
     "get": Spec(
         Grammar("VOLUME|all KEY|all", names=("VOLUME", "KEY")),
         "Show one option of a volume, or all of them.\n\n"
         "Use `all` instead of a volume name to show pool-wide options.",
         get_options,
+        examples=("gd2 volume get data performance.cache-size",),
     ),
     "reset": Spec(
         Grammar(
             "VOLUME|all [KEY] [force] | VOLUME group NAME",
             names=("VOLUME",),
             optional=("KEY", "NAME"),
-            words=(Word("force"),),
+            words=(Word("force", help="Also reset protected options."),),
         ),
         "Reset an option to its default, or all options if no KEY is given.\n\n"
         "Use `all` instead of a volume name to reset pool-wide options. With force, protected "
         "options are also reset.",
         reset,
+        examples=("gd2 volume reset data performance.cache-size",),
     ),
 }

@@ -273,7 +273,11 @@ def zone_of(peer: dict[str, Any]) -> str:
     return "-" if zone in ("", peer["id"]) else zone
 
 
-FILTERS = (Word("online"), Word("offline"), Word("zone", "text"))
+FILTERS = (
+    Word("online", help="Show only online peers."),
+    Word("offline", help="Show only offline peers."),
+    Word("zone", "text", help="Show only the peers of this zone."),
+)
 
 COMMANDS = {
     "probe": Spec(
@@ -282,12 +286,21 @@ COMMANDS = {
         "The daemon must have no volumes and must not be in another pool. Several hosts are "
         "added in batches of 100, and within a batch either all of them join or none does.",
         probe,
+        examples=("gd2 peer probe node2 node3",),
     ),
     "invite": Spec(
         Grammar(
             "[HOST[:PORT]] [replace OLD [force]]",
             optional=("HOST",),
-            words=(Word("replace", "text"), Word("force")),
+            words=(
+                Word(
+                    "replace", "text", help="Let the new machine take the place of this lost peer."
+                ),
+                Word(
+                    "force",
+                    help="With replace, recreate missing bricks and heal them from the other copies.",
+                ),
+            ),
         ),
         "Print a command with which one new machine can join the pool, even over an untrusted "
         "network.\n\n"
@@ -295,6 +308,7 @@ COMMANDS = {
         "that the machine connects from. With replace, the machine takes the place of the lost "
         "peer OLD, as in `gd2 peer replace`.",
         invite,
+        examples=("gd2 peer invite node4",),
     ),
     "join": Spec(
         Grammar("TOKEN", names=("TOKEN",)),
@@ -303,12 +317,16 @@ COMMANDS = {
         "If TOKEN is -, it is read from standard input, which hides it from other users.",
         join,
         local=True,
+        examples=("gd2 peer join - < token.txt",),
     ),
     "detach": Spec(
         Grammar(
             "PEER [force] [keep-secret]",
             names=("PEER",),
-            words=(Word("force"), Word("keep-secret")),
+            words=(
+                Word("force", help="Detach the peer even if it is offline."),
+                Word("keep-secret", help="Do not rotate the pool's secret afterwards."),
+            ),
         ),
         "Remove a peer from the pool. PEER is an id, name or address.\n\n"
         "The peer must have no bricks. With force, it is detached even if it is offline, and is "
@@ -316,39 +334,54 @@ COMMANDS = {
         "The pool's secret is rotated afterwards, because the detached peer knows it. Use "
         "keep-secret to prevent that.",
         detach,
+        examples=("gd2 peer detach node4",),
     ),
     "replace": Spec(
-        Grammar("OLD HOST[:PORT] [force]", names=("OLD", "HOST"), words=(Word("force"),)),
+        Grammar(
+            "OLD HOST[:PORT] [force]",
+            names=("OLD", "HOST"),
+            words=(
+                Word("force", help="Recreate missing bricks and heal them from the other copies."),
+            ),
+        ),
         "Replace the lost peer OLD with the newly installed daemon at HOST, which takes over its "
         "bricks.\n\n"
         "With force, missing bricks are recreated and healed from the other copies.",
         replace,
+        examples=("gd2 peer replace node3 node5 force",),
     ),
     "edit": Spec(
         Grammar(
             "PEER [address HOST[:PORT]] [zone ZONE] [force]",
             names=("PEER",),
-            words=(Word("address", "text"), Word("zone", "text"), Word("force")),
+            words=(
+                Word("address", "text", help="The peer's new name or address."),
+                Word("zone", "text", help="The peer's new zone."),
+                Word("force", help="Change the address even if the peer does not answer there."),
+            ),
         ),
         "Change the address or zone of a peer.\n\n"
         "The peer must answer at its new address, unless you add force. A zone is a group of "
         "peers that can fail together, such as a rack.",
         edit,
+        examples=("gd2 peer edit node2 zone rack2", "gd2 peer edit node2 address 192.0.2.12"),
     ),
     "status": Spec(
         Grammar(
             "[PEER] [online|offline] [zone ZONE] [page N]",
             optional=("PEER",),
-            words=(*FILTERS, Word("page", "count")),
+            words=(*FILTERS, Word("page", "count", help="The page to show, starting at 1.")),
         ),
         f"Show how many peers are online, and list them with offline peers first, {SHOWN_MAX} per "
         "page. PEER is an id, name or address.",
         status,
+        examples=("gd2 peer status offline",),
     ),
     "list": Spec(
         Grammar("[PEER] [online|offline] [zone ZONE]", optional=("PEER",), words=FILTERS),
         "List the peers of the pool, optionally filtered by state or zone. PEER is an id, name "
         "or address.",
         list_peers,
+        examples=("gd2 peer list zone rack2",),
     ),
 }

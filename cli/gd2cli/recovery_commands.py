@@ -21,7 +21,12 @@ from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
-CONFIG, AS = Word("config", "text"), Word("as", "text")
+CONFIG, AS = (
+    Word(
+        "config", "text", help="The daemon's configuration file, if it is not in the default place."
+    ),
+    Word("as", "text", help="The peer of the pool that this machine is."),
+)
 DAEMON = "gd2raft"
 ARGUMENTS = {"show": "", "begin": "", "keep": "PEER", "follow": "FILE"}
 """The forms of `gd2 cluster recover`, each with the argument that it needs."""
@@ -46,6 +51,18 @@ def export(session: Session, words: Parsed) -> None:
         make_output_private()
         sys.stdout.buffer.write(data)
         return
+    save_new(path, data)
+    session.show_data(
+        {"file": path, "bytes": len(data)},
+        lambda done: (
+            f"cluster export: wrote {done['bytes']} bytes to {path}; check it with: gd2 cluster "
+            f"verify {path}"
+        ),
+    )
+
+
+def save_new(path: str, data: bytes) -> None:
+    """Create a private file with this content, or raise Problem and leave no file."""
     try:
         write_new(path, data)
     except FileExistsError:
@@ -56,13 +73,6 @@ def export(session: Session, words: Parsed) -> None:
             hint="free some space or choose another location, then try again; no partial file "
             "was left",
         ) from error
-    session.show_data(
-        {"file": path, "bytes": len(data)},
-        lambda done: (
-            f"cluster export: wrote {done['bytes']} bytes to {path}; check it with: gd2 cluster "
-            f"verify {path}"
-        ),
-    )
 
 
 def there_already(path: str) -> Problem:
@@ -164,24 +174,39 @@ def become_daemon(session: Session, words: Parsed, work: list[str]) -> NoReturn:
 
 COMMANDS = {
     "export": Spec(
-        Grammar("FILE [local]", names=("FILE",), words=(Word("local"),)),
+        Grammar(
+            "FILE [local]",
+            names=("FILE",),
+            words=(
+                Word(
+                    "local",
+                    help="Export the contacted peer's own copy, which works without a quorum.",
+                ),
+            ),
+        ),
         "Write the pool's complete configuration, as of a single point in time, to a new file.\n\n"
         "The file contains the passwords of the volumes, so keep it secret. With local, the "
         "contacted peer exports its own copy, which also works without a quorum. If FILE is -, "
         "the export is written to standard output.",
         export,
+        examples=("gd2 cluster export pool.backup",),
     ),
     "verify": Spec(
         Grammar("FILE", names=("FILE",), words=(CONFIG,)),
         "Check an exported file and show its contents. No running daemon is needed.",
         verify,
         local=True,
+        examples=("gd2 cluster verify pool.backup",),
     ),
     "restore": Spec(
         Grammar(
             "FILE as PEER [revoke] [config FILE]",
             names=("FILE",),
-            words=(AS, Word("revoke"), CONFIG),
+            words=(
+                AS,
+                Word("revoke", help="Do not restore users and client certificates."),
+                CONFIG,
+            ),
         ),
         "Create a single-peer pool from an exported file.\n\n"
         "This machine becomes PEER (an id, name or address) of the exported pool. Its daemon "
@@ -190,13 +215,18 @@ COMMANDS = {
         "name the daemon's configuration file.",
         restore,
         local=True,
+        examples=("gd2 cluster restore pool.backup as node1",),
     ),
     "recover": Spec(
         Grammar(
             "show | begin | keep PEER | follow FILE [as PEER] [online] [config FILE]",
             names=("show|begin|keep|follow",),
             optional=("PEER|FILE",),
-            words=(AS, Word("online"), CONFIG),
+            words=(
+                AS,
+                Word("online", help="Fail if no daemon answers, instead of working on its files."),
+                CONFIG,
+            ),
         ),
         "Regain control of a pool that has lost its quorum, or whose history has diverged.\n\n"
         "Use begin on a surviving peer to make it the only voter. It reports whether an "
@@ -210,5 +240,6 @@ COMMANDS = {
         "an offline begin wrote.",
         recover,
         local=True,
+        examples=("gd2 cluster recover show", "gd2 cluster recover begin"),
     ),
 }

@@ -101,22 +101,42 @@ COMMANDS = {
         Grammar(
             "VOLUME SOURCE-BRICK NEW-BRICK commit [force] [accept-loss]",
             names=("VOLUME", "SOURCE-BRICK", "NEW-BRICK"),
-            words=(Word("commit"), Word("force"), Word("accept-loss")),
+            words=(
+                Word("commit", help="Required, as in gluster."),
+                Word("force", help="Skip the checks of the new brick's location."),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                ),
+            ),
         ),
         "Replace a brick with an empty one, which self-heal then fills. This works even if the "
         "peer of the old brick is dead.\n\n" + ACCEPT_LOSS,
         replace_brick,
+        examples=("gd2 volume replace-brick data node3:/bricks/data node4:/bricks/data commit",),
     ),
     "reset-brick": Spec(
         Grammar(
             "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force]",
             names=("VOLUME", "BRICK"),
             optional=("BRICK",),
-            words=(Word("start"), Word("commit"), Word("force"), Word("accept-loss")),
+            words=(
+                Word("start", help="Stop the brick."),
+                Word("commit", help="Bring the brick back."),
+                Word("force", help="With commit, accept a brick that still has its data."),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                ),
+            ),
         ),
         "Take a brick out of service to work on its disk, and bring it back.\n\n"
         "Use start to stop the brick, and commit to bring it back with an empty directory. Use "
         "commit force if the brick still has its data.\n\n" + ACCEPT_LOSS,
         reset_brick,
+        examples=(
+            "gd2 volume reset-brick data node3:/bricks/data start",
+            "gd2 volume reset-brick data node3:/bricks/data node3:/bricks/data commit",
+        ),
     ),
 }

@@ -59,6 +59,7 @@ COMMANDS = {
         "Use config to name gd2raft's configuration file.",
         check,
         local=True,
+        examples=("gd2 takeover check",),
     ),
     "run": Spec(
         Grammar("[CODE] [config FILE]", optional=("CODE",), words=(CONFIG,)),
@@ -68,6 +69,7 @@ COMMANDS = {
         "run on the other peers. If it is interrupted, run it again.",
         run,
         local=True,
+        examples=("gd2 takeover run",),
     ),
     "undo": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
@@ -76,12 +78,14 @@ COMMANDS = {
         "Run this command on each peer in turn. If it is interrupted, run it again.",
         undo,
         local=True,
+        examples=("gd2 takeover undo",),
     ),
     "status": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
         "Show which peers are managed by gd2raft and which by glusterd.",
         status,
         local=True,
+        examples=("gd2 takeover status",),
     ),
     "finish": Spec(
         Grammar("[config FILE]", words=(CONFIG,)),
@@ -89,5 +93,6 @@ COMMANDS = {
         "Run this command on each peer. glusterd's state directory is kept as an archive.",
         finish,
         local=True,
+        examples=("gd2 takeover finish",),
     ),
 }

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.problems import Problem
+from gd2cli.progress import Bar
 from gd2cli.spec import Spec
 from gd2cli.tables import table
 from gd2cli.words import Grammar, Parsed, Word, one_of
@@ -25,11 +26,12 @@ LOOK_EVERY_S = 1.0
 def tls(session: Session, words: Parsed) -> None:
     volume, wanted = words.name(0), one_of(words.name(1), ("on", "off", "status"), "word")
     if wanted != "status":
-        change(session, volume, wanted, force=words.flag("force"))
+        with Bar(quiet=True) as bar:
+            change(session, volume, wanted, bar, force=words.flag("force"))
     session.show(session.get("volumes", volume, "tls"), lambda found: shown(volume, found, session))
 
 
-def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
+def change(session: Session, volume: str, wanted: str, bar: Bar, *, force: bool) -> None:
     """Switch the bricks one after another. If the command is repeated, it resumes where it was."""
     info = session.get("volumes", volume).data
     serves = info["state"] == "Started" and info["type"] != "Distribute"
@@ -45,8 +47,10 @@ def change(session: Session, volume: str, wanted: str, *, force: bool) -> None:
     body = {"tls": wanted, **({"force": True} if force else {})}
     while True:
         session.write("POST", "volumes", volume, "tls", body=body)
-        if session.get("volumes", volume, "tls").data["tls"] == wanted:
+        if (state := session.get("volumes", volume, "tls").data)["tls"] == wanted:
             return
+        done, total = sum(b["tls"] == wanted for b in state["bricks"]), len(state["bricks"])
+        bar.show(f"{done} of {total} bricks switched, waiting for self-heal", done / total)
         # Check clients first, because writes that bypass the switched bricks would never finish
         # healing.
         check_clients(session, volume, set() if force else users, wanted)
@@ -209,30 +213,58 @@ def rekey_pool(session: Session, words: Parsed) -> None:
 
 COMMANDS = {
     "rekey-volume": Spec(
-        Grammar("VOLUME [force]", names=("VOLUME",), words=(Word("force"),)),
-        "Rotate the volume's internal password while the volume is running, as a detach does.\n\n"
+        Grammar(
+            "VOLUME [force]",
+            names=("VOLUME",),
+            words=(
+                Word(
+                    "force",
+                    help="Rotate even if a peer is offline or a peer's mount needs the old password.",
+                ),
+            ),
+        ),
+        "Rotate the volume's internal password while the volume is running. Peers use this "
+        "password to access each other's bricks, and detaching a peer rotates it automatically.\n\n"
         "With force, the password is rotated even if a peer is offline or a mount on a peer "
         "needs the old password.",
         rekey_volume,
+        examples=("gd2 volume rekey data",),
     ),
     "rekey-clients": Spec(
-        Grammar("start|commit [force]", names=("start|commit",), words=(Word("force"),)),
+        Grammar(
+            "start|commit [force]",
+            names=("start|commit",),
+            words=(
+                Word(
+                    "force", help="With commit, lock out the machines that have no new certificate."
+                ),
+            ),
+        ),
         "Replace the certificates of all client machines while they stay mounted.\n\n"
         "Run start, give each machine new files from `gd2 client certificate`, and then run "
         "commit. With force, commit locks out the machines that have no new certificate.",
         rekey_clients,
+        examples=("gd2 client rekey start",),
     ),
     "rekey-pool": Spec(
         Grammar(""),
         "Rotate the pool's secret, as a detach does.\n\n"
         "Use this command if a copy of the secret has leaked. Peers and users keep working.",
         rekey_pool,
+        examples=("gd2 cluster rekey",),
     ),
     "tls": Spec(
         Grammar(
-            "VOLUME on|off|status [force]",
+            "VOLUME on|off|status [force] [--wait]",
             names=("VOLUME", "on|off|status"),
-            words=(Word("force"),),
+            words=(
+                Word("force", help="Continue even if some clients do not reconnect."),
+                Word(
+                    "wait",
+                    flag_only=True,
+                    help="Wait until every brick is switched. This is the default.",
+                ),
+            ),
         ),
         "Turn TLS between bricks and clients on or off, using certificates that the pool "
         "issues.\n\n"
@@ -242,13 +274,21 @@ COMMANDS = {
         "With force, the switch continues even if some clients do not reconnect to the switched "
         "bricks.",
         tls,
+        examples=("gd2 volume tls data on --wait",),
     ),
     "certificate": Spec(
-        Grammar("NAME [folder FOLDER]", names=("NAME",), words=(Word("folder", "text"),)),
+        Grammar(
+            "NAME [folder FOLDER]",
+            names=("NAME",),
+            words=(
+                Word("folder", "text", help="The directory for the files. The default is ./NAME."),
+            ),
+        ),
         "Create the three certificate files that a machine needs to mount volumes that use "
         "TLS.\n\n"
         "The files are written to ./NAME, or to the directory that you specify. NAME can be "
         "listed in the option auth.ssl-allow.",
         certificate,
+        examples=("gd2 client certificate app1",),
     ),
 }

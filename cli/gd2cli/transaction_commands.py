@@ -160,16 +160,19 @@ COMMANDS = {
         Grammar(""),
         "List unfinished commands, and commands that a peer still has to undo.",
         list_all,
+        examples=("gd2 transaction list",),
     ),
     "show": Spec(
         Grammar("ID", names=ID),
         "Show the phase of a command, the locks that it holds and any errors.",
         show,
+        examples=("gd2 transaction show 4b1f0c2a-8d3e-4f57-9a60-c2e17d5b8f34",),
     ),
     "resume": Spec(
         Grammar("ID", names=ID),
         "Try again to undo a failed command that is stuck, and show the result.",
         resume,
+        examples=("gd2 transaction resume 4b1f0c2a-8d3e-4f57-9a60-c2e17d5b8f34",),
     ),
     "abort": Spec(
         Grammar("ID", names=ID),
@@ -177,6 +180,7 @@ COMMANDS = {
         "Anything that cannot be undone now is recorded, and its peer undoes it when it returns. "
         "A command that is already committed stays committed.",
         abort,
+        examples=("gd2 transaction abort 4b1f0c2a-8d3e-4f57-9a60-c2e17d5b8f34",),
     ),
     "forget": Spec(
         Grammar("ID", names=ID),
@@ -184,5 +188,6 @@ COMMANDS = {
         "Use this command if the disk or the peer will never return. Whatever was not undone "
         "stays as it is.",
         forget,
+        examples=("gd2 transaction forget 4b1f0c2a-8d3e-4f57-9a60-c2e17d5b8f34",),
     ),
 }

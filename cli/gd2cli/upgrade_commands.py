@@ -71,5 +71,6 @@ COMMANDS = {
         "With hold, the new features stay disabled until you run finish. With finish, they are "
         "enabled as soon as all peers run the new version.",
         upgrade,
+        examples=("gd2 cluster upgrade", "gd2 cluster upgrade hold"),
     )
 }

@@ -64,10 +64,12 @@ COMMANDS = {
         "volume.\n\n"
         "Use this command when a client hangs on a lock whose holder will never return.",
         clear_locks,
+        examples=("gd2 volume clear-locks data /images/vm1.qcow2 kind granted posix",),
     ),
     "log": Spec(
         Grammar("VOLUME rotate [BRICK]", names=("VOLUME", "rotate"), optional=("BRICK",)),
         "Rotate the log files of a volume's bricks. The old logs are kept in the same directory.",
         log,
+        examples=("gd2 volume log data rotate",),
     ),
 }

@@ -8,10 +8,19 @@ from __future__ import annotations
 from typing import Any
 
 from gd2cli.sizes import parse_size
-from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, parse_tags
+from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, flags, parse_tags
 
-FLAGS = ("create-brick-dir", "reuse-bricks", "allow-root-dir", "allow-mount-as-brick")
-SIZES = ("size", "max-brick-size", "average-file-size")
+FLAGS = {
+    "create-brick-dir": "Create missing brick directories. This is the default.",
+    "reuse-bricks": "Accept the bricks of a deleted volume.",
+    "allow-root-dir": "Accept a brick on the root partition.",
+    "allow-mount-as-brick": "Accept a mount point as a brick.",
+}
+SIZES = {
+    "size": "The volume's capacity, such as 100GiB. The bricks are placed on devices.",
+    "max-brick-size": "The largest size of a single brick.",
+    "average-file-size": "The expected size of a file, which decides the size of arbiter bricks.",
+}
 BY_SIZE = (
     "distribute",
     "max-brick-size",
@@ -58,22 +67,43 @@ CREATE = Grammar(
     " [provisioner lvm|loop] [tags NAME=VALUE,...] [--dry-run]",
     names=("VOLUME",),
     words=(
-        Word("replica", "count"),
-        Word("arbiter", "count", after="replica", example="replica 2 arbiter 1"),
-        Word("thin-arbiter", "count", after="replica", example="replica 2 thin-arbiter 1"),
-        Word("disperse", "count?"),
-        Word("disperse-data", "count"),
-        Word("disperse-redundancy", "count", aliases=("redundancy",)),
-        Word("transport", "text"),
-        Word("force"),
-        *(Word(name, "text") for name in SIZES),
-        Word("distribute", "count"),
-        Word("zones", "text"),
-        Word("snapshot-factor", "text"),
-        Word("provisioner", "text"),
-        Word("tags", "text"),
-        Word("dry-run", flag_only=True),
-        *(Word(flag, flag_only=True) for flag in FLAGS),
+        Word("replica", "count", help="The number of copies of each file."),
+        Word(
+            "arbiter",
+            "count",
+            after="replica",
+            example="replica 2 arbiter 1",
+            help="The last brick of each set stores only metadata, and breaks ties.",
+        ),
+        Word(
+            "thin-arbiter",
+            "count",
+            after="replica",
+            example="replica 2 thin-arbiter 1",
+            help="One additional brick breaks ties for all sets, and stores no files.",
+        ),
+        Word("disperse", "count?", help="Use erasure coding, with this many bricks in each set."),
+        Word("disperse-data", "count", help="The number of data bricks in each disperse set."),
+        Word(
+            "disperse-redundancy",
+            "count",
+            aliases=("redundancy",),
+            help="The number of bricks that each disperse set can lose.",
+        ),
+        Word("transport", "text", help="The network transport. Only tcp is supported."),
+        Word("force", help="Skip the checks of the bricks' locations, such as the root partition."),
+        *(Word(name, "text", help=text) for name, text in SIZES.items()),
+        Word("distribute", "count", help="The number of sets over which the size is spread."),
+        Word("zones", "text", help="With strict, the bricks of a set must be in different zones."),
+        Word(
+            "snapshot-factor",
+            "text",
+            help="Reserve this multiple of each brick's size, to leave room for snapshots.",
+        ),
+        Word("provisioner", "text", help="Use only devices of this kind."),
+        Word("tags", "text", help="Use only devices that have these tags."),
+        Word("dry-run", flag_only=True, help="Show the placement without creating anything."),
+        *flags(FLAGS, flag_only=True),
     ),
     rest="BRICK",
     rest_check=brick_problem,

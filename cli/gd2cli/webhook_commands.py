@@ -68,7 +68,15 @@ HOW = (
 USAGE = Grammar(
     "URL [secret SECRET | token TOKEN] [ca FILE]",
     names=("URL",),
-    words=(Word("secret", "text"), Word("token", "text"), Word("ca", "text")),
+    words=(
+        Word(
+            "secret",
+            "text",
+            help="Sign each request with this secret. Use - to read it from standard input.",
+        ),
+        Word("token", "text", help="Send this bearer token. Use - to read it from standard input."),
+        Word("ca", "text", help="Verify an HTTPS receiver with these CA certificates."),
+    ),
 )
 COMMANDS = {
     "add": Spec(
@@ -77,13 +85,25 @@ COMMANDS = {
         "until the receiver accepts or rejects them.\n\n"
         f"{HOW}",
         add,
+        examples=("gd2 webhook add https://alerts.example.com/gluster secret - < secret.txt",),
     ),
-    "remove": Spec(Grammar("URL", names=("URL",)), "Stop sending events to a URL.", remove),
-    "list": Spec(Grammar(""), "List the URLs that events are sent to.", list_all),
+    "remove": Spec(
+        Grammar("URL", names=("URL",)),
+        "Stop sending events to a URL.",
+        remove,
+        examples=("gd2 webhook remove https://alerts.example.com/gluster",),
+    ),
+    "list": Spec(
+        Grammar(""),
+        "List the URLs that events are sent to.",
+        list_all,
+        examples=("gd2 webhook list",),
+    ),
     "test": Spec(
         USAGE,
         "Send a test event to a URL from the peer that receives this command. If the URL was "
         f"added before, its stored CA and credentials apply unless you give others.\n\n{HOW}",
         test,
+        examples=("gd2 webhook test https://alerts.example.com/gluster",),
     ),
 }

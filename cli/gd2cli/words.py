@@ -11,7 +11,7 @@ the server accepts beyond keywords and numbers.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import NamedTuple
 
 COUNT_DIGITS_MAX = 6
@@ -43,6 +43,11 @@ class Word(NamedTuple):
     flag_only: bool = False
     example: str = ""
     help: str = ""
+
+
+def flags(described: Mapping[str, str], *, flag_only: bool = False) -> list[Word]:
+    """Return keywords that take no value, from their names and descriptions."""
+    return [Word(name, flag_only=flag_only, help=text) for name, text in described.items()]
 
 
 class Grammar(NamedTuple):

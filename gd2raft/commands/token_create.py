@@ -35,8 +35,8 @@ def plan_create(view: View, request: TokenCreate, ids: Ids) -> Plan:
     outdated = [each for each in known if each.expires + api_tokens.KEPT_S < ids.now]
     if len(known) - len(outdated) >= TOKENS_MAX:
         raise Refused(
-            f"the pool already has the maximum of {TOKENS_MAX} API tokens",
-            hint="find unused tokens with `gd2 token list`, and revoke them",
+            f"the pool already has the maximum of {TOKENS_MAX} API tokens; revoke the tokens "
+            "that are no longer used",
             code="too-many",
         )
     token = ApiToken(

@@ -31,16 +31,25 @@ def libexec() -> Path:
     return next(found, Path("/usr/libexec/glusterfs"))
 
 
+def _installed() -> re.Match[bytes] | None:
+    try:
+        return _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
+    except (Refusal, OSError):
+        return None
+
+
+def version() -> str:
+    """Return the version of the installed GlusterFS, such as "10.3", or "". Blocks."""
+    return found[1].decode() if (found := _installed()) else ""
+
+
 @functools.cache
 def op_version() -> int:
     """Return the highest op-version that this daemon and the installed GlusterFS both support.
 
     The result is cached, so it reflects the version that was installed when the daemon started.
     """
-    try:
-        found = _VERSION.search(Path(find_program("glusterfsd")).read_bytes())
-    except (Refusal, OSError):
-        found = None
+    found = _installed()
     highest = int(found[2]) * 10000 if found else model.OP_VERSION
     return max(model.OP_VERSION_MIN, min(highest, gluster_versions.NEWEST))
 

@@ -1,0 +1,179 @@
+"""The option --wait, which follows a rebalance, a brick removal or a heal until it has finished.
+
+The work runs in the daemons and in GlusterFS, so interrupting the wait does not affect it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+from gd2cli.client import Answer
+from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
+from gd2cli.progress import Bar
+from gd2cli.tables import counted, size
+from gd2cli.words import Parsed, Word, WordError
+
+if TYPE_CHECKING:
+    from gd2cli.session import Session
+
+WAIT = Word(
+    "wait",
+    flag_only=True,
+    help="Show the progress until the work has finished. The exit code is 1 if it has failed.",
+)
+FIRST_S, EVERY_S_MAX = 0.25, 5.0
+PATIENCE_S = 60.0
+"""How long a daemon or a brick may be unreachable before the wait fails, as during a restart."""
+UNFINISHED = ("waiting", "in progress", "unknown")
+EXACT_BELOW = 1000
+"""With fewer entries than this, the exact but much slower heal info is used."""
+TRIGGER_EVERY_S = 30.0
+
+
+def check_waitable(words: Parsed, waitable: bool, forms: str) -> None:
+    if words.flag("wait") and not waitable:
+        raise WordError(f"--wait can only be used with {forms}")
+
+
+class _Poll:
+    """Paces a wait, and tolerates an obstacle for PATIENCE_S."""
+
+    def __init__(self, session: Session) -> None:
+        self._client = session.client
+        self._fine_at = time.monotonic()
+
+    def rounds(self) -> Iterator[None]:
+        interval_s = FIRST_S
+        while True:
+            yield
+            self._interruptible(time.sleep, interval_s)
+            interval_s = min(EVERY_S_MAX, interval_s * 1.2)
+
+    def get(self, *path: str) -> Answer | None:
+        try:
+            answer: Answer = self._interruptible(self._client.get, *path)
+        except Problem as problem:
+            if problem.exit_code in (NOT_FOUND, INTERRUPTED):
+                raise
+            self.tolerate(problem)
+            return None
+        return answer
+
+    def fine(self) -> None:
+        self._fine_at = time.monotonic()
+
+    def tolerate(self, problem: Problem) -> None:
+        if time.monotonic() > self._fine_at + PATIENCE_S:
+            raise problem
+
+    def _interruptible(self, function: Any, *arguments: object) -> Any:
+        try:
+            return function(*arguments)
+        except KeyboardInterrupt:
+            raise Problem(
+                "stopped waiting, and the work continues in the background", exit_code=INTERRUPTED
+            ) from None
+
+
+def until_job_ends(session: Session, job_id: str) -> Answer:
+    """Return the job once it has ended, or raise Problem if its progress cannot be read."""
+    poll = _Poll(session)
+    with Bar() as bar:
+        for _ in poll.rounds():
+            if (answer := poll.get("jobs", job_id)) is None:
+                continue
+            job = answer.data
+            if job["status"] not in UNFINISHED:
+                return answer
+            if lost := [p["host"] for p in job["parts"] if p["status"] == "unknown"]:
+                poll.tolerate(_silent(lost[0], job))
+            else:
+                poll.fine()
+            moved = f"{counted(job['files'], 'file')} ({size(job['size'])}) moved"
+            bar.show(f"{job['kind']} of {job['volume']}: {moved}", _fraction(job["parts"]))
+    raise AssertionError
+
+
+def _silent(host: str, job: dict[str, Any]) -> Problem:
+    return Problem(
+        f"stopped waiting, because peer {host} does not report its progress",
+        hint=f"see `gd2 health`, and then wait again with `gd2 job show {job['id']} --wait`",
+    )
+
+
+def _fraction(parts: list[dict[str, Any]]) -> float | None:
+    """Return the slowest peer's progress, or None while GlusterFS has no estimate for a peer."""
+    running = [part for part in parts if part["status"] in UNFINISHED]
+    if not running or not all(part["time-left-s"] for part in running):
+        return None
+    return float(min(p["run-time-s"] / (p["run-time-s"] + p["time-left-s"]) for p in running))
+
+
+def check_completed(job: dict[str, Any]) -> None:
+    """Raise Problem unless the job has moved every file that it had to move."""
+    if job["status"] not in ("completed", "committed") or job["failures"]:
+        raise Problem(
+            f"the job has the status {job['status']}, with {counted(job['failures'], 'failure')}",
+            hint=f"read {job['volume']}-rebalance.log in the peers' log directories, fix the "
+            "cause, and start the job again",
+        )
+
+
+def until_healed(session: Session, volume: str) -> Answer:
+    """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
+    poll, most, triggered_at = _Poll(session), 1, time.monotonic()
+    with Bar() as bar:
+        for _ in poll.rounds():
+            if (counts := poll.get("volumes", volume, "heal-count")) is None:
+                continue
+            left = sum(brick["entries"] or 0 for brick in counts.data)
+            down = [brick["info"]["host"] for brick in counts.data if brick["entries"] is None]
+            if left < EXACT_BELOW and not down:
+                if (summary := poll.get("volumes", volume, "info-summary", "heal-info")) is None:
+                    continue
+                down = [brick["name"] for brick in summary.data if not brick["connected"]]
+                if not down and not (left := _healable(volume, summary.data)):
+                    return summary
+            if down:
+                poll.tolerate(_unreachable(down[0]))
+            else:
+                poll.fine()
+            if not down and time.monotonic() > triggered_at + TRIGGER_EVERY_S:
+                # Self-heal would otherwise return to the remaining files only after ten minutes.
+                triggered_at = time.monotonic()
+                _trigger(session, volume)
+            most = max(most, left)
+            text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
+            bar.show(f"heal of {volume}: {text}", None if down else 1 - left / most)
+    raise AssertionError
+
+
+def _healable(volume: str, bricks: list[dict[str, Any]]) -> int:
+    """Count the entries that self-heal can fix. Raise Problem if only split-brain is left."""
+    split = sum(brick["split-brain"] or 0 for brick in bricks)
+    left: int = sum(brick["total-entries"] or 0 for brick in bricks) - split
+    if split and left <= 0:
+        raise Problem(
+            "self-heal has finished, except for files that are in split-brain",
+            hint=f"list them with `gd2 volume heal {volume} info split-brain`, and choose the "
+            "good copy of each",
+        )
+    return left
+
+
+def _trigger(session: Session, volume: str) -> None:
+    try:
+        session.client.write("POST", "volumes", volume, "heal")
+    except Problem as problem:  # A viewer may wait too. A refusal means that self-heal is off.
+        session.client.writing = False
+        if problem.code == "shd-off":
+            raise
+
+
+def _unreachable(where: str) -> Problem:
+    return Problem(
+        f"the heal cannot finish while a brick is unreachable ({where})",
+        hint="`gd2 health` explains how to bring the brick back",
+    )
