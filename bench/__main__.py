@@ -41,7 +41,7 @@ BENCHMARKS = {
     ),
     "multiplex": (
         "bench.resources.multiplex",
-        "Compare one process per brick with brick multiplexing, using glusterd.",
+        "Compare the memory and cold boot of many started volumes with glusterd.",
     ),
     "takeover": (
         "bench.takeover.run",

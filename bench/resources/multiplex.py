@@ -1,261 +1,246 @@
-"""`bench multiplex`: what one process for many bricks saves, and what it costs when that process
-dies. The real glusterd multiplexes, we don't.
+"""`bench multiplex`: the memory and the cold boot of one peer with many volumes, against glusterd.
 
-Three sides, one after the other, each on a machine (namespace) of its own: glusterd with a process
-a brick, glusterd with `cluster.brick-multiplex on`, and gd2raft. Each serves `--bricks` volumes of
-one brick. Measured: memory of the brick processes (PSS, so that pages shared between them count
-once) idle and after some files were written to each volume through a mount; their threads; the time
-of all `volume start` commands; the time from the start of the daemon until all bricks serve (a
-reboot); and what is served right after one brick process was killed, and 15 s later.
+Each side has one peer with the same started replica 3 volumes, and all bricks are on that peer. A
+cold boot kills every process, empties the run directories and starts the daemon. Only one side runs
+at a time. Both are measured with a process for each brick and with cluster.brick-multiplex on.
 """
 
 from __future__ import annotations
 
 import argparse
+import asyncio
 import contextlib
 import json
-import os
-import signal
+import resource
+import shutil
 import statistics
 import sys
 import time
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Callable
+from collections import defaultdict
 from pathlib import Path
+from typing import NamedTuple
 
-from bench.common import arguments
+from bench.common import arguments, kernel, report
+from bench.common.ending import ended_by_signals
 from bench.rig import ours, theirs
-from bench.rig.namespaces import Host, Process, Rig
-from bench.rig.sides import BRICK, as_installed, wait_for
+from bench.rig.namespaces import Host, Rig
+from bench.rig.sides import BRICK, CLIENT, NotDone, count, serving_ports, wait_for
+from gd2raft.gluster import multiplexing
+from gd2raft.process.shared_process import FILES_PER_BRICK
+from gd2raft.sunrpc.portmap import port_of_brick
 
-FILES, FILE_BYTES = 50, 4096
-WAIT_S = 120.0
-LATER_S = 15.0
-Numbers = dict[str, float]
+SIZES = (24, 200)
+REPLICA = 3
+BOOT_S = 900.0
+SETTLE_S = 2.0
+MIB_PER_BRICK, THREADS_PER_BRICK = 12, 20
+MODES = {"separate": "off", "multiplexed": "on"}
+GOALS = {
+    ("memory", "separate"): 1.15,
+    ("memory", "multiplexed"): 1.3,
+    ("boot", "separate"): 0.5,
+    ("boot", "multiplexed"): 0.5,
+}
 
 
-class Separate:
-    """glusterd as installed: a glusterfsd for every brick."""
+class Boot(NamedTuple):
+    boot: float
+    """Seconds from the start of the daemon until all bricks are online."""
+    memory: float
+    """The PSS of all processes in MiB."""
+    brick_processes: int
 
-    label = "glusterd, a process a brick"
-    multiplex = False
 
-    def __init__(self, host: Host) -> None:
+Results = dict[tuple[int, str, str], list[Boot]]
+"""The boots by number of volumes, mode and side."""
+
+
+class Side:
+    """One peer. `gluster` is the only client, so that both daemons get the same commands."""
+
+    def __init__(self, label: str, host: Host) -> None:
+        self.label = label
         self.host = host
-        as_installed(host, *theirs.AS_INSTALLED)
-        self._process: Process | None = None
+        self._ours = ours.Peer(host) if label == "gd2raft" else None
+        self._bricks: list[str] = []
 
-    def begin(self) -> None:
-        self._process = self.host.popen(["glusterd", "--no-daemon"])
-        wait_for("glusterd answers", self._answers, WAIT_S, every=0.05)
+    def fill(self, volumes: int) -> None:
+        self._start_daemon()
+        wait_for(f"{self.label} answers", lambda: self._gluster("pool", "list", check=False))
+        self._gluster("volume", "set", "all", multiplexing.OPTION, "on")
+        self._gluster("volume", "set", "all", multiplexing.LIMIT, str(bricks_per_process()))
+        for number in range(volumes):
+            paths = [f"{self.host.folder}/bricks/v{number}-{n}" for n in range(REPLICA)]
+            bricks = [f"{self.host.address}:{path}" for path in paths]
+            self._gluster("volume", "create", f"v{number}", "replica", "3", *bricks, "force")
+            self._gluster("volume", "start", f"v{number}")
+            self._bricks += paths
 
-    def end(self) -> None:
-        assert self._process is not None
-        self._process.kill()
-        self._process.wait(20)
+    def power_off(self, *, next_mode: str) -> None:
+        self._gluster("volume", "set", "all", multiplexing.OPTION, MODES[next_mode])
 
-    def prepare(self) -> None:
-        if self.multiplex:
-            self._gluster("volume", "set", "all", "cluster.brick-multiplex", "on")
+        def is_empty() -> bool:
+            if pids := [str(pid) for pid in self.host.processes() if pid != 1]:
+                self.host.run(["kill", "-9", *pids], check=False)
+            return not pids and not self.host.listening()
 
-    def create(self, volume: str, path: Path) -> None:
-        self._gluster("volume", "create", volume, f"{self.host.address}:{path}", "force")
+        wait_for(f"no process of {self.label} runs", is_empty, every=0.1)
+        for directory in self.host.path("/run/gluster"), self.host.folder / "gd2/run":
+            shutil.rmtree(directory, ignore_errors=True)
+        self.host.path("/run/gluster").mkdir(exist_ok=True)
 
-    def start(self, volume: str) -> None:
-        self._gluster("volume", "start", volume)
+    def boot(self) -> Boot:
+        """Raises NotDone unless all bricks run and one self-heal daemon connects to all of them."""
+        began = time.monotonic()
+        self._start_daemon()
+        for brick in self._bricks:
+            wait_for(f"{brick} has a port", lambda b=brick: self._port_of(b), BOOT_S, every=0.05)  # type: ignore[misc]
+        # The status takes long with many volumes, so the time of the last query is left out.
+        asked = time.monotonic()
+        while self._online() != len(self._bricks):
+            if (asked := time.monotonic()) > began + BOOT_S:
+                raise NotDone(f"the bricks of {self.label} are not online after {BOOT_S:g} s")
+        wait_for(f"{self.label} can heal every brick", self._is_healing, BOOT_S, every=0.5)
+        time.sleep(SETTLE_S)
+        return Boot(asked - began, self._mib(), count([self.host], BRICK))
 
-    def served(self) -> int:
-        """Bricks that are online, as it says itself."""
-        done = self.host.run(
-            ["gluster", "--mode=script", "volume", "status", "all", "--xml"], check=False
-        )
-        if done.returncode:
-            return -1
-        nodes = ElementTree.fromstring(done.stdout).iter("node")
+    def _start_daemon(self) -> None:
+        if self._ours is not None:
+            self._ours.start()
+        else:
+            self._glusterd = self.host.popen(["glusterd", "--no-daemon"])
+
+    def _port_of(self, brick: str) -> int:
+        with self.host.network():
+            return asyncio.run(port_of_brick(self.host.address, brick, timeout_s=BOOT_S))
+
+    def _online(self) -> int:
+        text = self._gluster("volume", "status", "all", "--xml", check=False)
+        nodes = ElementTree.fromstring(text).iter("node") if text else ()
         return sum(
-            n.findtext("status") == "1" and (n.findtext("path") or "").startswith("/")
-            for n in nodes
+            n.findtext("status") == "1" and n.findtext("path") in self._bricks for n in nodes
         )
 
-    def _answers(self) -> bool:
-        return (
-            self.host.run(["gluster", "--mode=script", "pool", "list"], check=False).returncode == 0
-        )
+    def _is_healing(self) -> bool:
+        ports = serving_ports(self.host)
+        connections = kernel.tcp_sockets(kernel.ESTABLISHED, self.host.pid)
+        connected = sum(port in ports for _, port in connections)
+        return connected >= len(self._bricks) and count([self.host], CLIENT) >= 1
 
-    def _gluster(self, *words: str) -> None:
-        self.host.run(["gluster", "--mode=script", *words])
+    def _mib(self) -> float:
+        total = 0
+        for pid in self.host.processes().keys() - {1}:
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                lines = self.host.path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+                total += sum(int(line.split()[1]) for line in lines if line.startswith("Pss:"))
+        return total / 1024
 
-
-class Multiplexed(Separate):
-    label = "glusterd, multiplexed"
-    multiplex = True
-
-
-class Ours:
-    label = "gd2raft"
-
-    def __init__(self, host: Host) -> None:
-        self.host = host
-        self._peer = ours.Peer(host)
-        self._volumes: list[str] = []
-
-    def begin(self) -> None:
-        self._peer.start()
-        wait_for("gd2raft answers", self._peer.ping, WAIT_S, every=0.05)
-
-    def end(self) -> None:
-        self._peer.kill()
-
-    def prepare(self) -> None:
-        """Nothing: there is a process a brick."""
-
-    def create(self, volume: str, path: Path) -> None:
-        self._peer.call(
-            "POST",
-            "/v1/volumes",
-            {"name": volume, "bricks": [f"{self.host.address}:{path}"], "force": True},
-        )
-        self._volumes.append(volume)
-
-    def start(self, volume: str) -> None:
-        self._peer.call("POST", f"/v1/volumes/{volume}/start")
-
-    def served(self) -> int:
-        self._peer.close()  # it may have been closed while files were written
-        return sum(
-            bool(b["online"])
-            for v in self._volumes
-            for b in self._peer.call("GET", f"/v1/volumes/{v}/bricks")
-        )
+    def _gluster(self, *words: str, check: bool = True) -> str:
+        command = ["gluster", "--mode=script", *words]
+        done = self.host.run(command, check=check, timeout_s=BOOT_S)
+        return "" if done.returncode else done.stdout
 
 
-Side = Separate | Ours
-SIDES: tuple[Callable[[Host], Side], ...] = (Separate, Multiplexed, Ours)
+def bricks_per_process() -> int:
+    """Return glusterd's default, or less if a process could not open the files of that many."""
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    return min(multiplexing.DEFAULT_LIMIT, files // FILES_PER_BRICK)
 
 
-def measure(side: Side, bricks: int) -> Numbers:
-    host, names = side.host, [f"v{i}" for i in range(bricks)]
-    found: Numbers = {}
-    side.begin()
-    side.prepare()
-    for name in names:
-        side.create(name, host.folder / "bricks" / name)
-    began = time.monotonic()
-    for name in names:
-        side.start(name)
-    all_serve(side, bricks)
-    found["start s"] = time.monotonic() - began
-    found |= {f"idle {key}": value for key, value in footprint(host).items()}
-    for name in names:
-        write_files(host, name)
-    found |= {f"used {key}": value for key, value in footprint(host).items()}
-    found |= killed(side, bricks)
-    side.end()
-    for pid in brick_pids(host):
-        os.kill(pid, signal.SIGKILL)
-    wait_for("no brick runs", lambda: not brick_pids(host), WAIT_S)
-    began = time.monotonic()
-    side.begin()
-    all_serve(side, bricks)
-    found["reboot s"] = time.monotonic() - began
-    side.end()
-    return found
+def measure(volumes: int, rounds: int, folder: Path | str | None) -> Results:
+    results: Results = defaultdict(list)
+    modes = [mode for _ in range(rounds) for mode in MODES]
+    with Rig(2, folder=folder) as rig:
+        sides = [Side("glusterd", rig.hosts[0]), Side("gd2raft", rig.hosts[1])]
+        for side in sides:
+            side.fill(volumes)
+            side.power_off(next_mode=modes[0])
+        for mode, following in zip(modes, [*modes[1:], modes[0]], strict=True):
+            for side in sides:
+                boot = side.boot()
+                side.power_off(next_mode=following)
+                print(f"  {volumes} volumes, {mode}, {side.label}: {boot}", file=sys.stderr)
+                if (boot.brick_processes == REPLICA * volumes) != (mode == "separate"):
+                    raise NotDone(f"{side.label} ran {boot.brick_processes} processes when {mode}")
+                results[volumes, mode, side.label].append(boot)
+    return results
 
 
-def killed(side: Side, bricks: int) -> Numbers:
-    """One brick process dies: how many bricks go with it, and how many are back 15 s later."""
-    os.kill(brick_pids(side.host)[0], signal.SIGKILL)
-    least, deadline = bricks, time.monotonic() + LATER_S
-    while time.monotonic() < deadline:
-        now = side.served()
-        least = min(least, now) if now >= 0 else least
-        time.sleep(0.1 if least == bricks else 1.0)
-    return {"lost bricks": bricks - least, "lost bricks 15 s later": bricks - side.served()}
-
-
-def all_serve(side: Side, bricks: int) -> None:
-    wait_for(f"{bricks} bricks serve", lambda: side.served() == bricks, WAIT_S, every=0.05)
-
-
-def write_files(host: Host, volume: str) -> None:
-    mount = host.folder / "mount"
-    mount.mkdir(exist_ok=True)
-    log = host.folder / "mount.log"
-    host.run(
-        [
-            "mount",
-            "-t",
-            "glusterfs",
-            "-o",
-            f"log-file={log}",
-            f"{host.address}:/{volume}",
-            str(mount),
-        ]
-    )
-    script = (
-        f"for i in $(seq {FILES}); do head -c {FILE_BYTES} /dev/zero > {mount}/$i || exit 1; done"
-    )
-    try:
-        host.run(["bash", "-c", script], timeout_s=WAIT_S)
-    finally:
-        host.run(["umount", "-l", str(mount)], check=False)
-
-
-def footprint(host: Host) -> Numbers:
-    """Of all brick processes together."""
-    pids = brick_pids(host)
+def ratios(results: Results) -> dict[str, float]:
+    """Return our median over glusterd's, with keys such as "memory_multiplexed_24"."""
     return {
-        "processes": len(pids),
-        "MiB": sum(kib_of(pid, "Pss") for pid in pids) / 1024,
-        "threads": sum(len(os.listdir(f"/proc/{pid}/task")) for pid in pids),
+        f"{what}_{mode}_{volumes}": statistics.median(getattr(b, what) for b in boots)
+        / statistics.median(getattr(b, what) for b in results[volumes, mode, "glusterd"])
+        for (volumes, mode, label), boots in results.items()
+        if label == "gd2raft"
+        for what in ("memory", "boot")
     }
 
 
-def kib_of(pid: int, what: str) -> int:
-    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
-    return next(int(line.split()[1]) for line in lines if line.startswith(f"{what}:"))
+def table(results: Results) -> list[list[str]]:
+    rows = [["volumes", "bricks", "", "glusterd", "gd2raft", "ratio", "goal"]]
+    found = ratios(results)
+    for volumes, mode in dict.fromkeys(key[:2] for key in results):
+        for what, title in ("memory", "memory, MiB"), ("boot", "cold boot, s"):
+            cells = [
+                _spread([getattr(boot, what) for boot in results[volumes, mode, label]])
+                for label in ("glusterd", "gd2raft")
+            ]
+            ratio, goal = found[f"{what}_{mode}_{volumes}"], GOALS[what, mode]
+            verdict = f"{goal:g}, {'met' if ratio <= goal else 'missed'}"
+            rows.append([str(volumes), mode, title, *cells, f"{ratio:.2f}", verdict])
+    return rows
 
 
-def brick_pids(host: Host) -> list[int]:
-    """As seen from here."""
-    space, found = os.readlink(f"/proc/{host.pid}/ns/pid"), []
-    for entry in Path("/proc").iterdir():
-        if entry.name.isdigit():
-            with contextlib.suppress(OSError):
-                name = os.path.basename((entry / "cmdline").read_bytes().split(b"\0")[0].decode())
-                if name == BRICK and os.readlink(entry / "ns/pid") == space:
-                    found.append(int(entry.name))
-    return sorted(found)
+def _spread(values: list[float]) -> str:
+    digits = 0 if min(values) >= 100 else 1
+    low, median, high = (f"{f(values):.{digits}f}" for f in (min, statistics.median, max))
+    return median if low == high else f"{median} ({low} to {high})"
+
+
+def method(rounds: int) -> list[str]:
+    return [
+        "Each side is one peer with all three bricks of every started replica 3 volume. The sides "
+        f"alternate. The table shows the median and the range (rounds: {rounds}).",
+        "A cold boot starts the daemon after all processes were killed and the run directories were "
+        "emptied. It ends when the port mapper knows every brick and `gluster volume status` shows "
+        "all of them online. The page cache stays warm.",
+        "Memory is the PSS of the daemon, the bricks and the self-heal daemon, so shared pages count "
+        f"once. It is read {SETTLE_S:g} s after the self-heal daemon has connected to every brick.",
+        f"`{multiplexing.LIMIT}` is {bricks_per_process()} on both sides, which fits this machine's "
+        "limit of open files. glusterd runs without its hook scripts.",
+    ]
 
 
 def main(words: list[str]) -> int:
-    parser = argparse.ArgumentParser(
-        prog="bench multiplex", description=__doc__.split("\n", maxsplit=1)[0]
+    parser = argparse.ArgumentParser(prog="bench multiplex", description=__doc__)
+    parser.add_argument(
+        "--volumes", type=arguments.count, nargs="+", default=SIZES, help="sizes [24 200]"
     )
-    parser.add_argument("--bricks", type=arguments.count, default=20)
-    parser.add_argument("--rounds", type=arguments.count, default=3)
-    arguments.output(parser, docs="")
+    parser.add_argument("--rounds", type=arguments.count, default=1, help="[%(default)s]")
+    parser.add_argument("--folder", type=arguments.folder, default="/var/tmp", help="[%(default)s]")
+    arguments.output(parser)
     options = parser.parse_args(words)
-    rounds: dict[str, list[Numbers]] = {}
-    for _ in range(options.rounds):
-        for make in SIDES:
-            with Rig(1) as rig:
-                side = make(rig.hosts[0])
-                found = measure(side, options.bricks)
-            rounds.setdefault(side.label, []).append(found)
-            print(f"{side.label}: {json.dumps(found)}", file=sys.stderr)
-    medians = {
-        label: {k: statistics.median(r[k] for r in runs) for k in runs[0]}
-        for label, runs in rounds.items()
-    }
-    print(json.dumps({"rounds": rounds, "medians": medians}) if options.json else table(medians))
+    bricks = REPLICA * max(options.volumes)
+    needs = (f"{bricks} bricks", bricks * MIB_PER_BRICK, bricks * THREADS_PER_BRICK)
+    if why := theirs.why_not() or ours.why_not() or kernel.why_no_room(*needs):
+        raise NotDone(why)
+    results: Results = {}
+    with ended_by_signals():
+        for volumes in options.volumes:
+            results |= measure(volumes, options.rounds, options.folder)
+    rows = table(results)
+    report.show(rows)
+    if options.write_docs:
+        title = "Many started volumes, against glusterd"
+        report.write_section("multiplex", title, method(options.rounds), report.markdown(rows))
+    if options.json:
+        boots = [
+            {"volumes": volumes, "mode": mode, "side": label, **boot._asdict()}
+            for (volumes, mode, label), each in results.items()
+            for boot in each
+        ]
+        found = {"name": "multiplex", "ours_over_theirs": ratios(results), "boots": boots}
+        print(json.dumps(found))
     return 0
-
-
-def table(medians: dict[str, Numbers]) -> str:
-    rows = [f"| | {' | '.join(medians)} |", f"|---|{'---:|' * len(medians)}"]
-    for key in next(iter(medians.values())):
-        rows.append(
-            f"| {key} | {' | '.join(f'{numbers[key]:.4g}' for numbers in medians.values())} |"
-        )
-    return "\n".join(rows)

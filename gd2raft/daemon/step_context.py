@@ -22,7 +22,6 @@ from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.probe import Prober
-from gd2raft.process import procfs
 from gd2raft.process.mount import MountFailed, MountPlace
 from gd2raft.rpc import methods
 from gd2raft.steps import calling
@@ -108,7 +107,8 @@ class DaemonStepContext:
 
     def running_bricks(self) -> list[RunningBrick]:
         return [
-            RunningBrick(pid, line.brick_name, line.volfile_id) for pid, line in procfs.bricks()
+            RunningBrick(pid, line.brick_name, line.volfile_id)
+            for pid, line in self.features.processes.running_bricks()
         ]
 
     async def mounted_from(self, volume: str, path: str) -> set[str]:

@@ -13,7 +13,7 @@ import hashlib
 import os
 import re
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 import msgspec
@@ -108,10 +108,12 @@ def bricks_in(pid: int) -> set[str]:
     return {path for path in files if path + _FIRST_HANDLES in files}
 
 
-def bricks_of(pid: int, line: CommandLine, names: Mapping[str, str]) -> set[str]:
-    """Return the paths of a process's bricks. `names` maps resolved paths to those of the bricks."""
-    found = {names.get(path, path) for path in bricks_in(pid)}
-    return found if BRICK_MUX in line.words or len(found) > 1 else {line.brick_name}
+def bricks_of(pid: int, line: CommandLine, paths: Iterable[str]) -> set[str]:
+    """Return those of `paths` that a brick process serves."""
+    if BRICK_MUX not in line.words and not has_guests(pid, line):
+        return {line.brick_name}.intersection(paths)
+    served = bricks_in(pid)
+    return {path for path in paths if os.path.realpath(path) in served}
 
 
 def find(places: Places, pid: int, line: CommandLine, names: Mapping[str, str]) -> Notes:

@@ -74,7 +74,6 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     geo_replication  the names of geo-replication sessions
     rebalancing      the volumes that are being rebalanced
     healing          the volumes with pending heals
-    multiplexed      the pids of processes that serve several bricks
     port             the port that glusterd listens on
     config           the configuration that gd2raft will have
     cannot_listen    the reason why gd2raft cannot listen on its peer address
@@ -90,7 +89,6 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     geo_replication: tuple[str, ...] = ()
     rebalancing: tuple[str, ...] = ()
     healing: tuple[str, ...] = ()
-    multiplexed: tuple[int, ...] = ()
     port: int = 24007
     config: Config = Config()
     state_in_use: bool = False
@@ -360,20 +358,6 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             "nfs-ganesha",
             "an NFS-Ganesha service that gluster manages is not taken over",
             "run `gluster nfs-ganesha disable`, and run NFS-Ganesha as a separate service",
-        )
-    if facts.multiplexed:
-        yield Problem(
-            "brick-multiplex",
-            "brick multiplexing is in use (process ids on this peer: "
-            f"{', '.join(map(str, facts.multiplexed))})",
-            "gluster volume set all cluster.brick-multiplex off; then stop and start the volumes, one at a time",
-        )
-    elif directory.options.get("cluster.brick-multiplex") in ON:
-        yield Problem(
-            "brick-multiplex",
-            "cluster.brick-multiplex is on, though no bricks share a process on this peer",
-            "gluster volume set all cluster.brick-multiplex off; then repeat this check on each "
-            "peer",
         )
     for name in facts.rebalancing:
         yield Problem(

@@ -15,8 +15,8 @@ import xxhash
 
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
 from gd2raft.gluster.glusterd_files import pid_files
-from gd2raft.process import procfs
-from gd2raft.process.command_line import GLUSTER_RUN, CommandLine
+from gd2raft.process import members, procfs
+from gd2raft.process.command_line import BRICK_MUX, GLUSTER_RUN, SELF_HEAL, CommandLine
 
 SERVICES = ("shd/", "gluster/")
 
@@ -24,20 +24,13 @@ SERVICES = ("shd/", "gluster/")
 def hand_over(workdir: Path, rundir: Path) -> None:
     """Hand gd2raft's bricks to glusterd, and stop gd2raft's services so glusterd starts its own."""
     pid_files.remove_pid_links()
-    ours = {
-        pid: line
-        for pid, line in procfs.running()
-        if line.pid_file.startswith(f"{os.path.realpath(rundir)}/")
-    }
-    bricks = {line.brick_name: (pid, line) for pid, line in ours.items() if line.port}
-    own = parse((workdir / "glusterd.info").read_text())["UUID"]
-    for file in sorted(workdir.glob("vols/*/bricks/*")):
-        values = {} if file.suffix == ".tmp" else parse(file.read_text())
-        if values.get("uuid") != own:
+    run = os.path.realpath(rundir)
+    members.forget_all(run)
+    running = dict(procfs.running())
+    _give_bricks(workdir, running, run)
+    for pid, line in running.items():
+        if not _works_for_us(pid, line, run):
             continue
-        if (found := bricks.get(values["path"])) is not None:
-            _give(file, values, *found)
-    for pid, line in ours.items():
         if line.volfile_id == "gluster/quotad":
             # Writes block while no quotad runs, so leave it for glusterd to replace shortly.
             place = Path(GLUSTER_RUN) / "quotad" / "quotad.pid"
@@ -49,14 +42,36 @@ def hand_over(workdir: Path, rundir: Path) -> None:
                 os.kill(pid, signal.SIGTERM)
 
 
-def _give(file: Path, values: Values, pid: int, line: CommandLine) -> None:
+def _works_for_us(pid: int, line: CommandLine, run: str) -> bool:
+    """Return whether gd2raft started the process, or may have attached something to it."""
+    if not line.pid_file.startswith(f"{GLUSTER_RUN}/"):
+        return line.pid_file.startswith(f"{run}/")
+    if SELF_HEAL in line.words:
+        return any(path.startswith(f"{run}/") for path in procfs.open_files(pid).values())
+    return BRICK_MUX in line.words or members.has_guests(pid, line)
+
+
+def _give_bricks(workdir: Path, running: dict[int, CommandLine], run: str) -> None:
+    own = parse((workdir / "glusterd.info").read_text())["UUID"]
+    files = (file for file in sorted(workdir.glob("vols/*/bricks/*")) if file.suffix != ".tmp")
+    stored = ((file, parse(file.read_text())) for file in files)
+    bricks = {v["path"]: (file, v) for file, v in stored if v.get("uuid") == own}
+    sockets = {line.socket for line in running.values()}
+    for pid, line in running.items():
+        if line.port and _works_for_us(pid, line, run):
+            for path in members.bricks_of(pid, line, bricks):
+                _give(*bricks[path], pid, line, sockets)
+
+
+def _give(file: Path, values: Values, pid: int, line: CommandLine, sockets: set[str]) -> None:
     volume = file.parents[1].name
     pid_file = pid_files.brick_pid_file(volume, values["hostname"], values["path"])
     pid_file.parent.mkdir(parents=True, exist_ok=True)
     pid_file.write_text(f"{pid}\n")
     socket = Path(socket_of(volume, values["hostname"], values["path"]))
-    socket.unlink(missing_ok=True)
-    socket.symlink_to(line.socket)
+    if str(socket) not in sockets:  # A shared process keeps the socket of its first brick.
+        socket.unlink(missing_ok=True)
+        socket.symlink_to(line.socket)
     if values.get("listen-port") != str(line.port):
         draft = file.with_name(f"{file.name}.tmp")
         draft.write_text(text_of({**values, "listen-port": str(line.port)}))

@@ -13,8 +13,7 @@ from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.options import is_user_option
 from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity
-from gd2raft.process import procfs
-from gd2raft.process.command_line import GLUSTER_RUN
+from gd2raft.process import members, procfs
 from gd2raft.takeover import journal, quotad_filter, rebalances, services, settings, stock
 from gd2raft.takeover.check import HERE, Copies, Facts
 from gd2raft.takeover.records import is_option
@@ -30,10 +29,12 @@ def facts(config: Config) -> Facts:
     workdir, config = settings.workdir(options), settings.applied(config, options)
     known = glusterd_directory.read(workdir)
     peers = stock.other_peers() if services.glusterd_runs() else None
-    processes = list(procfs.running())
-    ours = [(pid, line) for pid, line in processes if line.pid_file.startswith(GLUSTER_RUN)]
-    shared = tuple(sorted(pid for pid, line in ours if "--brick-mux" in line.words))
-    running = frozenset(line.brick_name or line.volfile_id for _, line in processes)
+    paths = [path for volume in known.volumes for path in known.own_bricks(volume)]
+    running = frozenset(
+        name
+        for pid, line in procfs.running()
+        for name in (members.bricks_of(pid, line, paths) if line.brick_name else [line.volfile_id])
+    )
     rebalanced = [v.name for v in known.volumes if peers is not None and rebalances.id_of(v)]
     used = (config.state / identity.FILE).exists() and journal.load(config.state) is None
     names = {key for volume in known.volumes for key in volume.info if is_option(key)}
@@ -51,7 +52,6 @@ def facts(config: Config) -> Facts:
         ),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
-        multiplexed=shared,
         port=settings.port(options),
         config=config,
         state_in_use=used,
@@ -59,7 +59,7 @@ def facts(config: Config) -> Facts:
         lost_settings=tuple(name for name in options if name.startswith(settings.LOST)),
         unknown_options=tuple(sorted(itertools.filterfalse(is_user_option, unknown))),
         quota_at_risk=quotad_filter.at_risk(known),
-        running=None if shared else running,  # A shared process names only its first brick.
+        running=running,
     )
 
 

@@ -82,7 +82,11 @@ def run(config: Config, code: str) -> Over:
     back.complete_directory(state, journal)  # An `undo` may have been interrupted.
     settings.save(state, settings.read())
     known = glusterd.read(Path(journal.workdir))
-    inherited.begin(Path(config.rundir), [v.name for v in known.volumes if not known.own_bricks(v)])
+    inherited.begin(
+        Path(config.rundir),
+        [volume.name for volume in known.volumes if not known.own_bricks(volume)],
+        [path for volume in known.volumes for path in known.own_bricks(volume)],
+    )
     if quotad_filter.at_risk(known):
         inherited.replace(Path(config.rundir), QUOTAD.key)
     journals.save(state, msgspec.structs.replace(journal, phase="gd2raft"))

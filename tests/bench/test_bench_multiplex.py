@@ -1,38 +1,41 @@
-"""What one process for many bricks saves and costs: a small round of the benchmark, as the design
-note tells it.
-"""
+"""The benchmark of many started volumes compares like with like."""
 
 from __future__ import annotations
+
+from pathlib import Path
 
 import pytest
 from searches import long_only
 
-from bench.resources.multiplex import Multiplexed, Ours, measure, table
-from bench.rig.namespaces import Rig, why_not
+from bench.resources.multiplex import Boot, measure, ratios, table
+from bench.rig.namespaces import why_not
 
 
 @pytest.mark.fast
-def test_the_table_has_a_row_for_each_number_and_a_column_for_each_side() -> None:
-    rows = table(
-        {
-            "one": {"idle MiB": 12.345, "lost bricks": 20.0},
-            "other": {"idle MiB": 1.0, "lost bricks": 1.0},
-        }
-    ).splitlines()
-    assert rows[0] == "| | one | other |"
-    assert rows[2:] == ["| idle MiB | 12.35 | 1 |", "| lost bricks | 20 | 1 |"]
+def test_medians_are_compared_with_their_goals() -> None:
+    results = {
+        (24, "multiplexed", "glusterd"): [
+            Boot(9.0, 200, 2),
+            Boot(10.0, 200, 2),
+            Boot(30.0, 200, 2),
+        ],
+        (24, "multiplexed", "gd2raft"): [Boot(4.0, 280, 2)],
+    }
+    assert ratios(results) == {"memory_multiplexed_24": 1.4, "boot_multiplexed_24": 0.4}
+    assert [row[3:] for row in table(results)[1:]] == [
+        ["200", "280", "1.40", "1.3, missed"],
+        ["10.0 (9.0 to 30.0)", "4.0", "0.40", "0.5, met"],
+    ]
 
 
 @pytest.mark.real
 @pytest.mark.timeout(300)
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @long_only
-def test_a_killed_process_takes_all_bricks_where_they_share_it_and_one_here_which_comes_back() -> (
-    None
-):
-    with Rig(1) as rig:
-        shared = measure(Multiplexed(rig.hosts[0]), 2)
-    with Rig(1) as rig:
-        own = measure(Ours(rig.hosts[0]), 2)
-    assert (shared["idle processes"], shared["lost bricks"]) == (1, 2)
-    assert (own["idle processes"], own["lost bricks"], own["lost bricks 15 s later"]) == (2, 1, 0)
+def test_both_sides_boot_in_both_modes(tmp_path: Path) -> None:
+    found = {key[1:]: boots[0].brick_processes for key, boots in measure(2, 1, tmp_path).items()}
+    assert found == {
+        (mode, side): processes
+        for mode, processes in (("separate", 6), ("multiplexed", 1))
+        for side in ("glusterd", "gd2raft")
+    }

@@ -86,12 +86,10 @@ def test_what_differs_from_the_peers_that_are_over_is_named_but_not_the_server_q
     assert "volume v " in problem.message and problem.message.endswith(": user.a 8 (only here)")
 
 
-@pytest.mark.parametrize("pids", [(), (77,)])
-def test_volumes_are_to_be_restarted_only_if_bricks_share_a_process(pids: tuple[int, ...]) -> None:
+def test_brick_multiplexing_is_no_obstacle() -> None:
     known = glusterd_directory.read(RECORDED)
     known.options["cluster.brick-multiplex"] = "on"
-    (problem,) = check.problems(check.Facts(directory=known, peers=(), multiplexed=pids))
-    assert ("stop and start" in problem.hint) is bool(pids)
+    assert check.problems(check.Facts(directory=known, peers=())) == []
 
 
 @pytest.mark.parametrize("shown", ["nfs.disable on", "old.auth.allow 10.0.0.*"])
