@@ -26,6 +26,7 @@ from bench.common.ending import ended_by_signals
 from bench.rig import ours, theirs
 from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import BRICK, CLIENT, NotDone, count, serving_ports, wait_for
+from gd2raft.core.volumes.option_effects import BRICKS_PER_PROCESS, MULTIPLEX
 from gd2raft.gluster import multiplexing
 from gd2raft.process.shared_process import FILES_PER_BRICK
 from gd2raft.sunrpc.portmap import port_of_brick
@@ -68,8 +69,8 @@ class Side:
     def fill(self, volumes: int) -> None:
         self._start_daemon()
         wait_for(f"{self.label} answers", lambda: self._gluster("pool", "list", check=False))
-        self._gluster("volume", "set", "all", multiplexing.OPTION, "on")
-        self._gluster("volume", "set", "all", multiplexing.LIMIT, str(bricks_per_process()))
+        self._gluster("volume", "set", "all", MULTIPLEX, "on")
+        self._gluster("volume", "set", "all", BRICKS_PER_PROCESS, str(bricks_per_process()))
         for number in range(volumes):
             paths = [f"{self.host.folder}/bricks/v{number}-{n}" for n in range(REPLICA)]
             bricks = [f"{self.host.address}:{path}" for path in paths]
@@ -78,7 +79,7 @@ class Side:
             self._bricks += paths
 
     def power_off(self, *, next_mode: str) -> None:
-        self._gluster("volume", "set", "all", multiplexing.OPTION, MODES[next_mode])
+        self._gluster("volume", "set", "all", MULTIPLEX, MODES[next_mode])
 
         def is_empty() -> bool:
             if pids := [str(pid) for pid in self.host.processes() if pid != 1]:
@@ -208,7 +209,7 @@ def method(rounds: int) -> list[str]:
         "all of them online. The page cache stays warm.",
         "Memory is the PSS of the daemon, the bricks and the self-heal daemon, so shared pages count "
         f"once. It is read {SETTLE_S:g} s after the self-heal daemon has connected to every brick.",
-        f"`{multiplexing.LIMIT}` is {bricks_per_process()} on both sides, which fits this machine's "
+        f"`{BRICKS_PER_PROCESS}` is {bricks_per_process()} on both sides, which fits this machine's "
         "limit of open files. glusterd runs without its hook scripts.",
     ]
 

@@ -13,12 +13,11 @@ from collections.abc import Mapping
 from fnmatch import fnmatchcase
 
 from gd2raft.core import model
+from gd2raft.core.volumes.option_effects import BRICKS_PER_PROCESS, MULTIPLEX
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.process import Sharing
 
-OPTION = "cluster.brick-multiplex"
-LIMIT = "cluster.max-bricks-per-process"
 DEFAULT_LIMIT = 250
 _MAY_DIFFER = (
     "*auth*",
@@ -33,9 +32,9 @@ _OPTIONAL_XLATORS = ("type debug/", "type user/")
 
 def bricks_per_process(global_options: Mapping[str, str]) -> int:
     """Return the most bricks that a process may serve, or 0 for any number."""
-    if not truth(global_options.get(OPTION, "off")):
+    if not truth(global_options.get(MULTIPLEX, "off")):
         return 1
-    limit = global_options.get(LIMIT, "")
+    limit = global_options.get(BRICKS_PER_PROCESS, "")
     return int(limit) if limit.isdecimal() else DEFAULT_LIMIT
 
 

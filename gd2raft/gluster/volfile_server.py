@@ -111,7 +111,7 @@ class VolfileServer:
         if not request.connection.is_local:
             return self._remote_reply(request, key)
         if key.startswith("shd/"):
-            return self._shd_reply(request, key[len("shd/") :])
+            return self._shd_reply(key[len("shd/") :])
         if key.startswith("rebalance/"):
             return self._rebalance_reply(key[len("rebalance/") :])
         view = self._membership.view()
@@ -201,11 +201,9 @@ class VolfileServer:
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 
-    def _shd_reply(self, request: GetspecRequest, name: str) -> GetspecReply | None:
+    def _shd_reply(self, name: str) -> GetspecReply | None:
         volume = self._membership.view().volume(name)
-        # A self-heal daemon attaches any volume whose volfile it receives.
-        is_read = request.connection.program in ADMINISTRATION_TOOLS
-        if volume is None or not (is_read or self._processes.may_load(f"shd/{name}")):
+        if volume is None or not self._processes.may_load(f"shd/{name}"):
             return None
         spec = gd2volgen.shd_volfile(self._describer().describe(volume))
         # Without the pid file, the self-heal daemon stays idle.

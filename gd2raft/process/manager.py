@@ -297,7 +297,7 @@ class ProcessManager:
         member again, or apply its settings to the other members.
         """
         supervisor = self._supervisors.get(key)
-        return supervisor is not None and supervisor.may_load(settings)
+        return supervisor is None or supervisor.may_load(settings)
 
     def running_bricks(self) -> list[tuple[int, CommandLine]]:
         """Return every brick on this machine with its pid. This blocks, so call it in a thread."""

@@ -120,7 +120,7 @@ def find(places: Places, pid: int, line: CommandLine, names: Mapping[str, str]) 
     """Return the notes of a running process, corrected by what it serves now."""
     notes = load(notes_file(places, pid, line)) or Notes()
     noted = {note.held: (key, note) for key, note in notes.members.items()}
-    found = _held_by_bricks(pid, names) if line.brick_name else _held_by_healer(pid)
+    found = _held_by_bricks(pid, names) if line.brick_name else _held_by_healer(pid, places)
     notes.members = dict(
         noted.get(note.held, (key, note)) for key, note in found if note.held not in notes.stuck
     )
@@ -131,11 +131,13 @@ def _held_by_bricks(pid: int, names: Mapping[str, str]) -> Iterator[tuple[str, N
     return ((names.get(path, path), Note(held=path)) for path in sorted(bricks_in(pid)))
 
 
-def _held_by_healer(pid: int) -> Iterator[tuple[str, Note]]:
+def _held_by_healer(pid: int, places: Places) -> Iterator[tuple[str, Note]]:
+    resolved = f"{os.path.realpath(places.glusterd_run)}/shd/"  # /var/run is a link.
     for path in sorted(set(procfs.open_files(pid).values())):
         if found := _HEAL_PID_FILE.search(path):
             key = f"shd/{found[1]}"
-            yield key, Note(held=path, pid_file=path, volfile_id=key)
+            pid_file = path.replace(resolved, f"{places.glusterd_run}/shd/")
+            yield key, Note(held=path, pid_file=pid_file, volfile_id=key)
 
 
 def running_bricks(places: Places) -> Iterator[tuple[int, CommandLine]]:

@@ -206,7 +206,7 @@ class Supervisor:
     def may_load(self, settings: str) -> bool:
         """Return whether a volfile with these process-wide settings may be sent to its process."""
         if not isinstance(member := self.handle, Member):
-            return member is not None or self._spawning
+            return True
         if member.leaving or (self.told and not self._fit):
             return False
         return not member.note.identity or member.note.settings == settings

@@ -51,7 +51,8 @@ class Known(msgspec.Struct, frozen=True):
 
     `claims` and `devices` hold the paths of this peer's bricks and devices. `elsewhere` lists other
     peers' bricks with overlapping paths. `fresh` means that the volume is still being created, and
-    `joining` that the directory is being added to an existing volume.
+    `joining` that the directory is being added to an existing volume. `heals` is false for a volume
+    without redundancy.
     """
 
     claims: list[str]
@@ -60,6 +61,7 @@ class Known(msgspec.Struct, frozen=True):
     devices: list[str] = []
     joining: bool = False
     reset: bool = False
+    heals: bool = True
 
 
 async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
@@ -73,6 +75,7 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
         reset=not arguments.keep and (context.peer_id, arguments.path) in in_use,
+        heals=volume is None or volume.kind != "distribute",
         devices=[device.path for device in devices.of_peer(view, context.peer_id)],
     )
     facts = await in_thread(_prepare, context, arguments, known)
@@ -113,7 +116,10 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
     if arguments.keep and os.path.isdir(path) and brick_paths.volume_id_of(path) == ours:
         empty = False
     if empty:
-        brick_contents.check_empty(path, strict=not arguments.force, reset=known.reset)
+        # Without self-heal, what GlusterFS left on an emptied brick cannot bring files back.
+        is_wiped = known.reset and not known.heals and not brick_paths.mark_of(path)
+        if not is_wiped or brick_contents.user_entry(path):
+            brick_contents.check_empty(path, strict=not arguments.force, reset=known.reset)
     elif joining:
         brick_contents.check_no_former_files(path)
     brick_paths.check_place(

@@ -62,6 +62,8 @@ class Connection:
         self.answering = asyncio.Lock()
         self.watches: dict[str, Watch] = {}
         """The volfiles by key. Only a local process that serves several members has several."""
+        self.dropped: set[str] = set()
+        """The volfiles of detached members. Sending one would attach its member again."""
         self.unconfirmed = False  # Notified of a change, and not yet known to have applied it.
         self.of_root: bool | None = None  # None until it has been looked up.
         self._reader = reader

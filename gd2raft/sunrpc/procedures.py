@@ -155,6 +155,8 @@ class Procedures:
         return m.common_result()
 
     async def getspec(self, connection: Connection, args: m.GetspecArgs) -> bytes:
+        if args.key in connection.dropped:
+            return m.getspec_refused(errno.ENOENT)
         info = connection.info
         if info.is_local and not self._note_user(connection):  # Only root may receive passwords.
             info = msgspec.structs.replace(info, is_local=False)

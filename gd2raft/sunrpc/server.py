@@ -318,7 +318,9 @@ class SunRpcServer:
 
     def watch_attached(self, key: str, reply: GetspecReply, others: Collection[str]) -> None:
         """Record that the process with the volfiles `others` was handed another one directly."""
-        self.unwatch(key)
+        for connection in self._connections.values():
+            if not connection.watches.keys().isdisjoint(others):
+                connection.dropped.discard(key)
         self._tasks.spawn(self._check_attached(key, reply, others, self._watch(key, reply, others)))
 
     async def _check_attached(
@@ -354,9 +356,10 @@ class SunRpcServer:
         return None
 
     def unwatch(self, key: str) -> None:
-        """Forget a volfile that its process no longer serves."""
+        """Forget a volfile that its process no longer serves, and refuse its late requests."""
         for connection in self._connections.values():
-            connection.watches.pop(key, None)
+            if connection.watches.pop(key, None):
+                connection.dropped.add(key)
 
     def clients(self) -> list[ClientInfo]:
         """Return all open connections, oldest first, once for each volfile that they hold."""

@@ -188,7 +188,7 @@ def a_brick_that_cannot_attach_fails_alone(pool: Pool, pid: int) -> None:
 
 def an_option_of_the_whole_process_moves_its_volume(pool: Pool, pid: int, mount: Mount) -> None:
     peer = pool[0]
-    peer.gd2_done("volume", "set", "a", "server.all-squash", "on")
+    assert "now move to a new one" in peer.gd2_done("volume", "set", "a", "all-squash", "on").err
     until(lambda: pid not in pids(pool, "a"), "the squashed volume has its own process")
     assert pids(pool, "b") == {pid} and len(pids(pool, "a")) == 1
     writes(peer, "b", mount, "not-squashed")

@@ -38,8 +38,9 @@ NO_EFFECT: Mapping[str, tuple[str, ...]] = {
 """Maps each reason to the patterns of the option names that it applies to."""
 
 GLOBAL_THREADING, LOCALTIME = "config.global-threading", "cluster.localtime-logging"
-AT_BRICK_START = (GLOBAL_THREADING, LOCALTIME)
-"""The options that bricks receive on their command line."""
+MULTIPLEX, BRICKS_PER_PROCESS = "cluster.brick-multiplex", "cluster.max-bricks-per-process"
+AT_BRICK_START = (GLOBAL_THREADING, LOCALTIME, MULTIPLEX, BRICKS_PER_PROCESS)
+"""The options that decide a brick's command line, or which process it joins."""
 
 
 def why_no_effect(name: str) -> str:
@@ -75,6 +76,18 @@ def awaiting_restart(table: OptionTable, given: Iterable[str]) -> list[str]:
         f"{option.name}: running bricks apply the change when they next start"
         for option in _known(table, given)
         if option.name in AT_BRICK_START
+    ]
+
+
+def moving_bricks(table: OptionTable, given: Iterable[str]) -> list[str]:
+    """Return warnings about the `given` options that apply to a whole brick process."""
+    return [
+        f"{option.name} applies to a whole process, so bricks that share a process with another "
+        "volume now move to a new one; clients can get errors until they have reconnected"
+        for option in _known(table, given)
+        if any(target.startswith("protocol/server ") for target in option.targets)
+        and not option.name.startswith("auth.")
+        and not option.name.endswith("event-threads")
     ]
 
 

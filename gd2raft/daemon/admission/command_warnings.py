@@ -24,12 +24,13 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import ALWAYS_TOLD
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
-from gd2raft.core.volumes.option_effects import awaiting_restart, without_effect
+from gd2raft.core.volumes.option_effects import awaiting_restart, moving_bricks, without_effect
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.multiplexing import bricks_per_process
 from gd2raft.peers.reach import Reach
 from gd2volgen.tables import option_table
 
@@ -137,8 +138,10 @@ async def _after_option_change(
 ) -> list[str]:
     if (volume := context.view().volume(request.volume)) is None:
         return []
+    may_share = _is_started(volume) and bricks_per_process(context.view().global_options()) != 1
     return [
         removed_acls.still_in_effect(volume),
+        *(moving_bricks(option_table(), request.options) if may_share else ()),
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
         volume_tls.pending(volume),
