@@ -44,8 +44,8 @@ def plan_add(view: View, request: UserAdd, ids: Ids) -> Plan:
     if users.find(view, name) is not None:
         raise Conflict(
             f"user {name} already exists",
-            hint=f"`gd2 user renew {name}` issues a new secret; to change the role, remove the "
-            "user first",
+            hint=f"`gd2 user renew {name}` issues a new secret, and `gd2 user set {name} role "
+            "ROLE` changes the role",
             code="user-exists",
         )
     if len(users.all_users(view.glance)) >= USERS_MAX:

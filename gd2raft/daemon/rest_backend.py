@@ -34,6 +34,7 @@ from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.daemon.registry import Registry
+from gd2raft.daemon.simulation import DaemonSimulation
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.gluster.brick_status import volume_size
@@ -257,6 +258,9 @@ class DaemonApi:
         return await self._admission.run(
             request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings
         )
+
+    def simulation(self) -> DaemonSimulation:
+        return DaemonSimulation(self._admission, self._registry, self.option_table)
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
         self._pool.member.require_one_history()

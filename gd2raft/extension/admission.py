@@ -28,6 +28,11 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     """Checks the request, and raises CommandError to refuse it. Returns a copy of the request with
     the facts that it looked up, or None to leave the request unchanged.
     """
+    preview: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
+    """Replaces `prepare` in a dry run, in which no other hook but `host_names` runs. Set it if
+    `prepare` changes anything. In a plan of `gd2 apply`, `context.view()` includes the simulated
+    results of earlier actions, which `context.store` and the other peers do not have.
+    """
     wait: Callable[[FeatureContext, Any, float], Awaitable[Iterable[str]]] | None = None
     """Delays the command until it is safe, and returns warnings if it gave up. The third argument
     is the timeout of the whole command in seconds.

@@ -12,10 +12,13 @@ from typing import Any, Protocol, TypeVar
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.effects import Preview
 from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
-from gd2raft.core.plan import CommandError, Request
+from gd2raft.core.plan import Command, CommandError, Request, View
+from gd2raft.core.pool_file import Section
 from gd2raft.core.security.volume_authority import Authority
+from gd2raft.core.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
@@ -125,6 +128,29 @@ class Watch(Protocol):
     async def __anext__(self) -> Sequence[Event]: ...
 
     def close(self) -> None: ...
+
+
+class Simulation(Protocol):
+    """Checks and plans commands on a private copy of the state. It changes nothing."""
+
+    state: SimulatedState
+    view: View
+    """The state after the commands that have been simulated so far."""
+
+    @property
+    def sections(self) -> Sequence[Section]:
+        """The sections that features add to the pool file."""
+        ...
+
+    def command_of(self, request: Request) -> Command[Any]: ...
+
+    async def look_up(self, hosts: Sequence[str]) -> None:
+        """Resolve host names in DNS, so that the view also finds peers by these names."""
+        ...
+
+    async def run(self, name: str, request: Request) -> Preview:
+        """Simulate the command with this name. Raises CommandError."""
+        ...
 
 
 class Api(Protocol):
@@ -261,6 +287,8 @@ class Api(Protocol):
         Cancelling this call does not stop the command. Raises CommandError.
         """
         ...
+
+    def simulation(self) -> Simulation: ...
 
     async def keep(self, key: str, record: model.Record | None, revision: int) -> None:
         """Write one record without running a command, or delete it if `record` is None.

@@ -1,4 +1,4 @@
-"""Checks for bugs in a command's plan, which may come from an extension.
+"""The checks that every plan must pass, including those for bugs in an extension's command.
 
 A bug is reported as an error of that command on whichever peer was asked, and nothing is changed.
 """
@@ -11,8 +11,11 @@ from typing import Any
 
 import structlog
 
+from gd2raft.commands.hooked import hooked
 from gd2raft.commands.old_daemons import check_can_do
-from gd2raft.core.plan import Command, CommandError, Failed, Plan, StepKind, View
+from gd2raft.core.glusterd import takeover
+from gd2raft.core.plan import Command, CommandError, Failed, Ids, Plan, StepKind, View
+from gd2raft.core.pool import server_quorum
 from gd2raft.core.transactions.transaction import steps_of
 from gd2raft.store.interface import StoreError
 
@@ -50,6 +53,19 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
             hint="the leader's log has the details under this request id; please report this bug",
             code="internal",
         ) from error
+
+
+def checked_plan(
+    view: View, command: Command[Any], request: object, ids: Ids, kinds: Mapping[str, StepKind[Any]]
+) -> Plan:
+    """Plan a command for the leader or for a dry run. Raises Refused."""
+    takeover.check(view, command.name)
+    plan = hooked(view, command.plan(view, request, ids))
+    server_quorum.check(view, plan)
+    check_result(command, plan)
+    check_steps(plan, view, kinds)
+    check_undoable(plan, kinds)
+    return plan
 
 
 def check_result(command: Command[Any], plan: Plan) -> None:

@@ -10,9 +10,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from gd2raft.commands.hooked import hooked
 from gd2raft.core import model
-from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import (
     Command,
     Ids,
@@ -21,13 +19,12 @@ from gd2raft.core.plan import (
     StepKind,
     View,
 )
-from gd2raft.core.pool import server_quorum
 from gd2raft.core.transactions import command_events
 from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
 from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.transaction.messages import CommandCall
-from gd2raft.transaction.plan_checks import check_result, check_steps, check_undoable
+from gd2raft.transaction.plan_checks import checked_plan
 
 
 class Asked(NamedTuple):
@@ -95,13 +92,7 @@ class Planner:
                     "applies",
                     fields={"etag": f'"{revision}"'},
                 )
-        takeover.check(view, command.name)
-
-        plan = hooked(view, command.plan(view, request, ids))
-        server_quorum.check(view, plan)
-        check_result(command, plan)
-        check_steps(plan, view, self._step_kinds)
-        check_undoable(plan, self._step_kinds)
+        plan = checked_plan(view, command, request, ids, self._step_kinds)
         record = Transaction(
             id=call.id,
             command=call.command,

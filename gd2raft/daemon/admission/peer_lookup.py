@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import uuid
 from collections.abc import Sequence
 
 import msgspec
@@ -63,15 +64,19 @@ class PeerLookup:
             Admission(
                 requests=(PeerAdd,),
                 prepare=self._prepare_add,
+                preview=self._preview_one,
                 host_names=_new_name_of_member,
                 finish=lambda context, request: _until_online(context, [request.found]),
             ),
             Admission(
                 requests=(PeersAdd,),
                 prepare=self._prepare_add_many,
+                preview=self._preview_many,
                 finish=lambda context, request: _until_online(context, request.found),
             ),
-            Admission(requests=(PeerReplace,), prepare=self._prepare_replace),
+            Admission(
+                requests=(PeerReplace,), prepare=self._prepare_replace, preview=self._preview_one
+            ),
             Admission(requests=(PeerEdit,), prepare=self._prepare_edit),
         ]
 
@@ -117,6 +122,27 @@ class PeerLookup:
             await self._know_own_address(others[0])
         return msgspec.structs.replace(request, found=answered)
 
+    async def _preview_one(
+        self, context: FeatureContext, request: PeerAdd | PeerReplace
+    ) -> Request:
+        if isinstance(request, PeerAdd) or enabled(context.view(), "replace-tokens"):
+            self._check_probing()
+        return msgspec.structs.replace(
+            request, found=await self._inspect(context, request.addresses)
+        )
+
+    async def _preview_many(self, context: FeatureContext, request: PeersAdd) -> Request:
+        self._check_probing()
+        found = [await self._inspect(context, each.addresses) for each in request.peers]
+        return msgspec.structs.replace(request, found=found)
+
+    async def _inspect(self, context: FeatureContext, addresses: Sequence[str]) -> FoundPeer:
+        """Return the daemon at these addresses without changing it. A clone's new id is assumed."""
+        found = await self._prober.find(addresses)
+        if not self._is_clone(context.view(), found):
+            return found
+        return msgspec.structs.replace(found, id=str(uuid.uuid4()))
+
     async def _prepare_edit(self, context: FeatureContext, request: PeerEdit) -> Request | None:
         """Contact the peer at its new address."""
         if not request.address:
@@ -128,14 +154,17 @@ class PeerLookup:
     async def _find(self, addresses: Sequence[str]) -> FoundPeer:
         """Return the daemon at these addresses. A clone of a peer is first given a new id."""
         found = await self._prober.find(addresses)
+        view = self._pool.view()
+        if self._is_clone(view, found):
+            return await self._prober.renew(found)
+        if found.id != self._pool.peer_id and (known := view.peer(found.id)) is not None:
+            await self._movers.check_no_copy(known, found.address, found.instance)
+        return found
+
+    def _is_clone(self, view: model.View, found: FoundPeer) -> bool:
         if found.id == self._pool.peer_id:
-            cloned = bool(found.instance) and found.instance != self._instance
-        else:
-            known = self._pool.view().peer(found.id)
-            cloned = known is not None and found.pool != self._pool.pool_id
-            if known is not None and not cloned:
-                await self._movers.check_no_copy(known, found.address, found.instance)
-        return await self._prober.renew(found) if cloned else found
+            return bool(found.instance) and found.instance != self._instance
+        return view.peer(found.id) is not None and found.pool != self._pool.pool_id
 
     def _check_probing(self) -> None:
         if self._config.joinneedstoken:

@@ -34,7 +34,7 @@ class AdmissionRunner:
     def __init__(
         self, context: FeatureContext, resolve: Resolve, entries: Iterable[Admission]
     ) -> None:
-        self._context = context
+        self.context = context
         self._resolve = resolve
         self._entries = tuple(entries)
 
@@ -47,14 +47,14 @@ class AdmissionRunner:
         shows_warnings: bool,
     ) -> Done:
         """Prepare the request, pass it to `execute`, and add warnings. Raises CommandError."""
-        context = self._context
+        context = self.context
         entries = [entry for entry in self._entries if entry.applies_to(request)]
         for prepare in (entry.prepare for entry in entries if entry.prepare):
             request = await prepare(context, request) or request
         warnings: list[str] = []
         for wait in (entry.wait for entry in entries if entry.wait):
             warnings += await wait(context, request, timeout_s)
-        hosts = self._host_names(entries, request)
+        hosts = self._host_names(context, entries, request)
         try:
             done = await execute(request, await self._resolve(hosts) if hosts else {})
         except Failed as error:
@@ -67,16 +67,26 @@ class AdmissionRunner:
             warnings += await _after_command(warn(context, request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
+    async def preview(self, context: FeatureContext, request: Request) -> tuple[Request, Resolved]:
+        """Prepare the request for a dry run on the state that `context` shows."""
+        entries = [entry for entry in self._entries if entry.applies_to(request)]
+        for prepare in filter(None, (entry.preview or entry.prepare for entry in entries)):
+            request = await prepare(context, request) or request
+        hosts = self._host_names(context, entries, request)
+        return request, await self._resolve(hosts) if hosts else {}
+
     async def look_up(self, hosts: Sequence[str]) -> Resolved:
         """Resolve the hosts that do not identify exactly one peer."""
-        unknown = unknown_hosts(self._context.view(), hosts)
+        unknown = unknown_hosts(self.context.view(), hosts)
         return await self._resolve(unknown) if unknown else {}
 
-    def _host_names(self, entries: Iterable[Admission], request: Request) -> Sequence[str]:
+    def _host_names(
+        self, context: FeatureContext, entries: Iterable[Admission], request: Request
+    ) -> Sequence[str]:
         for choose in (entry.host_names for entry in entries if entry.host_names):
-            if (hosts := choose(self._context, request)) is not None:
+            if (hosts := choose(context, request)) is not None:
                 return hosts[:HOSTS_MAX]
-        return unknown_hosts(self._context.view(), lookup.hosts_in(request))
+        return unknown_hosts(context.view(), lookup.hosts_in(request))
 
 
 async def _after_command(hook: Awaitable[Iterable[str] | None]) -> list[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.bitrot import gluster_cli, queries, rest
+from gd2raft.features.bitrot import gluster_cli, pool_file, queries, rest
 from gd2raft.features.bitrot.commands import amendments, disable, edit, enable
 from gd2raft.features.bitrot.services import SCRUBBER, SIGNER
 
@@ -11,6 +11,7 @@ FEATURE = Feature(
     name="bitrot",
     commands=(enable.COMMAND, disable.COMMAND, edit.COMMAND),
     amend={"volume-reset": amendments.reset_scrub_state},
+    pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     queries=(queries.SCRUB_STATUS, queries.SCRUB_NOW),

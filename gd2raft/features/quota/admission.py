@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import uuid
+
 from msgspec.structs import replace
 
+from gd2raft.core import model
 from gd2raft.core.plan import Failed, NotFound, Request, View
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -19,8 +22,12 @@ async def resolve_path(context: FeatureContext, request: QuotaSetLimit | QuotaRe
     """Return the request with the gfid of its path. A limit may be removed from a missing path."""
     volume = quota.quota_volume(View(context.view().reader), request.volume)
     path, me = quota.check_path(request.path), context.peer_id
+    if isinstance(request, QuotaSetLimit) and request.create_directory:
+        request, query = replace(request, create_directory=False), queries.CREATE
+    else:
+        query = queries.RESOLVE
     answers = await context.query_peers(
-        volume, queries.RESOLVE.name, {"path": path}, peers=[me], timeout_s=RESOLVE_S
+        volume, query.name, {"path": path}, peers=[me], timeout_s=RESOLVE_S
     )
     if answers[me].error:
         raise Failed(answers[me].error, hint=answers[me].hint(volume.name), code="not-mounted")
@@ -28,6 +35,15 @@ async def resolve_path(context: FeatureContext, request: QuotaSetLimit | QuotaRe
     if not gfid and isinstance(request, QuotaSetLimit):
         raise no_directory(volume.name, path)
     return replace(request, gfid=gfid)
+
+
+async def preview_path(context: FeatureContext, request: QuotaSetLimit | QuotaRemove) -> Request:
+    """Look up the directory if that is possible without creating it or starting the volume."""
+    running = model.View(context.store).volume(request.volume)
+    creates = isinstance(request, QuotaSetLimit) and request.create_directory
+    if not creates and running and running.state is model.VolumeState.STARTED:
+        return await resolve_path(context, request)
+    return replace(request, gfid=str(uuid.uuid4()))
 
 
 def no_directory(volume: str, path: str) -> NotFound:
@@ -38,4 +54,6 @@ def no_directory(volume: str, path: str) -> NotFound:
     )
 
 
-RESOLVE_PATH = Admission(requests=(QuotaSetLimit, QuotaRemove), prepare=resolve_path)
+RESOLVE_PATH = Admission(
+    requests=(QuotaSetLimit, QuotaRemove), prepare=resolve_path, preview=preview_path
+)

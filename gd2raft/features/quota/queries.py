@@ -1,4 +1,4 @@
-"""The quota queries. The two that look at directories mount the volume for a moment."""
+"""The quota queries. Those that look at directories mount the volume for a moment."""
 
 from __future__ import annotations
 
@@ -10,7 +10,15 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota.crawl import Crawls
-from gd2raft.features.quota.usage import CLIENT_PID, Used, by_gfid, gfid_of, path_of, used_of
+from gd2raft.features.quota.usage import (
+    CLIENT_PID,
+    Used,
+    by_gfid,
+    gfid_of,
+    make_directories,
+    path_of,
+    used_of,
+)
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import Query
 
@@ -53,6 +61,14 @@ async def resolve(context: FeatureContext, volume: model.Volume, which: Which) -
     )
 
 
+async def create(context: FeatureContext, volume: model.Volume, which: Which) -> Resolved:
+    def make(root: Path) -> Resolved:
+        make_directories(root, which.path)
+        return Resolved(_resolve(root, which.path))
+
+    return await through_mount(context, volume, CLIENT_PID, make)
+
+
 async def used(context: FeatureContext, volume: model.Volume, which: Which) -> Usage:
     def look(root: Path) -> Usage:
         gfids = (_resolve(root, which.path),) if which.path else which.gfids
@@ -86,5 +102,6 @@ def _look(root: Path, gfid: str) -> Directory:
 
 
 RESOLVE = Query("quota-resolve", resolve, arguments=Which)
+CREATE = Query("quota-create-directory", create, arguments=Which, members_only=True)
 USED = Query("quota-used", used, arguments=Which)
 COUNTING = Query("quota-counting", counting)

@@ -5,6 +5,7 @@ These functions block. This module must not depend on which directories have lim
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import struct
@@ -46,6 +47,22 @@ def gfid_of(root: Path, path: str) -> str:
     descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     os.close(descriptor)
     return str(uuid.UUID(os.getxattr(place, GFID).decode().rstrip("\0")))
+
+
+def make_directories(root: Path, path: str) -> None:
+    """Create a directory in the volume, with its parents. Raises OSError.
+
+    Symbolic links are not followed, because a user of the volume could point one out of it.
+    """
+    flags = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
+    with contextlib.ExitStack() as opened:
+        parent = os.open(root, flags)
+        opened.callback(os.close, parent)
+        for name in filter(None, path.split("/")):
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o755, dir_fd=parent)
+            parent = os.open(name, flags, dir_fd=parent)
+            opened.callback(os.close, parent)
 
 
 def path_of(directory: Path) -> str:

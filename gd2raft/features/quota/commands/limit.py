@@ -6,9 +6,12 @@ The limit is also set through a mount, so that every brick has it before it is c
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
 from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
@@ -20,7 +23,8 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
 
     `size` is a text such as "10GB", or a number of bytes. `objects` is a number of files and
     directories, including the directory itself. `soft_percent` is the soft limit as a percentage
-    (see `default-soft-limit`). The initiator fills in `gfid`.
+    (see `default-soft-limit`). `create_directory` first creates the directory and its parents
+    if they are missing. The initiator fills in `gfid`.
     """
 
     volume: str
@@ -29,6 +33,7 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
     objects: int = 0
     soft_percent: int = quotas.SOFT_DEFAULT
     gfid: str = ""
+    create_directory: Annotated[bool, ADDED] = False
 
     def check_body(self) -> None:
         quota.check_path(self.path)

@@ -1,0 +1,141 @@
+"""Describes what a plan would do, for dry runs and for the plans of `gd2 apply`.
+
+The description is derived from the plan's changes, so it covers every command. It never contains
+stored records, because they may hold secrets.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.plan import Change, Plan
+from gd2raft.core.security import volume_tls
+from gd2raft.core.storage import devices
+from gd2raft.core.volumes import jobs
+from gd2raft.core.wording import listed
+
+BRICKS_SHOWN = 6
+
+
+class PlannedChange(msgspec.Struct, frozen=True):
+    """`action` is create, update or delete."""
+
+    key: str
+    action: str
+
+
+class PlannedStep(msgspec.Struct, frozen=True):
+    step: str
+    peer: str
+
+
+class Preview(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
+    """The result of a dry run.
+
+    `checked` is false for a request that has no plan, such as starting a self-heal. Only its
+    permissions, its body and the volume in its path were checked.
+    """
+
+    dry_run: bool = True
+    command: str
+    checked: bool = True
+    effects: list[str] = []
+    changes: list[PlannedChange] = []
+    steps: list[PlannedStep] = []
+
+
+def preview(view: model.View, command: str, plan: Plan) -> Preview:
+    """Describe a plan. `view` is the state before it."""
+    final = {change.key: change for change in (*plan.claims, *plan.changes, *plan.last)}
+    steps = (step for barrier in (*plan.before, *plan.after) for step in barrier)
+    return Preview(
+        command=command,
+        effects=[text for change in final.values() for text in _effects(view, change)],
+        changes=[PlannedChange(key, _action(view, change)) for key, change in final.items()],
+        steps=list(dict.fromkeys(PlannedStep(s.kind, view.host(s.peer_id)) for s in steps)),
+    )
+
+
+def _action(view: model.View, change: Change) -> str:
+    if change.record is None:
+        return "delete"
+    return "update" if view.reader.get(change.key) else "create"
+
+
+def _effects(view: model.View, change: Change) -> Iterator[str]:
+    key, record = change.key, change.record
+    if key.startswith(model.VOLUMES):
+        old = view.volume(key.removeprefix(model.VOLUMES))
+        new = msgspec.convert(record, model.Volume) if record else None
+        yield from _of_storage(view, old, new)
+        yield from _of_processes(view, old, new)
+        if old and new:
+            yield from _of_update(view, old, new)
+    elif record is not None and view.reader.get(key) is None:
+        if key.startswith(jobs.JOBS):
+            yield f"starts a {record['kind']} job on volume {record['volume']}, which may move files"
+        elif key.startswith(model.DEVICES) and record["provisioner"] == "lvm":
+            yield f"formats {view.host(record['peer_id'])}:{record['path']} for LVM"
+
+
+def _of_storage(
+    view: model.View, old: model.Volume | None, new: model.Volume | None
+) -> Iterator[str]:
+    added, removed = _only_in(new, old), _only_in(old, new)
+    if placed := [brick for brick in added if brick.device]:
+        yield f"creates bricks on {_places(view, placed)}"
+    if destroyed := [brick for brick in removed if brick.device]:
+        yield f"destroys the bricks on {_places(view, destroyed)} with their files"
+    if kept := [brick for brick in removed if not brick.device]:
+        yield f"leaves the files on {_places(view, kept)}, which no longer belong to a volume"
+
+
+def _of_processes(
+    view: model.View, old: model.Volume | None, new: model.Volume | None
+) -> Iterator[str]:
+    before, after = _running(old), _running(new)
+    if starting := [brick for key, brick in after.items() if key not in before]:
+        yield f"starts the bricks on {_places(view, starting)}"
+    if stopping := [brick for key, brick in before.items() if key not in after]:
+        yield f"stops the bricks on {_places(view, stopping)}"
+    if switched := [b for key, b in after.items() if key in before and before[key].tls != b.tls]:
+        yield f"restarts the bricks on {_places(view, switched)}"
+    if before and not after:
+        yield "clients lose access to the volume"
+
+
+def _of_update(view: model.View, old: model.Volume, new: model.Volume) -> Iterator[str]:
+    for name in sorted({*old.options, *new.options}):
+        was, value = (volume.options.get(name, "(default)") for volume in (old, new))
+        if was != value:
+            yield f"{name}: {was} -> {value}"
+    added = _only_in(new, old)
+    sets = (s.bricks for s in new.subvols if s.type is not model.SubvolumeType.DISTRIBUTE)
+    mixed = [bricks for bricks in sets if any(brick not in added for brick in bricks)]
+    if filled := [brick for bricks in mixed for brick in bricks if brick in added]:
+        yield f"self-heal copies data to {_places(view, filled)}"
+    if pending := volume_tls.pending(new):
+        yield pending
+    elif _running(old) and _running(new) and (added or old.options != new.options):
+        yield "running bricks and clients reload their configuration"
+
+
+def _only_in(volume: model.Volume | None, other: model.Volume | None) -> list[model.Brick]:
+    known = {(brick.peer_id, brick.path) for brick in other.bricks()} if other else set()
+    return [b for b in volume.bricks() if (b.peer_id, b.path) not in known] if volume else []
+
+
+def _running(volume: model.Volume | None) -> dict[tuple[str, str], model.Brick]:
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return {}
+    return {(brick.peer_id, brick.path): brick for brick in volume.bricks() if not brick.reset}
+
+
+def _places(view: model.View, bricks: Iterable[model.Brick]) -> str:
+    """Name each brick by its device if it has one, because its own path is generated."""
+    found = ((b, devices.find(view, b.device) if b.device else None) for b in bricks)
+    names = (f"{view.host(b.peer_id)}:{(device or b).path}" for b, device in found)
+    return listed(list(dict.fromkeys(names)), BRICKS_SHOWN)

@@ -1,0 +1,66 @@
+"""A private copy of the state on which plans are carried out without running their steps."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.kv import ABSENT, Versioned
+from gd2raft.core.plan import Change, Plan, make_commit
+
+FIRST_REVISION = 1 << 62
+"""Simulated revisions are higher than all real ones, so cached records are never confused."""
+ASSUMED_DEVICE_BYTES = 1 << 49
+"""The size of a device whose peer cannot be queried, for example because it has not joined yet."""
+
+
+class SimulatedState:
+    """Reads through to the real state, and keeps its own changes in memory."""
+
+    def __init__(self, real: model.Reader) -> None:
+        self._real = real
+        self._changed: dict[str, Versioned | None] = {}
+        self._revision = FIRST_REVISION
+        self.replaced: dict[str, int] = {}
+        """The real revision of each existing record that a simulated plan has changed."""
+
+    def get(self, key: str) -> Versioned | None:
+        return self._changed[key] if key in self._changed else self._real.get(key)
+
+    def list(
+        self, prefix: str, *, after: str = "", limit: int | None = None
+    ) -> list[tuple[str, Versioned]]:
+        own = {k: v for k, v in self._changed.items() if k.startswith(prefix) and k > after}
+        enough = None if limit is None else limit + len(own)
+        merged = dict(self._real.list(prefix, after=after, limit=enough)) | own
+        return [(key, item) for key in sorted(merged) if (item := merged[key])][:limit]
+
+    def real_revision(self, key: str) -> int:
+        """Return the revision of a real record, or ABSENT if the simulation has changed it."""
+        item = None if key in self._changed else self._real.get(key)
+        return item.modified if item else ABSENT
+
+    def carry_out(self, plan: Plan, facts: Sequence[Mapping[str, Any]]) -> None:
+        """Make the plan's changes. `facts` holds what each step before the commit would return."""
+        for changes in (plan.claims, plan.changes, plan.last):
+            self._commit(tuple(_with_facts(change, facts) for change in changes))
+
+    def _commit(self, changes: tuple[Change, ...]) -> None:
+        self._revision += 1
+        self.replaced |= {c.key: at for c in changes if (at := self.real_revision(c.key)) != ABSENT}
+        commit = make_commit(self, (), changes)
+        for put in commit.put:
+            self._changed[put.key] = Versioned(put.value, self._revision, self._revision)
+        self._changed |= dict.fromkeys(commit.delete)
+
+
+def _with_facts(change: Change, facts: Sequence[Mapping[str, Any]]) -> Change:
+    if (record := change.record) is None or change.facts_from < 0:
+        return change
+    if change.key.startswith(model.DEVICES):
+        size = record.get("asked") or ASSUMED_DEVICE_BYTES
+        record = {"size": size, "mounts": "/new-device", **record}
+    return replace(change, record={**record, **facts[change.facts_from]})

@@ -1,0 +1,133 @@
+"""The `options` of the pool and of each volume."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+
+from gd2raft.commands import lookup, op_versions, refusals
+from gd2raft.commands.cluster_reset import ClusterReset
+from gd2raft.commands.cluster_set import OP_VERSION, ClusterSet
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.core import model
+from gd2raft.core.plan import View
+from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
+from gd2raft.core.security import volume_tls
+from gd2raft.core.volumes import option_values, options
+
+Options = dict[str, str | None]
+"""None resets an option to its default."""
+
+READERS: dict[str, Callable[[str], object]] = {
+    "int": option_values.integer,
+    "str-or-int": option_values.integer,
+    "mode": option_values.integer,
+    "size": option_values.size_bytes,
+    "percent-or-size": option_values.size_bytes,
+    "percent": option_values.percentage,
+    "time": option_values.seconds,
+}
+
+
+def canonical(option: options.Option | None, text: str) -> object:
+    """Return a value that is equal for all spellings of one setting, such as `on` and `yes`.
+
+    >>> canonical(options.Option(name="a", type="size"), "1 KB")
+    1024.0
+    """
+    if option is None:
+        return text
+    text = option_values.as_meant(option.type, options.without_idle_spaces(option.type, text))
+    if option.type == "bool":
+        return text if (value := option_values.truth(text)) is None else value
+    if option.stored == "seconds":
+        text = option_values.in_seconds(text)
+    with contextlib.suppress(KeyError, option_values.ValueRefused):
+        return READERS[option.type](text)
+    return text.lower() if option.values else text
+
+
+def _differences(
+    view: View, stored: Mapping[str, str], wanted: Options, kind: model.VolumeType | None
+) -> Options:
+    """Return the wanted options that differ from the stored ones, validated and by full name."""
+    found: Options = {}
+    seen: set[str] = set()
+    for key, value in wanted.items():
+        with located(key), refusals.of_options(refusals.OPTIONS_HELP):
+            name = key if key in stored or options.is_user_option(key) else _full_name(view, key)
+            if name in seen:
+                raise Invalid(f"option {name} is given twice", hint="remove one of the two")
+            seen.add(name)
+            if _differs(view.options.options.get(name), stored.get(name), value):
+                resolved = value is not None and options.resolve(view.options, name, value, kind)
+                found[name] = resolved[1] if resolved else None
+    return found
+
+
+def _differs(option: options.Option | None, stored: str | None, wanted: str | None) -> bool:
+    if stored is None or wanted is None:
+        return stored != wanted
+    return canonical(option, stored) != canonical(option, wanted)
+
+
+def _full_name(view: View, key: str) -> str:
+    return options.find(view.options, op_versions.meant(view, key)).name
+
+
+def _pairs(values: Mapping[str, str]) -> Iterator[str]:
+    return (text for pair in values.items() for text in pair)
+
+
+def of_volume(
+    view: View, volume: model.Volume, wanted: Options, *, features_ready: bool
+) -> Iterator[Action]:
+    """Yield the option changes. Options that need a feature wait until `features_ready`."""
+    name, at = volume.name, ("options",)
+    restored = options.restored_on_reset(volume.kind, volume.state is not model.VolumeState.CREATED)
+    with located(*at):
+        differing = _differences(view, volume.options, wanted, volume.kind)
+    if not features_ready:
+        differing = {k: v for k, v in differing.items() if not _needs_feature(view, k)}
+    for key, value in differing.items():
+        if value is None and volume.options[key] != restored.get(key):
+            request = VolumeReset(volume=name, options=[key], force=True)
+            yield Action(request, ("volume", "reset", name, key, "force"), (*at, key))
+    if values := {key: value for key, value in differing.items() if value is not None}:
+        arguments = ("volume", "set", name, *_pairs(values))
+        yield Action(VolumeSet(volume=name, options=values), arguments, at)
+
+
+def _needs_feature(view: View, name: str) -> bool:
+    table = view.options.options
+    return name in table and table[name].needs in table and bool(table[table[name].needs].set_by)
+
+
+def export_volume(view: View, volume: model.Volume) -> Options:
+    """Return the options that an administrator has set with `volume set`."""
+    initial, table = options.defaults_on_create(volume.kind), view.options.options
+    return {
+        name: value
+        for name, value in sorted(volume.options.items())
+        if initial.get(name) != value and name not in volume_tls.fixed_options(volume)
+        if not (name in table and table[name].set_by)
+    }
+
+
+def _of_pool(view: View, wanted: Options) -> Iterator[Action]:
+    stored = {**view.global_options(), OP_VERSION: str(lookup.op_version(view))}
+    differing = _differences(view, stored, wanted, None)
+    for key in (key for key, value in differing.items() if value is None):
+        yield Action(ClusterReset(options=[key]), ("volume", "reset", "all", key), (key,))
+    if values := {key: value for key, value in differing.items() if value is not None}:
+        yield Action(ClusterSet(options=values), ("cluster", "set", *_pairs(values)))
+
+
+SECTION = PoolSection(
+    key="options",
+    type=Options,
+    summary="Pool-wide options, as in `gd2 cluster set`. The value null resets an option.",
+    export=lambda view: dict(sorted(view.global_options().items())),
+    actions=_of_pool,
+)

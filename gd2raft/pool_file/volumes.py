@@ -1,0 +1,232 @@
+"""The built-in keys of an entry under `volumes`. Changes to its bricks are in bricks.py."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Annotated, Any, Literal
+
+from msgspec.structs import replace
+
+from gd2raft.commands import sizing
+from gd2raft.commands.create_request import VolumeCreate
+from gd2raft.commands.volume_create import check_name
+from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.commands.volume_expand import VolumeExpand
+from gd2raft.commands.volume_start import VolumeStart
+from gd2raft.commands.volume_stop import VolumeStop
+from gd2raft.commands.volume_tls import VolumeTls
+from gd2raft.core import model
+from gd2raft.core.plan import View
+from gd2raft.core.pool_file import Action, Entry, Invalid, described, located
+from gd2raft.core.storage import devices
+from gd2raft.pool_file import bricks, options
+from gd2raft.pool_file.devices import tag_pairs
+from gd2raft.pool_file.options import Options
+from gd2raft.pool_file.parsing import format_size, parse_size
+
+Current = Callable[[], model.Volume]
+"""Returns the volume as it is after the actions that have been yielded so far."""
+COUNTS = ("replica", "arbiter", "thin_arbiter", "disperse", "disperse_data", "redundancy")
+PLACEMENT = (
+    *("distribute", "max_brick_size", "average_file_size"),
+    *("zones", "snapshot_factor", "provisioner", "tags"),
+)
+
+
+class VolumeEntry(Entry, frozen=True, kw_only=True):
+    replica: Annotated[int, described("The number of copies.")] = 0
+    arbiter: Annotated[int, described("1 makes every third brick an arbiter.")] = 0
+    thin_arbiter: Annotated[int, described("1 makes every third brick a thin arbiter.")] = 0
+    disperse: Annotated[int, described("The number of bricks in a disperse set.")] = 0
+    disperse_data: Annotated[int, described("The number of data bricks in a disperse set.")] = 0
+    redundancy: Annotated[int, described("How many bricks of a disperse set may fail.")] = 0
+    bricks: Annotated[list[str] | None, described("All bricks as PEER:/path, set by set.")] = None
+    size: Annotated[str, described("The size, such as 20GiB, if bricks are placed on devices.")] = (
+        ""
+    )
+    distribute: Annotated[int, described("With size: the initial number of sets.")] = 0
+    max_brick_size: Annotated[str, described("With size: the largest brick to create.")] = ""
+    average_file_size: Annotated[str, described("With size: determines the size of arbiters.")] = ""
+    zones: Annotated[
+        Literal["strict"] | None, described("With size: never put two copies in one zone.")
+    ] = None
+    snapshot_factor: Annotated[
+        float, described("With size: the space to reserve, as a factor.")
+    ] = 0.0
+    provisioner: Annotated[
+        devices.Provisioner | None, described("With size: use only devices of this kind.")
+    ] = None
+    tags: Annotated[dict[str, str], described("With size: use only devices with these tags.")] = {}
+    force: Annotated[bool, described("Accept new bricks as `volume create ... force` does.")] = (
+        False
+    )
+    tls: Annotated[bool | None, described("Encrypt traffic, as `gd2 volume tls` does.")] = None
+    options: Annotated[Options, described("Volume options. The value null resets an option.")] = {}
+    state: Annotated[
+        Literal["started", "stopped", "absent"] | None, described("absent deletes the volume.")
+    ] = None
+
+
+def creation(view: View, name: str, entry: VolumeEntry) -> Iterator[Action]:
+    if entry.size and entry.bricks is not None:
+        raise Invalid("both a size and bricks are given", at=("size",), hint="remove one of them")
+    if not entry.size and (alone := [key for key in PLACEMENT if getattr(entry, key)]):
+        key = alone[0].replace("_", "-")
+        raise Invalid(f"{key} applies only together with size", at=(key,), hint=f"remove {key}")
+    if view.volume(name) is not None:
+        return
+    check_name(name)
+    if not (entry.size or entry.bricks):
+        message = f"volume {name} does not exist, and the file gives neither bricks nor a size"
+        raise Invalid(message, hint="correct the name, or add bricks or size to create the volume")
+    bricks.check_new(view, entry.bricks or [])
+    yield Action(
+        _create_request(name, entry),
+        ("volume", "create", name, *_create_arguments(entry)),
+        ("size" if entry.size else "bricks",),
+        note="" if entry.state else "the volume is not started, because the file gives no state",
+    )
+
+
+def _create_request(name: str, entry: VolumeEntry) -> VolumeCreate:
+    return VolumeCreate(
+        name=name,
+        bricks=entry.bricks or [],
+        replica=0 if entry.replica == 1 else entry.replica,
+        arbiter=entry.arbiter,
+        thin_arbiter=entry.thin_arbiter,
+        disperse=entry.disperse,
+        disperse_data=entry.disperse_data,
+        disperse_redundancy=entry.redundancy,
+        force=entry.force,
+        flags=bricks.FLAGS if entry.bricks else {},
+        size=_bytes("size", entry.size),
+        distribute=entry.distribute,
+        max_brick_size=_bytes("max-brick-size", entry.max_brick_size),
+        average_file_size=_bytes("average-file-size", entry.average_file_size),
+        subvolume_zones_overlap=False if entry.zones else None,
+        snapshot=bool(entry.snapshot_factor),
+        snapshot_reserve_factor=entry.snapshot_factor or 1.0,
+        provisioner=entry.provisioner or "",
+        device_tags=entry.tags,
+    )
+
+
+def _bytes(key: str, text: str) -> int:
+    with located(key):
+        return parse_size(text) if text else 0
+
+
+def _create_arguments(entry: VolumeEntry) -> Iterator[str]:
+    for key in ("size", *COUNTS, *PLACEMENT):
+        if (value := getattr(entry, key)) and (key, value) != ("replica", 1):
+            yield key.replace("_", "-")
+            yield ",".join(tag_pairs(value)) if key == "tags" else str(value)
+    yield from entry.bricks or ()
+    yield from ["force"] if entry.force else ()
+
+
+def configuration(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
+    """Yield the actions that come before the sections of features."""
+    yield from _tls(current(), entry.tls)
+    yield from options.of_volume(view, current(), entry.options, features_ready=False)
+    name = current().name
+    if entry.state == "started" and current().state is not model.VolumeState.STARTED:
+        yield Action(VolumeStart(volume=name), ("volume", "start", name), ("state",))
+    request = _create_request(name, _with_counts(entry, current()))
+    if entry.bricks is not None:
+        yield from bricks.changes(view, current, request)
+        return
+    if any(getattr(entry, key) for key in COUNTS):
+        bricks.check_same_layout(current(), sizing.shape_of(replace(request, thin_arbiter=0)))
+    if entry.size:
+        yield from _growth(current(), request.size)
+
+
+def completion(view: View, current: Current, entry: VolumeEntry) -> Iterator[Action]:
+    """Yield the actions that come after the sections of features."""
+    yield from options.of_volume(view, current(), entry.options, features_ready=True)
+    if entry.state == "stopped":
+        yield from _stop(current(), "state")
+
+
+def _with_counts(entry: VolumeEntry, volume: model.Volume) -> VolumeEntry:
+    """Return the entry with the volume's own counts if the file leaves all of them out."""
+    return entry if any(getattr(entry, k) for k in COUNTS) else replace(entry, **_counts(volume))
+
+
+def _counts(volume: model.Volume) -> dict[str, Any]:
+    first = volume.subvols[0]
+    if volume.kind == "disperse":
+        return {"disperse": first.disperse_count, "redundancy": first.redundancy_count}
+    if volume.kind == "distribute":
+        return {}
+    thin = int(first.thin_arbiter is not None)
+    return {"replica": len(first.bricks), "arbiter": first.arbiter_count, "thin_arbiter": thin}
+
+
+def _tls(volume: model.Volume, wanted: bool | None) -> Iterator[Action]:
+    if wanted is None or wanted == bool(volume.tls):
+        return
+    word: Literal["on", "off"] = "on" if wanted else "off"
+    if volume.state is model.VolumeState.STARTED:
+        raise Invalid(
+            "switching TLS on a started volume needs the clients' cooperation, so a file cannot do it",
+            at=("tls",),
+            hint=f"run `gd2 volume tls {volume.name} {word}`, and then apply the file again",
+        )
+    request = VolumeTls(volume=volume.name, tls=word)
+    yield Action(request, ("volume", "tls", volume.name, word), ("tls",))
+
+
+def _growth(volume: model.Volume, size: int) -> Iterator[Action]:
+    name, more = volume.name, size - volume.capacity
+    if not volume.capacity:
+        message = f"volume {name} was created from bricks, so its size cannot be set"
+        raise Invalid(message, at=("size",), hint="list its bricks instead, as `gd2 spec` does")
+    if more < 0:
+        raise Invalid(
+            f"volume {name} has {format_size(volume.capacity)}, and a brick cannot be made smaller",
+            at=("size",),
+            hint="to shrink the volume by whole sets, replace size with the bricks to keep; "
+            f"`gd2 volume info {name}` lists them",
+        )
+    if more:
+        arguments = ("volume", "add-brick", name, "size", format_size(more))
+        request = VolumeExpand(volume=name, size=more)
+        yield Action(request, arguments, ("size",), note=bricks.rebalance_note(name))
+
+
+def _stop(volume: model.Volume, *at: str) -> Iterator[Action]:
+    if volume.state is model.VolumeState.STARTED:
+        yield Action(VolumeStop(volume=volume.name), ("volume", "stop", volume.name), at)
+
+
+def deletions(view: View, wanted: Mapping[str, VolumeEntry]) -> Iterator[Action]:
+    for name, entry in wanted.items():
+        if entry.state == "absent" and (volume := view.volume(name)):
+            yield from _stop(volume, name, "state")
+            request, what = VolumeDelete(volume=name), f"deletes volume {name}"
+            yield Action(request, ("volume", "delete", name), (name, "state"), destructive=what)
+
+
+def export(view: View, volume: model.Volume) -> VolumeEntry:
+    entry = VolumeEntry(
+        **_counts(volume),
+        tls=bool(volume.tls) or None,
+        options=options.export_volume(view, volume),
+        state="started" if volume.state is model.VolumeState.STARTED else "stopped",
+    )
+    rules = volume.sizing
+    if not (rules and volume.capacity and all(brick.device for brick in volume.bricks())):
+        return replace(entry, bricks=bricks.export(view, volume))
+    return replace(
+        entry,
+        size=format_size(volume.capacity),
+        max_brick_size=format_size(rules.brick_bytes_max) if rules.brick_bytes_max else "",
+        average_file_size=format_size(rules.average_file_bytes) if rules.average_file_bytes else "",
+        zones="strict" if rules.strict_zones else None,
+        snapshot_factor=rules.snapshot_factor if rules.snapshot_factor != 1 else 0.0,
+        provisioner=rules.provisioner or None,
+        tags=rules.device_tags,
+    )

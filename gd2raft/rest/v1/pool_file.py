@@ -1,0 +1,162 @@
+"""The routes behind `gd2 spec`, `gd2 diff` and `gd2 apply`. None of them changes anything.
+
+A plan is a list of ordinary requests, which the client sends one after the other. Roles, events,
+hooks and undo therefore work exactly as they do for single commands.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from gd2raft.core.plan import Command, CommandError, Request
+from gd2raft.core.pool_file import Action, Invalid, Location
+from gd2raft.core.transactions import requests
+from gd2raft.rest.backend import Simulation
+from gd2raft.rest.call import Call
+from gd2raft.rest.command_routes import THINGS, encoded_name, thing_of
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import READ, Routes, fields_of
+from gd2raft.rest.schemas import Shape
+from gd2raft.rest.v1.accounts import Forbidden
+
+if TYPE_CHECKING:
+    from gd2raft.pool_file.document import Document
+
+ROUTES = Routes(scope="pool", parameters=READ)
+PLAN_ID_CHARS = 12
+
+
+class PlanRequest(Request, frozen=True, kw_only=True):
+    """`file` is the content of a pool file. GET /v1/pool-file/schema describes it."""
+
+    file: dict[str, Any]
+
+
+class PlannedAction(Shape, frozen=True, kw_only=True):
+    """One request of a plan.
+
+    `arguments` is the equivalent `gd2` command, and `at` is the path of the value in the file that
+    calls for it. `destructive` says what the action deletes, shrinks or replaces. Send `body` to
+    `path`, whose segments follow /v1/, with `if-match` as that header unless it is empty. If
+    `after-job-of` names a volume, first wait for that volume's job to finish.
+    """
+
+    arguments: list[str]
+    at: list[str | int]
+    effects: list[str]
+    destructive: str
+    method: str
+    path: list[str]
+    body: dict[str, Any]
+    if_match: str
+    after_job_of: str
+
+
+class PoolPlan(Shape, frozen=True, kw_only=True):
+    """`id` changes if the actions change, or if an object that they affect has changed."""
+
+    id: str
+    actions: list[PlannedAction]
+
+
+def _document(simulation: Simulation) -> Document:
+    from gd2raft.pool_file.document import Document  # Most daemons never need it.
+
+    return Document(simulation.sections)
+
+
+@ROUTES.add("GET /v1/pool-file", "pool-file-get", dict[str, Any])
+async def export(call: Call) -> Reply:
+    """Describe the pool as a pool file, without secrets."""
+    simulation = call.api.simulation()
+    return Reply(body=_document(simulation).export(simulation.view, call.access))
+
+
+@ROUTES.add("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
+async def schema(call: Call) -> Reply:
+    """Return the JSON Schema of the pool file, including the sections of installed features."""
+    from gd2raft.pool_file.schema import json_schema
+
+    return Reply(body=json_schema(_document(call.api.simulation()).type))
+
+
+@ROUTES.add(
+    "POST /v1/pool-file/plan",
+    "pool-file-plan",
+    PoolPlan,
+    role="operator",
+    request=PlanRequest,
+    errors=(400, 403, 404, 409, 422, 500, 503),
+)
+async def plan(call: Call) -> Reply:
+    """Check a pool file, and return the requests that would make the pool match it.
+
+    The field `at` of an error holds the path of the offending value as a JSON list.
+    """
+    request = await call.parsed(PlanRequest)
+    await call.api.linearizable(call.limits.catch_up_s)
+    simulation = call.api.simulation()
+    document, actions = _document(simulation), []
+    try:
+        wanted = document.parse(request.file)
+        await simulation.look_up(document.hosts(wanted))
+        for action in document.actions(simulation.view, wanted, call.access):
+            actions.append(await _simulate(call, simulation, action))
+    except Invalid as error:
+        raise _located(error, error.at) from None
+    basis = ([each.arguments for each in actions], sorted(simulation.state.replaced.items()))
+    digest = hashlib.sha256(msgspec.json.encode((call.api.cluster_id(), basis))).hexdigest()
+    return Reply(body=PoolPlan(id=digest[:PLAN_ID_CHARS], actions=actions))
+
+
+async def _simulate(call: Call, simulation: Simulation, action: Action) -> PlannedAction:
+    command = simulation.command_of(action.request)
+    try:
+        if not call.access.includes(role := command.role or "admin"):
+            raise Forbidden(
+                f"user {call.user} may not run `gd2 {' '.join(action.arguments[:2])}`: it requires "
+                f"the role {role}",
+                hint="use an account with that role",
+            )
+        in_path, body = _split(command, action.request)
+        if_match = _etag(simulation, in_path)
+        preview = await simulation.run(command.name, action.simulate_as or action.request)
+    except CommandError as error:
+        raise _located(error, action.at) from None
+    segments = command.route.path.split("/")[2:]
+    return PlannedAction(
+        arguments=list(action.arguments),
+        at=list(action.at),
+        effects=[*preview.effects, *filter(None, [action.note])],
+        destructive=action.destructive,
+        method=command.route.method,
+        path=[in_path[part[1:-1]] if part.startswith("{") else part for part in segments],
+        body=body,
+        if_match=if_match,
+        after_job_of=action.after_job_of,
+    )
+
+
+def _split(command: Command[Any], request: Request) -> tuple[dict[str, str], dict[str, Any]]:
+    """Return the fields of the route's path, and the body."""
+    body = msgspec.json.decode(requests.encoded(request))
+    for name in command.route.internal:
+        body.pop(encoded_name(command, name), None)
+    fields = fields_of(command.route.path)
+    return {name: str(body.pop(encoded_name(command, name))) for name in fields}, body
+
+
+def _etag(simulation: Simulation, in_path: dict[str, str]) -> str:
+    """Return the ETag of the action's volume or peer, unless an earlier action changes it."""
+    if not (field := thing_of(in_path)):
+        return ""
+    revision = simulation.state.real_revision(THINGS[field](simulation.view, in_path[field]))
+    return f'"{revision}"' if revision else ""
+
+
+def _located(error: CommandError, at: Location) -> CommandError:
+    error.fields["at"] = msgspec.json.encode(at).decode()
+    return error

@@ -1,0 +1,82 @@
+"""Checks a peer's disks for a dry run, with the read-only part of the steps that would use them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_UP_DEVICE, PrepareBrick, SetUpDevice
+from gd2raft.core.plan import StepKind
+from gd2raft.devices import lvm
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import PeerQuery
+from gd2raft.steps import brick_contents, brick_paths
+from gd2raft.steps.step import Facts, StepFailed
+
+
+class Question(msgspec.Struct, frozen=True):
+    step: str
+    arguments: dict[str, Any]
+
+
+class Verdict(msgspec.Struct, frozen=True):
+    """`problem` is empty if the step would be accepted. `facts` estimates what it would return."""
+
+    problem: str = ""
+    hint: str = ""
+    facts: dict[str, Any] = {}
+
+
+def _brick(brick: PrepareBrick) -> Facts:
+    path = brick.path
+    if brick.provisioned or brick_paths.volume_id_of(path) == uuid.UUID(brick.volume_id).bytes:
+        return {}
+    if brick.empty:
+        brick_contents.check_empty(path, strict=not brick.force)
+    brick_paths.check_no_state(path)
+    if not (brick.reuse or brick.force):
+        brick_paths.check_free(path)
+    brick_paths.check_folder(
+        path, create=brick.create_folder, allow_root=brick.allow_root, allow_mount=brick.allow_mount
+    )
+    return {}
+
+
+def _device(device: SetUpDevice) -> Facts:
+    if device.provisioner == "lvm":
+        lvm.check_disk(device.path)
+        lvm.check_size(device.path)
+        with open(device.path, "rb", buffering=0) as disk:
+            return {"size": disk.seek(0, os.SEEK_END)}
+    if not os.path.isdir(device.path):
+        raise StepFailed(f"{device.path} is not a directory", hint="create it, or correct the path")
+    found = os.statvfs(device.path)
+    return {"size": device.size or found.f_bavail * found.f_frsize}
+
+
+CHECKS: dict[str, tuple[StepKind[Any], Callable[[Any], Facts]]] = {
+    PREPARE_BRICK.name: (PREPARE_BRICK, _brick),
+    SET_UP_DEVICE.name: (SET_UP_DEVICE, _device),
+}
+
+
+async def _answer(_: FeatureContext, question: Question) -> Verdict:
+    if question.step not in CHECKS:  # A later version may check more steps.
+        return Verdict()
+    kind, check = CHECKS[question.step]
+    try:
+        arguments = msgspec.convert(question.arguments, kind.arguments)
+        return Verdict(facts=await asyncio.to_thread(check, arguments))
+    except (StepFailed, ProvisionFailed) as error:
+        return Verdict(str(error), error.hint)
+    except OSError as error:
+        return Verdict(f"cannot inspect {error.filename}: {error.strerror}", "check its disk")
+
+
+QUERY = PeerQuery("step-preview", _answer, Question)
