@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import json
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -22,6 +23,8 @@ from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST, Code
 from gd2raft.core.monitoring.conditions import EVENTS
 from gd2raft.core.volumes.options import Option
 from gd2raft.daemon.registry import registry
+from gd2raft.pool_file.document import Document
+from gd2raft.pool_file.schema import json_schema
 from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.server import RestServer
@@ -41,7 +44,9 @@ def pages() -> dict[str, str]:
         "options.md": options(),
         "rest.md": rest(),
     }
-    return {name: MADE + text.strip() + "\n" for name, text in made.items()}
+    schema = json.dumps(json_schema(Document(registry().sections).type), indent=2)
+    texts = {name: MADE + text.strip() + "\n" for name, text in made.items()}
+    return {**texts, "pool-file.schema.json": schema + "\n"}
 
 
 def commands() -> str:
@@ -224,7 +229,8 @@ def main(arguments: list[str]) -> int:
     )
     parser.add_argument("--check", action="store_true", help="write nothing, fail when one differs")
     check = parser.parse_args(arguments).check
-    old = {str(path.relative_to(HERE)): path.read_text() for path in HERE.rglob("*.md")}
+    files = (*HERE.rglob("*.md"), *HERE.glob("*.json"))
+    old = {str(path.relative_to(HERE)): path.read_text() for path in files}
     changed = {name: text for name, text in pages().items() if old.get(name) != text}
     for name, text in changed.items():
         print(f"docs/reference/{name} {'differs: run ./dev docs' if check else 'written'}")

@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 from docs_console import ROOT, Step, blocks
 from docs_shell import Said, Shell, alike
@@ -59,7 +60,7 @@ def masks(command: str) -> dict[str, str]:
             r"\((leader|follower)[^)]*\)": "(ROLE)",
         }
     return {
-        r"SHA256:\w+": "KEY",
+        r"^Plan \w+:": "Plan ID:",
         r" +\d+ +Y +\d+$": " PORT Y PID",
         r" +N/A +Y +\d+$": " N/A Y PID",
         r"^(Gluster process) +": r"\1 ",
@@ -95,6 +96,7 @@ def test_every_command_of_the_tour_prints_what_the_page_shows(shell: Shell, fold
             [f"$ {here.command}", "should print", *here.output, "but prints", *said.lines]
         )
         if here.command == STATUS:
+            assert not [line for line in sockets_of(folder) if "/run/glusterd.socket" in line]
             statuses.append(said.lines)
     assert len(statuses) == 2
     assert statuses[0] == statuses[1], (
@@ -102,6 +104,12 @@ def test_every_command_of_the_tour_prints_what_the_page_shows(shell: Shell, fold
     )
     assert not demo.processes_of(folder), "the tour leaves processes behind"
     assert not folder.exists(), "the tour leaves its folder behind"
+
+
+def sockets_of(folder: Path) -> list[str]:
+    """Return the paths of the Unix sockets of the tour's daemons."""
+    daemons = [psutil.Process(int(file.read_text())) for file in folder.glob("*/pid")]
+    return [str(each.laddr) for daemon in daemons for each in daemon.net_connections("unix")]
 
 
 def moved(text: str, folder: Path, net: str) -> str:

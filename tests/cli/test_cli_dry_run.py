@@ -1,0 +1,30 @@
+"""--dry-run never changes anything, whatever the command and however old the daemon."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from cli_kit import Cli, Peer, error
+
+pytestmark = pytest.mark.fast
+
+
+def test_a_daemon_that_does_not_know_dry_runs_gets_no_second_request(gd2: Cli, peer: Peer) -> None:
+    refusal = error("unknown query parameter 'dry-run'", code="unknown-parameter")
+    peer.answers["POST /v1/volumes/v/stop"] = (400, refusal)
+    result = gd2("volume", "stop", "v", "--dry-run", peers=peer)
+    assert result.code == 1 and "too old for --dry-run" in result.err
+    assert [seen.target for seen in peer.seen] == ["/v1/volumes/v/stop?dry-run=true"]
+
+
+@pytest.mark.parametrize("command", ["takeover run", "cluster restore FILE as node1"])
+def test_a_command_that_would_change_this_machine_is_stopped(
+    gd2: Cli, peer: Peer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    (program := tmp_path / "gd2raft").write_text("not a program")
+    program.chmod(0o755)
+    monkeypatch.setattr("sys.argv", [str(tmp_path / "gd2")])
+    result = gd2(*command.split(), "--dry-run", peers=peer)
+    assert result.code == 2 and "nothing was done" in result.err
+    (tmp_path / "later").write_text("the guard has ended with the command")

@@ -1,0 +1,212 @@
+"""Pool files are read, compared with the state and turned into the right commands."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+from pool_kit import TABLE, Pool, host
+
+from gd2cli import main
+from gd2cli.pool_file import PoolFile
+from gd2cli.problems import Problem
+from gd2cli.session import to_yaml
+from gd2cli.tree import WordsCommand
+from gd2raft.core.plan import View
+from gd2raft.core.pool_file import Invalid
+from gd2raft.core.simulation import SimulatedState
+from gd2raft.core.users import EVERYTHING
+from gd2raft.daemon.registry import registry
+from gd2raft.pool_file.document import Document
+
+pytestmark = pytest.mark.fast
+
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "operate" / "pool-file.md"
+MINIMAL = """\
+peers: [N1, N2, N3]
+volumes:
+  data:
+    replica: 3
+    bricks: [N1:/b, N2:/b, N3:/b]
+    options: {performance.cache-size: 64MB, features.shard: on, network.ping-timeout: 010}
+    state: started
+"""
+
+
+class Planner:
+    """Applies files to a simulated pool of four peers, which the files call N1 to N4."""
+
+    def __init__(self, directory: Path) -> None:
+        self.file = directory / "pool.yaml"
+        self.pool = Pool(4)
+        self.state = SimulatedState(self.pool.state)
+        online, initiator = frozenset(self.pool.online), self.pool.initiator
+        self.view = View(self.state, online=online, options=TABLE, initiator=initiator)
+        self.document = Document(registry().sections)
+
+    def _run(self, data: bytes) -> list[str]:
+        self.file.write_bytes(data)
+        source, lines = PoolFile(str(self.file)), []
+        try:
+            wanted = self.document.parse(source.data)
+            for action in self.document.actions(self.view, wanted, EVERYTHING):
+                request = action.simulate_as or action.request
+                (command,) = (c for c in registry().commands.values() if c.request is type(request))
+                self.state.carry_out(command.plan(self.view, request, self.pool.ids()), [{}] * 99)
+                assert main.main(list(action.arguments)) == 0, "gd2 must understand the command"
+                lines.append(("! " if action.destructive else "") + shlex.join(action.arguments))
+        except Invalid as error:
+            raise Problem(f"{source.where(error.at)}: {error.message}; {error.hint}") from None
+        return lines
+
+    def apply(self, text: str, encoding: str = "utf-8") -> list[str]:
+        """Return the commands, and check that neither the file nor the export leaves any work."""
+        data = re.sub(r"\bN(\d)", lambda match: host(int(match[1])), text).encode(encoding)
+        lines = self._run(data)
+        assert self._run(data) == []
+        assert self._run(self.spec().encode()) == []
+        for number in range(1, 5):
+            lines = [line.replace(host(number), f"N{number}") for line in lines]
+        return lines
+
+    def spec(self) -> str:
+        return to_yaml(self.document.export(self.view, EVERYTHING))
+
+
+@pytest.fixture
+def planner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Planner:
+    monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
+    return Planner(tmp_path)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_a_file_means_the_same_however_it_was_saved(
+    planner: Planner, encoding: str, newline: str
+) -> None:
+    assert planner.apply(MINIMAL.replace("\n", newline), encoding) == [
+        "volume create data replica 3 N1:/b N2:/b N3:/b",
+        "volume set data performance.cache-size 64MB features.shard on network.ping-timeout 10",
+        "volume start data",
+    ]
+
+
+def test_other_spellings_of_the_same_state_change_nothing(planner: Planner) -> None:
+    planner.apply(MINIMAL)
+    options = "{performance.cache-size: 67108864, shard: Yes, ping-timeout: 10s, nfs.disable: ~}"
+    assert planner.apply(f"volumes: {{data: {{options: {options}}}}}") == []
+    assert planner.apply("volumes: {data: {bricks: [N3://b/, N1:/b, N2:/b]}}") == []
+    assert planner.apply("volumes: {data: }") == []
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "commands"),
+    [
+        ("2 N1:/a N2:/a", "2 N3:/a N4:/a N2:/a N1:/a", ["volume add-brick v N3:/a N4:/a"]),
+        ("2 N1:/a N2:/a", "3 N1:/a N2:/a N3:/a", ["volume add-brick v replica 3 N3:/a"]),
+        ("1 N1:/a N2:/a", "2 N2:/a N4:/a N1:/a N3:/a", ["volume add-brick v replica 2 N3:/a N4:/a"]),
+        ("2 N1:/a N2:/a", "2 N1:/a N3:/a", ["! volume replace-brick v N2:/a N3:/a commit"]),
+        ("3 N1:/a N2:/a N3:/a", "2 N1:/a N3:/a", ["! volume remove-brick v replica 2 N2:/a force"]),
+        (
+            "1 N1:/a",
+            "1 N2:/a",
+            [
+                "volume add-brick v N2:/a",
+                "! volume remove-brick v N1:/a start",
+                "! volume remove-brick v N1:/a commit",
+            ],
+        ),
+    ],
+)
+def test_an_edited_brick_list_becomes_the_matching_commands(
+    planner: Planner, before: str, after: str, commands: list[str]
+) -> None:
+    def file(layout: str) -> str:
+        count, *bricks = layout.split()
+        return f"volumes: {{v: {{replica: {count}, bricks: [{', '.join(bricks)}], state: started}}}}"
+
+    planner.apply(file(before))
+    assert planner.apply(file(after)) == commands
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "replica: 2, arbiter: 1, bricks: [N1:/a, N2:/a, N3:/a]",
+        "replica: 2, thin-arbiter: 1, bricks: [N1:/a, N2:/a, N3:/a]",
+        "disperse-data: 2, redundancy: 1, bricks: [N1:/a, N2:/a, N3:/a]",
+        "size: 2GiB, replica: 2, arbiter: 1, snapshot-factor: 1.5, zones: strict",
+        "size: 2GiB, disperse: 3",
+        "size: 1.5G",
+    ],
+)
+def test_the_export_of_every_layout_rebuilds_the_same_pool(
+    planner: Planner, tmp_path: Path, layout: str
+) -> None:
+    peers = "{N1: &disk {devices: [/dev/sdb]}, N2: *disk, N3: {<<: *disk, zone: 010}}"
+    planner.apply(f"peers: {peers}\nvolumes: {{v: {{{layout}, bitrot: on, state: started}}}}")
+    fresh = Planner(tmp_path)
+    fresh.apply(planner.spec())
+    assert fresh.spec() == planner.spec() and "zone: '010'" in fresh.spec()
+
+
+def test_a_larger_size_adds_the_difference_and_objects_are_removed_in_a_workable_order(
+    planner: Planner,
+) -> None:
+    planner.apply("peers: {N2: {devices: [/dev/sdb]}}\nvolumes: {v: {size: 2GiB, state: started}}")
+    assert planner.apply("volumes: {v: {size: 3GiB}}") == ["volume add-brick v size 1GiB"]
+    peers = "peers: {N2: {devices: {/dev/sdb: {state: absent}}}}"
+    assert planner.apply(f"{peers}\nvolumes: {{v: {{state: absent}}}}") == [
+        "volume stop v",
+        "! volume delete v",
+        "! device remove N2:/dev/sdb",
+    ]
+
+
+def test_a_webhook_keeps_its_secret_unless_the_file_gives_another(planner: Planner) -> None:
+    (planner.file.parent / "key").write_text("first\r\n")
+    add = "webhook add https://a.example/ secret -"
+    assert planner.apply("webhooks: {https://a.example/: {secret: !file key}}") == [add]
+    assert planner.apply("webhooks: {https://a.example/: {secret: first}}") == []
+    assert planner.apply("webhooks: [https://a.example/]") == []
+    replaced = planner.apply("webhooks: {https://a.example/: {secret: second}}")
+    assert replaced == ["! webhook remove https://a.example/", add]
+    assert "second" not in planner.spec()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("replica", "replicas", ":4: volumes.data.replicas: unknown key 'replicas'; did you mean"),
+        ("replica: 3", "replica: three", ":4: volumes.data.replica: 'three' is not a whole number"),
+        ("shard: on", "shard: of", ":6: volumes.data.options.features.shard: option features.sh"),
+        ("N3:/b", "N3", ":5: volumes.data.bricks[2]: brick "),
+        ("N2:/b, N3:/b", "N4:/b, N4:/c", ":5: volumes.data.bricks: "),
+        ("replica: 3", "disperse: 3", ":3: volumes.data: volume data is a replicate volume"),
+        ("state: started", "replica: 2", ":7: volumes.data.replica: the key is also given in line 4"),
+        ("    state", "\tstate", ":7: invalid YAML"),
+        ("N3]", "N1]", ":1: peers[2]: "),
+        ("[N1, N2, N3]", "N1", ":1: peers: expected a list or a mapping"),
+        ("[N1, N2, N3]", "&a [*a]", ":1: peers[0][0]: the file expands to too many values"),
+        ("64MB", "!env GD2_NOT_SET", ":6: volumes.data.options.performance.cache-size: the envir"),
+        ("volumes:", "---\nvolumes:", ":3: a second YAML document"),
+    ],
+)
+def test_an_error_names_the_line_and_the_key(
+    planner: Planner, old: str, new: str, message: str
+) -> None:
+    planner.apply(MINIMAL)
+    with pytest.raises(Problem) as raised:
+        planner.apply(MINIMAL.replace(old, new))
+    assert f"pool.yaml{message}" in raised.value.message
+
+
+def test_the_complete_example_of_the_manual_is_well_formed(
+    planner: Planner, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ALERTS_SECRET", "text")
+    planner.file.write_text(re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.S)[0])
+    wanted = planner.document.parse(PoolFile(str(planner.file)).data)
+    assert wanted.volumes["home"].quota["/projects"].objects == 100000
