@@ -12,7 +12,7 @@ import click
 
 from gd2cli.problems import CONFLICT, FAILED, Problem, clean
 from gd2cli.progress import progress
-from gd2cli.session import to_yaml
+from gd2cli.session import make_output_private, to_yaml
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
@@ -160,6 +160,7 @@ def _run(session: Session, source: PoolFile, actions: list[Json], results: list[
             raise
         result["done"] = True
         if isinstance(answer.data, dict) and (secret := answer.data.get("secret")):
+            make_output_private()
             result["secret"] = secret
             say(f"    secret, shown only once: {clean(secret)}")
 
@@ -179,17 +180,17 @@ COMMANDS = {
     "spec": Spec(
         Grammar("[--schema]", words=(Word("schema", flag_only=True),)),
         "Print the pool's current configuration as a pool file, without secrets.\n\n"
-        "With --schema, print the JSON Schema of pool files for your editor instead.\n\n"
-        "Example: gd2 spec",
+        "With --schema, print the JSON Schema of pool files for your editor instead.",
         spec,
+        examples=("gd2 spec",),
     ),
     "diff": Spec(
         Grammar("-f FILE [--check]", words=(FILE, Word("check", flag_only=True))),
         "Check a pool file, and show the commands that `gd2 apply` would run and their effects.\n\n"
         "Name the file with -f or --file, where - is standard input. With --check, the exit code "
-        "is 1 if the pool differs from the file.\n\n"
-        "Example: gd2 diff -f pool.yaml",
+        "is 1 if the pool differs from the file.",
         diff,
+        examples=("gd2 diff -f pool.yaml",),
     ),
     "apply": Spec(
         Grammar(
@@ -200,8 +201,8 @@ COMMANDS = {
         "Name the file with -f or --file, where - is standard input. The command shows its plan "
         "and asks for confirmation unless you add -y. If it is interrupted, run it again.\n\n"
         f"A plan that deletes, shrinks or replaces something needs --{DESTRUCTIVE}. With --plan, "
-        "nothing is done unless the plan still has the ID that `gd2 diff` printed.\n\n"
-        "Example: gd2 apply -f pool.yaml",
+        "nothing is done unless the plan still has the ID that `gd2 diff` printed.",
         apply,
+        examples=("gd2 apply -f pool.yaml",),
     ),
 }

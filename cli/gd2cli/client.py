@@ -62,6 +62,13 @@ class Answer(NamedTuple):
     stale: bool = False
 
 
+class Previewed(BaseException):
+    """Ends a command under --dry-run with the answer to its first write. Commands never catch it."""
+
+    def __init__(self, answer: Answer) -> None:
+        self.answer = answer
+
+
 class Client:
     """A REST client. All its requests share one `request_id`, which links the daemons' logs."""
 
@@ -88,11 +95,23 @@ class Client:
         endpoint, raw = attempt.heard()
         return raw.body, attempt.warnings(endpoint, raw)
 
+    def inquire(self, *path: str, body: Any) -> Answer:
+        """Send a POST request that changes nothing, even under --dry-run."""
+        return _Attempt(self, "POST", path, body).run()
+
     def write(
-        self, method: str, *path: str, body: Any = None, query: Mapping[str, str] | None = None
+        self,
+        method: str,
+        *path: str,
+        body: Any = None,
+        query: Mapping[str, str] | None = None,
+        if_match: str = "",
     ) -> Answer:
+        if self.settings.dry_run:
+            query = {**(query or {}), "dry-run": "true"}
+            raise Previewed(_Attempt(self, method, path, body, query).run())
         self.writing = True
-        answer = _Attempt(self, method, path, body, query).run()
+        answer = _Attempt(self, method, path, body, query, if_match=if_match).run()
         self.writing = False
         return answer
 
@@ -108,14 +127,16 @@ class _Attempt:
         body: Any,
         query: Mapping[str, str] | None = None,
         prefix: str = PREFIX,
+        if_match: str = "",
     ) -> None:
+        self.if_match = if_match
         self.query = dict(query or {})
         self.client = client
         self.settings = client.settings
         self.method = method
         self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
         self.body = None if body is None else json.dumps(body).encode()
-        self.has_secret = isinstance(body, dict) and not {"token", "secret"}.isdisjoint(body)
+        self.has_secret = has_secret(body)
         self.write = method != "GET"
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
@@ -226,6 +247,8 @@ class _Attempt:
             headers["Authorization"] = f"Bearer {signed}"
         if self.body is not None:
             headers["Content-Type"] = "application/json"
+        if self.if_match:
+            headers["If-Match"] = self.if_match
         if self.write:
             headers["Idempotency-Key"] = self.key
         return Request(self.method, self.path + self._query(), headers, self.body)
@@ -315,6 +338,14 @@ class _Attempt:
         if any(text.startswith((NO_CACERT, EXPOSED)) for _, text in lines):
             hint = f"give --cacert {WHICH_CA}"
         return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
+
+
+def has_secret(body: Any) -> bool:
+    """Return whether a request body has a secret at any depth, as a pool file can."""
+    return isinstance(body, dict) and any(
+        (key in ("token", "secret") and isinstance(value, str)) or has_secret(value)
+        for key, value in body.items()
+    )
 
 
 def read_json(body: bytes) -> tuple[str, Any, str]:

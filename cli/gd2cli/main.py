@@ -80,6 +80,11 @@ OPTIONS: list[click.Parameter] = [
     click.Option(["--insecure"], is_flag=True, help="Do not check the server's certificate."),
     click.Option(["-y", "--yes"], is_flag=True, help="Do not ask for confirmation."),
     click.Option(
+        ["--dry-run"],
+        is_flag=True,
+        help="Check a command and show its effects, but change nothing.",
+    ),
+    click.Option(
         ["--mode"],
         type=click.Choice(["script", "interactive"]),
         help="In script mode, do not ask for confirmation.",
@@ -157,7 +162,8 @@ def settings_of(given: dict[str, Any]) -> Settings:
         secret_file=source
         if source == settings.DEFAULT_SECRET_FILE
         else given["secret_file"] or "",
-        script=given["yes"] or given["mode"] == "script",
+        script=given["yes"] or given["mode"] == "script" or given["dry_run"],
+        dry_run=given["dry_run"],
         context=given["context"],
     )
 

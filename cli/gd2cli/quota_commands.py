@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from gd2cli.problems import clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, size, table
-from gd2cli.words import Grammar, Parsed, WordError, action, check_word, number
+from gd2cli.words import Grammar, Parsed, Word, WordError, action, check_word, number
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -20,6 +20,7 @@ USAGE = (
     "hard-timeout TIME | alert-time TIME"
 )
 SETTINGS = ("default-soft-limit", "soft-timeout", "hard-timeout", "alert-time")
+CREATE = "create-directory"
 SAMPLES = {
     "limit-usage": "limit-usage /dir 10GB 80%",
     "limit-objects": "limit-objects /dir 1000 80%",
@@ -29,7 +30,12 @@ SAMPLES = {
 
 def quota(session: Session, words: Parsed) -> None:
     name, (word, rest) = words.name(0), action(words.rest, list(ACTIONS))
-    ACTIONS[word](session, name, word, rest)
+    if not words.flag(CREATE):
+        ACTIONS[word](session, name, word, rest)
+    elif ACTIONS[word] is limit:
+        limit(session, name, word, rest, create=True)
+    else:
+        raise WordError(f"--{CREATE} applies only to limit-usage and limit-objects")
 
 
 def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
@@ -40,9 +46,11 @@ def switch(session: Session, name: str, word: str, rest: list[str]) -> None:
     session.show(answer, lambda _: f"volume quota: {name}: {word}d")
 
 
-def limit(session: Session, name: str, word: str, rest: list[str]) -> None:
+def limit(session: Session, name: str, word: str, rest: list[str], create: bool = False) -> None:
     exactly(word, rest, 2, 3)
     body: dict[str, Any] = {"path": absolute(rest[0])}
+    if create:
+        body[CREATE] = True
     if word == "limit-usage":
         body["size"] = rest[1]
     else:
@@ -180,10 +188,11 @@ ACTIONS: dict[str, Callable[[Session, str, str, list[str]], None]] = {
 }
 COMMANDS = {
     "quota": Spec(
-        Grammar(USAGE, names=("VOLUME",), rest="WORD"),
+        Grammar(USAGE, names=("VOLUME",), words=(Word(CREATE, flag_only=True),), rest="WORD"),
         "Limit the size or the number of files of directories, and show their usage.\n\n"
         "Enable quota on the volume first. PATH is a path within the volume, where / is the "
-        "volume's root. SOFT% is the soft limit as a percentage of the hard limit.",
+        "volume's root. SOFT% is the soft limit as a percentage of the hard limit. With "
+        "--create-directory, setting a limit first creates PATH if it is missing.",
         quota,
     ),
     "inode-quota": Spec(

@@ -50,10 +50,22 @@ class Session:
             return self._heard(self.client.get(*path, query=query))
 
     def write(
-        self, method: str, *path: str, body: Any = None, query: Mapping[str, str] | None = None
+        self,
+        method: str,
+        *path: str,
+        body: Any = None,
+        query: Mapping[str, str] | None = None,
+        if_match: str = "",
     ) -> Answer:
         with progress(self.what):
-            return self._heard(self.client.write(method, *path, body=body, query=query))
+            return self._heard(
+                self.client.write(method, *path, body=body, query=query, if_match=if_match)
+            )
+
+    def inquire(self, *path: str, body: Any) -> Answer:
+        """Send a POST request that changes nothing."""
+        with progress(self.what):
+            return self._heard(self.client.inquire(*path, body=body))
 
     def report(self, *path: str, text: Callable[[Any, Paint], str]) -> None:
         """Send a GET request and show the response."""

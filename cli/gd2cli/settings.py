@@ -44,6 +44,7 @@ class Settings(NamedTuple):
     script: bool = False
     secret_file: str = ""
     context: str = ""
+    dry_run: bool = False
 
     @property
     def api_token(self) -> str:

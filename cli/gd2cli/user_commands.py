@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from gd2cli.spec import Spec
 from gd2cli.tables import table
-from gd2cli.words import Grammar, Parsed, Word, one_of
+from gd2cli.words import Grammar, Parsed, Word, WordError, one_of
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -18,6 +18,18 @@ def add(session: Session, words: Parsed) -> None:
     role = one_of(words.text("role"), ROLES, "role")
     body = {"name": words.name(0), "role": role, "volume": words.text("volume")}
     session.show_secret(session.write("POST", "users", body=body), "secret", with_secret)
+
+
+def edit(session: Session, words: Parsed) -> None:
+    body = {}
+    if words.text("role"):
+        body["role"] = one_of(words.text("role"), ROLES, "role")
+    if volume := words.text("volume"):
+        body["volume"] = "" if volume == "all" else volume
+    if not body:
+        raise WordError("no change was specified", "give a role, a volume or both")
+    answer = session.write("POST", "users", words.name(0), body=body)
+    session.show(answer, lambda _: f"user set: success: {words.name(0)}")
 
 
 def renew(session: Session, words: Parsed) -> None:
@@ -64,6 +76,17 @@ COMMANDS = {
         ),
         f"Create a user and print the user's secret.\n\n{ROLES_HELP}",
         add,
+    ),
+    "set": Spec(
+        Grammar(
+            "NAME [role admin|operator|viewer] [volume VOLUME|all]",
+            names=("NAME",),
+            words=(Word("role", "text"), Word("volume", "text")),
+        ),
+        "Change a user's role or volume. The user's secret and API tokens stay valid.\n\n"
+        f"{ROLES_HELP} Use volume all to lift that restriction.",
+        edit,
+        examples=("gd2 user set ann role operator",),
     ),
     "list": Spec(Grammar(""), "List all users except the built-in user gd2.", list_all),
     "renew": Spec(

@@ -21,11 +21,12 @@ ALL_VOLUMES = ("", "all")
 
 def create(session: Session, words: Parsed) -> None:
     body = create_body(words)
-    if words.flag("dry-run"):
+    # Programs rely on the placement as the JSON result of a dry run, also for named bricks.
+    if session.settings.dry_run and ("size" in body or session.settings.output != "table"):
         from gd2cli.device_text import placement_text
 
         session.show(
-            session.write("POST", "placement", body=body),
+            session.inquire("placement", body=body),
             lambda plan: placement_text(plan, session.paint),
         )
         return

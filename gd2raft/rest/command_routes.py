@@ -15,6 +15,7 @@ from gd2raft.core.volumes import jobs as records
 from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Done, RequestContext
 from gd2raft.rest.call import REVISION_MAX, Call
+from gd2raft.rest.dry_run import DRY_RUN, is_dry_run
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, WAIT, Endpoint, fields_of
 from gd2raft.rest.v1 import accounts, devices, jobs, options, tokens, transactions
@@ -73,7 +74,7 @@ def endpoint_of(command: Command[Any], replies: Mapping[str, ReplyKind]) -> Endp
         request=command.request,
         not_in_body=(*in_path.values(), *internal),
         statuses=tuple({200, 202} - {route.status}) if route.reply == "job" else (),
-        parameters=(TIMEOUT, WAIT) if route.reply == "job" else (TIMEOUT,),
+        parameters=(TIMEOUT, WAIT, DRY_RUN) if route.reply == "job" else (TIMEOUT, DRY_RUN),
         errors=COMMAND_ERRORS,
         etag=route.reply in ("volume", "peer"),
         if_match=thing_of(in_path),
@@ -124,6 +125,9 @@ async def run(
         expect=await expected(call),
         shows_warnings=call.shows_warnings,
     )
+    if is_dry_run(call):
+        await call.api.linearizable(call.limits.catch_up_s)
+        return Reply(body=await call.api.simulation().run(command.name, request))
     done = await call.api.run(command.name, request, context)
     await call.reach(done.revision)
     if command.route.reply == "job":

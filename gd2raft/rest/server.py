@@ -24,6 +24,7 @@ from gd2raft.core.plan import CommandError, NotFound, OutcomeUnknown, Unavailabl
 from gd2raft.rest import auth, plain_http
 from gd2raft.rest.backend import Api, Limits
 from gd2raft.rest.call import Call, base_headers, request_id
+from gd2raft.rest.dry_run import with_dry_run
 from gd2raft.rest.heketi import replies as heketi_replies
 from gd2raft.rest.heketi.server import HeketiServer
 from gd2raft.rest.heketi.tokens import Keys
@@ -45,6 +46,7 @@ from gd2raft.rest.v1 import (
     invitations,
     jobs,
     maintenance,
+    pool_file,
     read_routes,
     recovery,
     self_heal,
@@ -113,6 +115,7 @@ class RestServer:
             *diagnostics.ROUTES,
             *maintenance.ROUTES,
             *upgrade.ROUTES,
+            *pool_file.ROUTES,
             *recovery.ROUTES,
             *invitations.ROUTES,
             *devices.ROUTES,
@@ -131,7 +134,7 @@ class RestServer:
             *watch.ROUTES.of(self._watches),
             self._heketi.described(),
         ]
-        self._router = Router(map(with_pages, endpoints))
+        self._router = Router(with_dry_run(with_pages(each)) for each in endpoints)
         self._heketi.queue.start()
 
     def on_events(self, events: Sequence[Event] | None) -> None:

@@ -14,8 +14,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_UP_DEVICE, PrepareBri
 from gd2raft.core.plan import StepKind
 from gd2raft.devices import lvm
 from gd2raft.devices.run_command import ProvisionFailed
-from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import PeerQuery
+from gd2raft.gluster.diagnostics.query import DiskQuery
 from gd2raft.steps import brick_contents, brick_paths
 from gd2raft.steps.step import Facts, StepFailed
 
@@ -66,7 +65,7 @@ CHECKS: dict[str, tuple[StepKind[Any], Callable[[Any], Facts]]] = {
 }
 
 
-async def _answer(_: FeatureContext, question: Question) -> Verdict:
+async def _answer(question: Question) -> Verdict:
     if question.step not in CHECKS:  # A later version may check more steps.
         return Verdict()
     kind, check = CHECKS[question.step]
@@ -79,4 +78,4 @@ async def _answer(_: FeatureContext, question: Question) -> Verdict:
         return Verdict(f"cannot inspect {error.filename}: {error.strerror}", "check its disk")
 
 
-QUERY = PeerQuery("step-preview", _answer, Question)
+QUERY = DiskQuery("step-preview", _answer, Question)

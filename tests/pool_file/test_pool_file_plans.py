@@ -106,7 +106,11 @@ def test_other_spellings_of_the_same_state_change_nothing(planner: Planner) -> N
     [
         ("2 N1:/a N2:/a", "2 N3:/a N4:/a N2:/a N1:/a", ["volume add-brick v N3:/a N4:/a"]),
         ("2 N1:/a N2:/a", "3 N1:/a N2:/a N3:/a", ["volume add-brick v replica 3 N3:/a"]),
-        ("1 N1:/a N2:/a", "2 N2:/a N4:/a N1:/a N3:/a", ["volume add-brick v replica 2 N3:/a N4:/a"]),
+        (
+            "1 N1:/a N2:/a",
+            "2 N2:/a N4:/a N1:/a N3:/a",
+            ["volume add-brick v replica 2 N3:/a N4:/a"],
+        ),
         ("2 N1:/a N2:/a", "2 N1:/a N3:/a", ["! volume replace-brick v N2:/a N3:/a commit"]),
         ("3 N1:/a N2:/a N3:/a", "2 N1:/a N3:/a", ["! volume remove-brick v replica 2 N2:/a force"]),
         (
@@ -125,7 +129,9 @@ def test_an_edited_brick_list_becomes_the_matching_commands(
 ) -> None:
     def file(layout: str) -> str:
         count, *bricks = layout.split()
-        return f"volumes: {{v: {{replica: {count}, bricks: [{', '.join(bricks)}], state: started}}}}"
+        return (
+            f"volumes: {{v: {{replica: {count}, bricks: [{', '.join(bricks)}], state: started}}}}"
+        )
 
     planner.apply(file(before))
     assert planner.apply(file(after)) == commands
@@ -185,7 +191,11 @@ def test_a_webhook_keeps_its_secret_unless_the_file_gives_another(planner: Plann
         ("N3:/b", "N3", ":5: volumes.data.bricks[2]: brick "),
         ("N2:/b, N3:/b", "N4:/b, N4:/c", ":5: volumes.data.bricks: "),
         ("replica: 3", "disperse: 3", ":3: volumes.data: volume data is a replicate volume"),
-        ("state: started", "replica: 2", ":7: volumes.data.replica: the key is also given in line 4"),
+        (
+            "state: started",
+            "replica: 2",
+            ":7: volumes.data.replica: the key is also given in line 4",
+        ),
         ("    state", "\tstate", ":7: invalid YAML"),
         ("N3]", "N1]", ":1: peers[2]: "),
         ("[N1, N2, N3]", "N1", ":1: peers: expected a list or a mapping"),

@@ -162,10 +162,16 @@ def _authenticate_api_token(call: Call) -> bool:
 
 
 def check_not_revoked(call: Call) -> None:
-    """Raise Unauthorized if the user of a stream was removed or the secret has changed.
+    """Raise Unauthorized if the user of a stream was removed or changed, or has a new secret.
 
     A stream may outlive the `exp` claim of a JWT, but not the expiry of an API token.
     """
+    user = users.find(call.api.view(), call.user)
+    if user is not None and Access(user.role, user.volume) != call.access:
+        raise auth.refusal(
+            f"the role or the volume of user {call.user} has changed",
+            "open the stream again, and send Last-Event-ID to resume it",
+        )
     if _authenticate_api_token(call):
         return
     header = call.headers.get("Authorization")
@@ -223,7 +229,7 @@ def authorize(call: Call, endpoint: Endpoint) -> None:
 def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
     return Forbidden(
         f"user {call.user} may not do this: {why}",
-        hint="an admin can change a user's role with `gd2 user remove` followed by `gd2 user add`",
+        hint="an admin can change a user's role with `gd2 user set`",
         fields={"role": role, "user": call.user},
     )
 
