@@ -31,6 +31,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers
 from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.fields import cut
+from gd2raft.steps import previews
 
 HEAL_S = 10.0
 
@@ -48,7 +49,9 @@ class VolumeQueries:
         self._gluster = gluster
         self.context = context
         self._processes = context.processes
-        self._queries: dict[str, Query | PeerQuery | DiskQuery] = {q.name: q for q in DISK_QUERIES}
+        self._queries: dict[str, Query | PeerQuery | DiskQuery] = {
+            q.name: q for q in (*DISK_QUERIES, previews.QUERY)
+        }
         self.add(
             Query(
                 volfile_delivery.QUERY,
