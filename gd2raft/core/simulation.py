@@ -46,7 +46,7 @@ class SimulatedState:
     def carry_out(self, plan: Plan, facts: Sequence[Mapping[str, Any]]) -> None:
         """Make the plan's changes. `facts` holds what each step before the commit would return."""
         for changes in (plan.claims, plan.changes, plan.last):
-            self._commit(tuple(_with_facts(change, facts) for change in changes))
+            self._commit(tuple(_settled(_with_facts(change, facts)) for change in changes))
 
     def _commit(self, changes: tuple[Change, ...]) -> None:
         self._revision += 1
@@ -64,3 +64,9 @@ def _with_facts(change: Change, facts: Sequence[Mapping[str, Any]]) -> Change:
         size = record.get("asked") or ASSUMED_DEVICE_BYTES
         record = {"size": size, "mounts": "/new-device", **record}
     return replace(change, record={**record, **facts[change.facts_from]})
+
+
+def _settled(change: Change) -> Change:
+    """Release the space of a removed brick at once, as its peer would a moment later."""
+    leaving = change.key.startswith(model.SPACES) and (change.record or {}).get("leaving")
+    return Change(change.key) if leaving else change
