@@ -175,17 +175,30 @@ def _await_job(session: Session, volume: str) -> None:
             time.sleep(JOB_POLL_S)
 
 
-FILE = Word("file", "text", aliases=("-f",))
+FILE = Word("file", "text", aliases=("-f",), help="The pool file, or - for standard input.")
 COMMANDS = {
     "spec": Spec(
-        Grammar("[--schema]", words=(Word("schema", flag_only=True),)),
+        Grammar(
+            "[--schema]",
+            words=(
+                Word("schema", flag_only=True, help="Print the JSON Schema of pool files instead."),
+            ),
+        ),
         "Print the pool's current configuration as a pool file, without secrets.\n\n"
         "With --schema, print the JSON Schema of pool files for your editor instead.",
         spec,
         examples=("gd2 spec",),
     ),
     "diff": Spec(
-        Grammar("-f FILE [--check]", words=(FILE, Word("check", flag_only=True))),
+        Grammar(
+            "-f FILE [--check]",
+            words=(
+                FILE,
+                Word(
+                    "check", flag_only=True, help="Exit with 1 if the pool differs from the file."
+                ),
+            ),
+        ),
         "Check a pool file, and show the commands that `gd2 apply` would run and their effects.\n\n"
         "Name the file with -f or --file, where - is standard input. With --check, the exit code "
         "is 1 if the pool differs from the file.",
@@ -195,7 +208,17 @@ COMMANDS = {
     "apply": Spec(
         Grammar(
             f"-f FILE [--{DESTRUCTIVE}] [--plan ID]",
-            words=(FILE, Word(DESTRUCTIVE, flag_only=True), Word("plan", "text", flag_only=True)),
+            words=(
+                FILE,
+                Word(
+                    DESTRUCTIVE,
+                    flag_only=True,
+                    help="Allow commands that delete, shrink or replace.",
+                ),
+                Word(
+                    "plan", "text", flag_only=True, help="Do nothing unless the plan has this id."
+                ),
+            ),
         ),
         "Make the pool match a pool file. Whatever the file leaves out is left alone.\n\n"
         "Name the file with -f or --file, where - is standard input. The command shows its plan "

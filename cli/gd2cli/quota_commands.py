@@ -188,7 +188,12 @@ ACTIONS: dict[str, Callable[[Session, str, str, list[str]], None]] = {
 }
 COMMANDS = {
     "quota": Spec(
-        Grammar(USAGE, names=("VOLUME",), words=(Word(CREATE, flag_only=True),), rest="WORD"),
+        Grammar(
+            USAGE,
+            names=("VOLUME",),
+            words=(Word(CREATE, flag_only=True, help="Create PATH if it is missing."),),
+            rest="WORD",
+        ),
         "Limit the size or the number of files of directories, and show their usage.\n\n"
         "Enable quota on the volume first. PATH is a path within the volume, where / is the "
         "volume's root. SOFT% is the soft limit as a percentage of the hard limit. With "

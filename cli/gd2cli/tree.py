@@ -183,6 +183,7 @@ TREE = {
         "Manage users and their roles.",
         {
             "add": Leaf("user_commands:add", "Create a user with a role and a secret."),
+            "set": Leaf("user_commands:set", "Change a user's role or volume."),
             "list": Leaf("user_commands:list", "List all users."),
             "renew": Leaf("user_commands:renew", "Issue a new secret for a user."),
             "remove": Leaf("user_commands:remove", "Remove a user."),
@@ -258,6 +259,9 @@ TREE = {
 ALONE = {
     "health": Leaf("health_commands:health", "Show problems in the pool and how to fix them."),
     "events": Leaf("event_commands:events", "Show what changed, when, and who changed it."),
+    "spec": Leaf("apply_commands:spec", "Print the pool's configuration as a pool file."),
+    "diff": Leaf("apply_commands:diff", "Show what applying a pool file would change."),
+    "apply": Leaf("apply_commands:apply", "Make the pool match a pool file."),
     "login": Leaf("context_commands:login", "Save a pool's endpoints and your credentials."),
 }
 """Top-level commands that have no subcommands."""
@@ -322,7 +326,13 @@ class WordsCommand(click.Command):
 
         try:
             with Session(ctx.obj(self.spec.local), self.what) as session:
-                self.spec.run(session, words)
+                if not session.settings.dry_run:
+                    self.spec.run(session, words)
+                    return
+                from gd2cli.dry_run import previewing
+
+                with previewing(session):
+                    self.spec.run(session, words)
         except Problem as problem:
             problem.what = self.what
             raise

@@ -81,7 +81,10 @@ COMMANDS = {
         Grammar(
             "NAME [role admin|operator|viewer] [volume VOLUME|all]",
             names=("NAME",),
-            words=(Word("role", "text"), Word("volume", "text")),
+            words=(
+                Word("role", "text", help="The new role."),
+                Word("volume", "text", help="The only volume that the user may see, or all."),
+            ),
         ),
         "Change a user's role or volume. The user's secret and API tokens stay valid.\n\n"
         f"{ROLES_HELP} Use volume all to lift that restriction.",

@@ -202,6 +202,7 @@ LATER = (
     "token-create",
     "token-revoke",
     "user-add",
+    "user-edit",
     "user-renew",
     "user-remove",
     "volume-tls",
@@ -261,6 +262,7 @@ def test_every_route_answers_as_its_description_says(rest: Rest) -> None:
             or endpoint.name
             in (*LAST, *JOBS, *REPAIRS, *QUOTA, *BITROT, *DEVICES, *LATER, *RECOVERY)
             or endpoint.name == "volume-start"
+            or endpoint.name.startswith("pool-file-")  # See test_e2e_apply.py.
             or endpoint.name.startswith("snapshot-")  # See test_rest_snapshot.py.
         ):
             continue

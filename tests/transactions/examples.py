@@ -287,6 +287,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"code": "PEER_OFFLINE"}, (("health-mute", {"code": "PEER_OFFLINE"}),)),
     ),
     "user-add": (Example(USER, (all_features,)),),
+    "user-edit": (Example({"name": "ann", "role": "admin"}, (all_features, ("user-add", USER))),),
     "user-renew": (Example({"name": "ann"}, (all_features, ("user-add", USER))),),
     "token-create": (Example(TOKEN, (all_features, ("user-add", USER))),),
     "token-revoke": (
