@@ -326,7 +326,7 @@ def test_described_parameters_are_those_that_are_understood(rest: Rest) -> None:
     start = {
         p["name"] for p in document["paths"]["/v1/volumes/{volume}/start"]["post"]["parameters"]
     }
-    assert start == {"volume", "timeout", "X-Request-Id", "Idempotency-Key", "If-Match"}
+    assert start == {"volume", "timeout", "dry-run", "X-Request-Id", "Idempotency-Key", "If-Match"}
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ class PeerLookup:
             Admission(
                 requests=(PeerAdd,),
                 prepare=self._prepare_add,
-                preview=self._preview_one,
+                preview=self._preview_add,
                 host_names=_new_name_of_member,
                 finish=lambda context, request: _until_online(context, [request.found]),
             ),
@@ -75,7 +75,9 @@ class PeerLookup:
                 finish=lambda context, request: _until_online(context, request.found),
             ),
             Admission(
-                requests=(PeerReplace,), prepare=self._prepare_replace, preview=self._preview_one
+                requests=(PeerReplace,),
+                prepare=self._prepare_replace,
+                preview=self._preview_replace,
             ),
             Admission(requests=(PeerEdit,), prepare=self._prepare_edit),
         ]
@@ -122,14 +124,16 @@ class PeerLookup:
             await self._know_own_address(others[0])
         return msgspec.structs.replace(request, found=answered)
 
-    async def _preview_one(
-        self, context: FeatureContext, request: PeerAdd | PeerReplace
-    ) -> Request:
-        if isinstance(request, PeerAdd) or enabled(context.view(), "replace-tokens"):
+    async def _preview_add(self, context: FeatureContext, request: PeerAdd) -> Request:
+        self._check_probing()
+        found = await self._inspect(context, request.addresses)
+        return msgspec.structs.replace(request, found=found)
+
+    async def _preview_replace(self, context: FeatureContext, request: PeerReplace) -> Request:
+        if enabled(context.view(), "replace-tokens"):
             self._check_probing()
-        return msgspec.structs.replace(
-            request, found=await self._inspect(context, request.addresses)
-        )
+        found = await self._inspect(context, request.addresses)
+        return msgspec.structs.replace(request, found=found)
 
     async def _preview_many(self, context: FeatureContext, request: PeersAdd) -> Request:
         self._check_probing()
