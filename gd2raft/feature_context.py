@@ -29,6 +29,8 @@ class FeatureContext(Membership, Protocol):
     """Mounts volumes for the daemon's own use."""
     state_dir: Path
     """The state directory of this peer (`localstatedir`)."""
+    glusterd_workdir: Path
+    """The directory in which other programs look for glusterd's files (`glusterdworkdir`)."""
     bind_address: str
     """The address on which bricks listen, or empty for all addresses of this machine."""
     services: Sequence[VolumeService]

@@ -32,12 +32,14 @@ class DaemonFeatureContext:
         processes: ProcessManager,
         mounts: MountPlace,
         state_dir: Path,
+        glusterd_workdir: Path,
         services: Sequence[VolumeService],
         bind_address: str = "",
     ) -> None:
         self.processes = processes
         self.mounts = mounts
         self.state_dir = state_dir
+        self.glusterd_workdir = glusterd_workdir
         self.bind_address = bind_address
         self.services = services
         self.has_glusterd_socket = False

@@ -21,6 +21,7 @@ from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, tell, volumes_in
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.security import secret_rotation
@@ -224,6 +225,7 @@ class Parts:
             processes=self.processes,
             mounts=self.mounts,
             state_dir=config.state,
+            glusterd_workdir=Path(config.glusterdworkdir or WORKDIR),
             services=registry.services,
             bind_address=config.client_host,
         )
@@ -335,7 +337,7 @@ class Parts:
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
         self.glusterd_files = keeper.GlusterdFiles(
-            config, self.context, lambda: self.controllers.wake(keeper.NAME)
+            config, self.context, self.features, lambda: self.controllers.wake(keeper.NAME)
         )
         cli = GlusterCli(
             self.registry.procedures,

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
 from gd2raft.gluster_cli.wire import Values
 
 
 async def getwd(call: Call) -> Values:
-    return {"path": WORKDIR}
+    return {"path": str(call.context.glusterd_workdir)}
 
 
 async def uuid_get(call: Call) -> Values:

@@ -77,6 +77,9 @@ def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: Mak
     assert "status=1\n" in (work / "vols/v/info").read_text()
     assert "glusterfsd" in shell(machine, f"ps -o comm= $(cat {peer.folder}/pids/vols/v/*.pid)")
 
+    shell(machine, "gluster volume bitrot v enable")
+    shell(machine, "grep features/bit-rot $(gluster system:: getwd)/bitd/bitd-server.vol")
+
     # The same port, with another working directory.
     other = machine.run([*start, f"--xlator-option=*.working-directory={work}2"])
     assert (other.returncode, pid_file.read_text().strip()) == (1, pid)

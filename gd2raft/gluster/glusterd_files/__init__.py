@@ -3,6 +3,7 @@
     keeper.py        decides when and where the files are written
     pid_files.py     the pid files of bricks and services, below /run/gluster
     volume_files.py  each volume's `info`, brick files and volfiles, below /var/lib/glusterd/vols
+    service_files.py the volfiles of quotad, bitd and the scrubber
     peer_file.py     glusterd.info
     logs.py          the logs and cmd_history.log, below /var/log/glusterfs
 

@@ -16,7 +16,8 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.glusterd.workdir import LOGDIR, WORKDIR
 from gd2raft.core.kv import Event
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.glusterd_files import logs, peer_file, pid_files, volume_files
+from gd2raft.gluster.glusterd_files import logs, peer_file, pid_files, service_files, volume_files
+from gd2raft.gluster.services import FeatureServices
 from gd2raft.process.command_line import GLUSTER_RUN
 
 NAME = "glusterd's files"
@@ -34,9 +35,16 @@ class GlusterdFiles:
 
     about = (model.VOLUMES, model.GLOBAL_OPTIONS, model.PEERS, model.CLUSTER)
 
-    def __init__(self, config: Config, context: FeatureContext, wake: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        config: Config,
+        context: FeatureContext,
+        features: FeatureServices,
+        wake: Callable[[], None],
+    ) -> None:
         self._config = config
         self._context = context
+        self._features = features
         self._wake = wake
         self._updating = asyncio.Lock()
         self._is_small_pool = True
@@ -47,6 +55,7 @@ class GlusterdFiles:
         self._postponed: set[str] = set()
         self._peers_of: dict[str, frozenset[str]] = {}
         """The peers with a brick, for each volume whose files are kept."""
+        self._service_volfiles: dict[str, str] | None = None
         self._failures: dict[str, str] = {}
 
     # Directories. Each is None if this daemon keeps no files there.
@@ -139,6 +148,7 @@ class GlusterdFiles:
                 if not await self._attempt("volume files", self._update_volume(workdir, name)):
                     self._postponed.add(name)
                 await self._update_processes()  # Pid files must not wait for many volumes.
+            await self._attempt("service volfiles", self._update_services(workdir))
 
     async def _update_processes(self) -> None:
         if not self._processes_changed:
@@ -181,6 +191,16 @@ class GlusterdFiles:
         files = volume_files.texts(view, volume, peer_id, self._config.state)
         if not await asyncio.to_thread(volume_files.write, own, place, files):
             self._postponed.add(name)  # `gd2 takeover finish` frees the place.
+
+    async def _update_services(self, workdir: Path) -> None:
+        texts = {
+            key: reply.spec
+            for key in service_files.FILES.keys() & set(self._context.processes.keys())
+            if self._features.serves(key) and (reply := self._features.volfile(key, is_local=True))
+        }
+        if texts != self._service_volfiles:
+            await asyncio.to_thread(service_files.write, workdir, texts)
+            self._service_volfiles = texts
 
     async def _attempt(self, what: str, writing: Awaitable[None]) -> bool:
         """Return whether the writing succeeded. A failure is logged once, not at every attempt."""

@@ -51,14 +51,14 @@ def write(own: Path, place: Path, files: Mapping[str, str]) -> bool:
     own.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     (own / "bricks").mkdir(parents=True, exist_ok=True)
     for name, text in files.items():
-        _replace(own / name, text)
+        replace(own / name, text)
     for file in (*own.glob("*.vol"), *own.glob("bricks/*")):
         if str(file.relative_to(own)) not in files:
             file.unlink()
     return _link(own, place)
 
 
-def _replace(file: Path, text: str) -> None:
+def replace(file: Path, text: str) -> None:
     """Replace the file atomically if it differs. It need not survive a crash."""
     data = text.encode(errors="surrogateescape")
     with contextlib.suppress(FileNotFoundError):
