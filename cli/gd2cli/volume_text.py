@@ -71,7 +71,7 @@ def status_text(
     rows += [
         [
             f"{s['name']} on {s['host']}",
-            *process_cells({**s, "port": "N/A", "known": not s["error"]}),
+            *process_cells({**s, "port": s.get("port") or "N/A", "known": not s["error"]}),
         ]
         for s in services
         if s["name"]

@@ -188,7 +188,7 @@ def service_row(service: ServiceStatus, me: str) -> dict[str, str]:
         "hostname": service.name,
         "path": "localhost" if service.peer_id == me else service.host,
         "peerid": service.peer_id,
-        "port": "0",
+        "port": str(service.port),
         "rdma_port": "0",
         "status": "1" if service.online else "0",
         "pid": str(service.pid) if service.online else "-1",

@@ -82,6 +82,7 @@ class ProcessManager:
         self._on_change = on_change
         self._supervisors: dict[str, Supervisor] = {}
         self._unknown: set[str] = set()
+        self._service_keys: set[str] = set()
         self._waiting: set[asyncio.Event] = set()
         self._executor: ThreadPoolExecutor | None = None
         self._told = False
@@ -168,6 +169,7 @@ class ProcessManager:
             await self._adopt(only_shared=True)  # There are some if rundir was deleted.
         self._sharing.wanted.clear()
         self._sharing.wanted.update(launches)
+        self._service_keys = {spec.name for spec in services}
         self._told = True
         self._unknown -= launches.keys()
         others = self._supervisors.keys() - launches.keys() - self._unknown
@@ -313,7 +315,10 @@ class ProcessManager:
         )
 
     def services_status(self) -> list[ProcessStatus]:
-        return [self._supervisors[key].status() for key in self.keys() if not key.startswith("/")]
+        """Return the status of the services, including the bricks that were passed as services."""
+        every = self.keys()
+        keys = (key for key in every if not key.startswith("/") or key in self._service_keys)
+        return [self._supervisors[key].status() for key in keys]
 
     def keys(self) -> list[str]:
         """Return the key of every process that is wanted or still running."""

@@ -11,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands.common import FOLLOW, FollowSnapshot
@@ -19,13 +20,18 @@ from gd2raft.features.snapshot.volfiles import served
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.services import Service
+from gd2raft.mount_table import mount_points
 from gd2raft.process import BrickSpec
 from gd2raft.rest.backend import BrickFacts
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
+MOUNT_POLL_S = 2.0
+
 
 class _Activated:
-    """Caches the activated snapshots with a brick here, which every change of a volume needs."""
+    """The activated snapshots with a brick here. They are cached, because every change of a volume
+    needs them.
+    """
 
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
@@ -40,12 +46,28 @@ class _Activated:
             self._guard = guard
         return self._snapshots
 
+    def without_process(self) -> list[DiskCopy]:
+        """Return the local copies for which no process has been requested yet."""
+        view, known = self._context.view(), set(self._context.processes.keys())
+        copies = (c for s in self.snapshots() for c in records.copies_of(view, s).values())
+        return [c for c in copies if c.peer_id == self._context.peer_id and c.path not in known]
+
+
+def _unmounted(copies: list[DiskCopy]) -> set[str]:
+    """Return the brick paths of the copies that the core has yet to mount."""
+    points = [f"{point}/" for point in mount_points()] if copies else []
+    return {c.path for c in copies if not any(p.startswith(f"{c.mount}/") for p in points)}
+
 
 def _specs(context: FeatureContext) -> Iterator[BrickSpec]:
-    for snapshot in context.instance(_Activated).snapshots():
+    activated = context.instance(_Activated)
+    if not activated.snapshots():
+        return
+    unmounted = _unmounted(activated.without_process())
+    for snapshot in activated.snapshots():
         found = served(context.view(), snapshot)
         for brick in context.bricks(found.volume):
-            if brick.id in snapshot.copies:
+            if brick.id in snapshot.copies and brick.path not in unmounted:
                 volfile_id, *before = found.brick_ids(context, brick)
                 yield BrickSpec(
                     volume=found.volume.name,
@@ -59,6 +81,21 @@ def _specs(context: FeatureContext) -> Iterator[BrickSpec]:
                 )
 
 
+async def _start_when_mounted(context: FeatureContext) -> float | None:
+    """Start the bricks whose copies are mounted late, for example because a disk was missing."""
+    waiting = context.instance(_Activated).without_process()
+    unmounted = _unmounted(waiting)
+    if len(unmounted) < len(waiting):
+        await context.update_processes()
+    return MOUNT_POLL_S if unmounted else None
+
+
+CONTROLLER = Controller(
+    name="snapshot bricks",
+    reconcile=_start_when_mounted,
+    watches=(records.SNAPSHOTS,),
+    needs_current_state=False,
+)
 SERVICE = Service(
     "Snapshot Brick", "snaps/{volume}", processes=_specs, watches=(records.SNAPSHOTS,)
 )

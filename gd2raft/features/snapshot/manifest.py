@@ -44,5 +44,5 @@ FEATURE = Feature(
     queries=(admission.BRICKS_ONLINE, bricks.REPORT),
     services=(bricks.SERVICE, snapd.SERVICE),
     volfiles=(volfiles.VOLFILES, snapd.VOLFILES),
-    controllers=(scheduler.CONTROLLER, snapd.CONTROLLER),
+    controllers=(bricks.CONTROLLER, scheduler.CONTROLLER, snapd.CONTROLLER),
 )

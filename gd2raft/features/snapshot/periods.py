@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
-from gd2raft.features.snapshot.records import Schedule, Snapshot
+from gd2raft.features.snapshot.records import PERIODS, Schedule, Snapshot
 
 HOUR_S, DAY_S, WEEK_S = 3600, 86400, 7 * 86400
 FIRST_MONDAY_S = 4 * DAY_S
@@ -30,17 +30,28 @@ def end_of(schedule: Schedule, period: str, at: float) -> float:
     return start_of(schedule, period, start_of(schedule, period, at) + LENGTHS_S[period])
 
 
+def _run_times(schedule: Schedule, now: float) -> dict[str, float]:
+    """Return when the next run of each period is due."""
+
+    def due_at(period: str) -> float:
+        if (taken := schedule.taken.get(period)) is None:
+            return min(schedule.changed, now)
+        if taken > now + HOUR_S:  # A clock was wrong, and waiting for that time could take years.
+            return now
+        return max(end_of(schedule, period, taken), min(schedule.changed, now))
+
+    return {period: due_at(period) for period in PERIODS if period in schedule.keep}
+
+
 def due(schedule: Schedule, now: float) -> dict[str, float]:
-    """Return the start of each current period in which no snapshot has been taken yet."""
-    starts = {p: start_of(schedule, p, now) for p in schedule.keep if p in LENGTHS_S}
-    return {p: start for p, start in starts.items() if schedule.taken.get(p, -1.0) < start}
+    """Return the periods that need a snapshot, each with the time of its previous one or 0."""
+    times = _run_times(schedule, now)
+    return {period: schedule.taken.get(period, 0.0) for period, at in times.items() if at <= now}
 
 
 def next_run(schedule: Schedule, now: float) -> float:
     """Return the time of the next run. It is in the past if a run is overdue."""
-    last = {p: schedule.taken.get(p) for p in schedule.keep if p in LENGTHS_S}
-    ends = (now if at is None else end_of(schedule, p, at) for p, at in last.items())
-    return min(ends, default=now + DAY_S)
+    return min(_run_times(schedule, now).values(), default=now + DAY_S)
 
 
 def expired(schedule: Schedule, snapshots: Sequence[Snapshot]) -> list[Snapshot]:

@@ -91,6 +91,7 @@ class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     keep: The number of snapshots to keep, by period.
     offset_s: How long after midnight UTC a day begins. Hours begin at the same minute.
+    changed: When the schedule was last set. No run was due before then.
     taken: The time of the latest snapshot, by period.
     missed_at, missed: When a run was first missed, and why. The next punctual run clears both.
     """
@@ -98,6 +99,7 @@ class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
     volume: str
     keep: dict[str, int]
     offset_s: int = 0
+    changed: float = 0.0
     taken: dict[str, float] = {}
     missed_at: float = 0.0
     missed: str = ""

@@ -14,7 +14,7 @@ from gd2raft.gluster.diagnostics.query import Answer
 async def status(
     context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
 ) -> Answer:
-    """Return {"services": [{name, online, pid}]} for services that run or should run here.
+    """Return {"services": [{name, online, pid, port}]} for services that run or should run here.
 
     "inherited" is true if this peer was taken over from glusterd, which runs services on all peers.
     """
@@ -34,6 +34,7 @@ async def status(
                     "name": service.name,
                     "online": process.online,
                     "pid": process.pid if process.online else 0,
+                    "port": process.port,
                 }
             )
     return {"services": found, "inherited": inherited.taken_over}

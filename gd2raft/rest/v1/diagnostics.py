@@ -66,7 +66,8 @@ class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
     """A service that runs for a volume on a peer, in addition to the bricks.
 
     `error` is set if the peer did not reply, and gives the reason. `name` is then a service that
-    should be running there, or empty if no service should.
+    should be running there, or empty if no service should. `port` is 0 unless clients connect
+    to the service.
     """
 
     peer_id: str
@@ -75,6 +76,7 @@ class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
     online: bool = False
     pid: int = 0
     error: str = ""
+    port: int = 0
 
 
 class DumpedClient(Request, frozen=True, kw_only=True):
@@ -171,7 +173,14 @@ def services_of(
         ]
     found = answered.value["services"]
     return [
-        ServiceStatus(peer_id=peer_id, host=host, name=s["name"], online=s["online"], pid=s["pid"])
+        ServiceStatus(
+            peer_id=peer_id,
+            host=host,
+            name=s["name"],
+            online=s["online"],
+            pid=s["pid"],
+            port=s.get("port", 0),
+        )
         for s in found
     ]
 

@@ -24,6 +24,7 @@ from gd2raft.features.snapshot.records import Snapshot
 NAME_MAX = 255
 DESCRIPTION_MAX = 1024
 QUOTA_BYTES_MAX = 64 * 1024
+CLOCK_SKEW_S = 300.0
 
 
 class Survey(msgspec.Struct, frozen=True, kw_only=True):
@@ -47,7 +48,8 @@ class SnapshotCreate(Request, frozen=True, kw_only=True):
     force: bool = False
     suffix: Annotated[str, FOUND] = ""
     survey: Annotated[Survey, FOUND] = Survey()
-    periods: dict[str, float] = {}  # For a scheduled run: when each period that is due began.
+    # For a scheduled run: the time of the previous run of each period that is due, or 0.
+    periods: dict[str, float] = {}
 
     def check_body(self) -> None:
         if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_-]*", self.snapname):
@@ -102,8 +104,7 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
         name=name,
         volume_id=volume_id,
         source=volume,
-        # The order of snapshots must not depend on the clocks of different initiators.
-        created=max(ids.now, existing[-1].created + 0.001) if existing else ids.now,
+        created=_after(existing, ids.now),
         copies={brick_id: copy.id for brick_id, copy in copies.items()},
         stale=tuple(sorted(stale - down)),
         description=request.description,
@@ -121,6 +122,11 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
     if active:
         planned = common.followed(planned, snapshot, list(copies.values()))
     return _with_auto_delete(view, planned, volume, existing)
+
+
+def _after(existing: list[Snapshot], now: float) -> float:
+    """Return the time of a new snapshot, which is the newest even if the peers' clocks differ."""
+    return max([now, *(s.created + 0.001 for s in existing if s.created < now + CLOCK_SKEW_S)])
 
 
 def _check_name_is_free(view: View, name: str) -> None:
@@ -201,10 +207,10 @@ def _schedule_changes(
         return ()
     schedule = records.schedule_of(view, volume.name)
     if schedule is None or any(
-        schedule.taken.get(period, -1.0) >= start for period, start in request.periods.items()
+        schedule.taken.get(period, 0.0) != previous for period, previous in request.periods.items()
     ):
         raise refusals.already_so(f"no scheduled snapshot of volume {volume.name} is due")
-    taken = schedule.taken | {p: max(ids.now, start) for p, start in request.periods.items()}
+    taken = schedule.taken | dict.fromkeys(request.periods, ids.now)
     return (plan.put(view, records.SCHEDULES + volume.name, replace(schedule, taken=taken)),)
 
 

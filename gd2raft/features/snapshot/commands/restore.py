@@ -109,7 +109,7 @@ def obstacle(view: model.View, snapshot: Snapshot, volume: model.Volume) -> str:
         not new & copies <= old for old, new in zip(then, now, strict=True)
     ):
         return f"subvolumes have been added to or removed from volume {volume.name} since"
-    if volume.kind != snapshot.source.kind:  # The names in DHT's link files would be wrong.
+    if volume.kind != snapshot.source.kind:
         return f"volume {volume.name} was of type {snapshot.source.type_name} at the time"
     missing, stale = set().union(*now) - copies, set(snapshot.stale)
     # A removed replica may have been the only source for the self-heal of a stale one.

@@ -45,6 +45,7 @@ def plan_schedule(view: View, request: SnapshotSchedule, ids: Ids) -> Plan:
     new = replace(
         old,
         keep=keep,
+        changed=ids.now,
         offset_s=offset_of(request.at) if request.at else old.offset_s,
         taken={period: at for period, at in old.taken.items() if period in keep},
     )

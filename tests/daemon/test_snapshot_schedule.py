@@ -1,0 +1,157 @@
+"""The scheduler of snapshots, run against a real state with a simulated clock."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import time
+import uuid
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from pool_kit import Pool
+from snapshot_kit import do, names, refusal, started, take, volume
+
+from gd2raft.core.kv import Commit
+from gd2raft.core.plan import Ids, Request, make_commit
+from gd2raft.daemon.registry import commands
+from gd2raft.features.snapshot import admission, health, periods, records, scheduler
+from gd2raft.features.snapshot.records import Schedule
+from gd2raft.rest.backend import Answered
+
+pytestmark = pytest.mark.fast
+
+
+def at(text: str) -> float:
+    return datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp()
+
+
+class Leader:
+    """The parts of a FeatureContext that the scheduler uses. All bricks are online."""
+
+    def __init__(self, pool: Pool, monkeypatch: pytest.MonkeyPatch, start: str) -> None:
+        self.pool, self.view, self.store, self.now = pool, pool.view, self, at(start)
+        clock = SimpleNamespace(
+            time=lambda: self.now,
+            monotonic=lambda: self.now,
+            gmtime=lambda: time.gmtime(self.now),
+            strftime=time.strftime,
+        )
+        monkeypatch.setattr(scheduler, "time", clock)
+        monkeypatch.setattr(admission, "time", clock)
+        monkeypatch.setattr(scheduler, "SLEEP_MAX_S", 1e9)
+        monkeypatch.setattr(pool, "ids", lambda: Ids(lambda: str(uuid.uuid4()), self.now))
+
+    async def commit(self, commit: Commit, timeout_s: float) -> None:
+        self.pool.commit(commit)
+
+    async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
+        plan = commands()[command].plan(self.view(), request, self.pool.ids())
+        self.pool.commit(make_commit(self.pool.state, (), plan.changes))
+
+    async def query_peers(self, *_: Any, **__: Any) -> dict[str, Answered]:
+        return {"": Answered(value={brick.id: True for brick in volume(self.pool).bricks()})}
+
+    def lead_until(self, end: str) -> None:
+        """Run a new scheduler, as after a change of leader, and sleep as long as it asks."""
+
+        async def lead() -> None:
+            own = scheduler.Scheduler(self)  # type: ignore[arg-type]
+            while self.now < at(end):
+                self.now += await own.reconcile() or 1e9
+            self.now = at(end)
+
+        asyncio.run(lead())
+
+    def times(self) -> list[str]:
+        return [name.partition("_GMT-2026.")[2][:11] for name in names(self.pool) if "_GMT" in name]
+
+    def missed(self) -> list[str]:
+        found = (each for check in health.CHECKS for each in check.find(self.view()))
+        return [finding.what for finding in found if finding.code == "SNAPSHOT_MISSED"]
+
+
+def test_each_period_keeps_its_newest_snapshots_whoever_leads(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-01-30 10:20")
+    take(pool, "manual")
+    do(pool, "snapshot-schedule", volume="v", hourly=2, daily=2, monthly=2, at="02:15")
+    for end in ("2026-01-30 10:21", "2026-02-01 02:16", "2026-02-01 02:17", "2026-02-03 05:30"):
+        leader.lead_until(end)
+    monthly, daily = ["01.30-10.20", "02.01-02.15"], ["02.02-02.15", "02.03-02.15"]
+    assert leader.times() == [*monthly, *daily, "02.03-04.15", "02.03-05.15"]
+    assert names(pool)[0] == "manual" and leader.missed() == []
+
+
+def test_a_failed_run_is_reported_and_deletes_nothing(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", hourly=2)
+    leader.lead_until("2026-03-01 02:30")
+    do(pool, "volume-stop", volume="v")
+    leader.lead_until("2026-03-01 06:30")
+    assert leader.times() == ["03.01-01.00", "03.01-02.00"]
+    assert leader.missed() == [
+        "a scheduled snapshot of volume v was missed: volume v is not started"
+    ]
+    do(pool, "volume-start", volume="v")
+    leader.lead_until("2026-03-01 06:50")
+    assert leader.times()[-1] == "03.01-06.30" and leader.missed()
+    leader.lead_until("2026-03-01 07:01")
+    assert leader.missed() == []
+
+
+def test_runs_that_were_missed_without_a_leader_are_reported(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", daily=7)
+    leader.lead_until("2026-03-01 01:00")
+    leader.now = at("2026-03-04 09:00")
+    leader.lead_until("2026-03-04 10:00")
+    assert leader.times() == ["03.01-00.00", "03.04-09.00"]
+    assert "had no quorum" in leader.missed()[0]
+
+
+def test_changing_a_schedule_misses_no_run_and_keeps_dropped_periods(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2026-03-01 00:00")
+    do(pool, "snapshot-schedule", volume="v", hourly=2, daily=1)
+    leader.lead_until("2026-03-01 10:30")
+    do(pool, "snapshot-schedule", volume="v", hourly=0, at="03:00")
+    leader.lead_until("2026-03-01 11:30")
+    assert leader.times() == ["03.01-00.00", "03.01-09.00", "03.01-10.00", "03.01-10.30"]
+    assert leader.missed() == []
+
+
+def test_a_run_that_another_leader_has_done_is_refused() -> None:
+    pool = started(1)
+    do(pool, "snapshot-schedule", volume="v", daily=1)
+    take(pool, "first", periods={"daily": 0.0})
+    again = {"volname": "v", "snapname": "second", "periods": {"daily": 0.0}}
+    assert refusal(pool, "snapshot-create", **again).code == "already-so"
+
+
+def test_a_run_that_is_dated_in_the_future_does_not_stop_the_schedule() -> None:
+    schedule = Schedule(volume="v", keep={"daily": 1}, taken={"daily": at("2036-01-01")})
+    assert list(periods.due(schedule, at("2026-01-01 12:00"))) == ["daily"]
+
+
+@pytest.mark.parametrize(
+    ("period", "ends"),
+    [
+        ("weekly", ["2028-01-31", "2028-02-07", "2028-02-14"]),
+        ("monthly", ["2027-12-01", "2028-01-01", "2028-02-01", "2028-03-01", "2028-04-01"]),
+    ],
+)
+def test_weeks_begin_on_monday_and_months_on_the_first(period: str, ends: list[str]) -> None:
+    schedule = Schedule(volume="v", keep={period: 1}, offset_s=23 * 3600)
+    for start, end in itertools.pairwise(at(f"{day} 23:00") for day in ends):
+        assert periods.end_of(schedule, period, start) == end
+        assert periods.end_of(schedule, period, end - 1) == end
+
+
+@pytest.mark.parametrize(
+    "fields", [{}, {"daily": 0}, {"daily": -1}, {"daily": 1, "at": "24:00"}, {"hourly": 256}]
+)
+def test_an_impossible_schedule_is_refused(fields: dict[str, Any]) -> None:
+    pool = started(1)
+    assert refusal(pool, "snapshot-schedule", volume="v", **fields).code == "bad-schedule"
+    assert records.all_schedules(pool.view()) == []
