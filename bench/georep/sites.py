@@ -88,8 +88,8 @@ class Site:
     def kill_daemon(self, at: int) -> None:
         """Kill only the daemon. Its bricks and monitors keep running."""
         host = self.hosts[at]
-        machine.kill(host, self._daemon_pids(host))
-        wait_for(f"the daemon on {host.name} is gone", lambda: not self._daemon_pids(host))
+        machine.kill(host, self.daemon_pids(host))
+        wait_for(f"the daemon on {host.name} is gone", lambda: not self.daemon_pids(host))
 
     def power_off(self, at: int) -> None:
         machine.power_off(self.hosts[at])
@@ -151,7 +151,7 @@ class Site:
         done = self.run("env", "PYTHON=/bin/true", "gluster", "peer", "status", at=at, check=False)
         return 0 if done.returncode else 1 + done.stdout.count("Peer in Cluster (Connected)")
 
-    def _daemon_pids(self, host: Host) -> list[int]:
+    def daemon_pids(self, host: Host) -> list[int]:
         found = host.processes().items()
         return [pid for pid, argv in found if self.daemon in (Path(w).name for w in argv[:2])]
 
