@@ -64,6 +64,7 @@ def parser() -> argparse.ArgumentParser:
     add("-f", "--volfile", type=_absolute, default=VOLFILE, help=f"glusterd's settings [{VOLFILE}]")
     add("-l", "--log-file", help="log file; '-' means stderr")
     add("-L", "--log-level", type=str.upper, help="DEBUG, INFO, WARNING or ERROR [INFO]")
+    add("--global-threading", action="store_true", help="run services with a global thread pool")
     add(
         "--xlator-option",
         type=_option,
@@ -108,6 +109,8 @@ def configuration(
         flags["loglevel"] = LEVELS.get(level, level)
     if file := "-" if asked.debug else asked.log_file:
         flags["logfile"] = file if file == "-" else os.path.abspath(file)
+    if asked.global_threading:
+        flags["globalthreading"] = "true"
     config, warnings = load([f"--{key}={value}" for key, value in flags.items()])
     return settings.applied(config, options), warnings
 

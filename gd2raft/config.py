@@ -67,6 +67,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, rename=DASHED):
     hooksdir: str = "/var/lib/glusterd/hooks"
     joinsecretfile: str = ""
     joinneedstoken: bool = False
+    globalthreading: bool = False
     store: str = "raft"
     etcdendpoints: str = ""
     etcdprefix: str = "/gd2raft"
@@ -127,6 +128,8 @@ HELP = {
     "probes is trusted",
     "joinneedstoken": "true or false: allow joins only with `gd2 peer invite` and `gd2 peer join`, never with "
     "`gd2 peer probe`, both by and through this peer",
+    "globalthreading": "true or false: run this peer's services, such as the self-heal daemon, with "
+    "GlusterFS's global thread pool, as `glusterd --global-threading` does",
     "store": "where the pool's state is kept: raft (in the daemons themselves) or etcd; must be the "
     "same on all peers",
     "etcdendpoints": "with store = etcd: comma-separated http(s)://HOST:PORT addresses of the etcd members",
@@ -258,7 +261,7 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
 
 def checked(values: dict[str, Any], path: str) -> Config:
     for key, value in values.items():
-        if isinstance(value, str) and key in ("restauth", "joinneedstoken"):
+        if isinstance(value, str) and key in ("restauth", "joinneedstoken", "globalthreading"):
             values[key] = _truth(key, value)
         elif isinstance(value, str) and key in ("baseport", "maxport"):
             values[key] = _port(key, value)

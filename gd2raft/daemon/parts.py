@@ -241,6 +241,7 @@ class Parts:
             misplaced=lambda: self.mover.misplaced() or pool.member.superseded,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
+            global_threading=config.globalthreading,
         )
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)

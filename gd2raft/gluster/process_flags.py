@@ -21,7 +21,7 @@ LOG_LEVEL = "cluster.daemon-log-level"
 S = TypeVar("S")
 
 
-def with_flags(view: model.View, specs: Iterable[S]) -> list[S]:
+def with_flags(view: model.View, specs: Iterable[S], *, threaded_services: bool = False) -> list[S]:
     """Return the specs with the flags that the options of the pool and of their volumes ask for."""
     pool = view.global_options()
     shared = ("--localtime-logging",) if truth(pool.get(LOCALTIME, "")) else ()
@@ -35,6 +35,8 @@ def with_flags(view: model.View, specs: Iterable[S]) -> list[S]:
                 yield "--global-threading"
         elif isinstance(spec, ServiceSpec) and not spec.once:
             yield from (*shared, *level)
+            if threaded_services:
+                yield "--global-threading"
 
     return [_extended(spec, tuple(flags(spec))) for spec in specs]
 

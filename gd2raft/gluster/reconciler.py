@@ -72,7 +72,9 @@ class Reconciler(Worker):
         misplaced: Callable[[], bool],
         quorum: ServerQuorum,
         certificates: volume_tls.VolumeTls,
+        global_threading: bool = False,
     ) -> None:
+        self._global_threading = global_threading
         self.certificates = certificates
         self._membership = membership
         self._workdir = workdir
@@ -238,7 +240,8 @@ class Reconciler(Worker):
             if own is not None and own.bricks_suspended:
                 bricks, services = [], []
             view = self._membership.view()
-            bricks, services = with_flags(view, bricks), with_flags(view, services)
+            bricks = with_flags(view, bricks)
+            services = with_flags(view, services, threaded_services=self._global_threading)
             self._remember(bricks, services)
             # A stale state may lack a volume or show it as stopped, so it must not stop anything.
             await self._processes.follow(

@@ -122,14 +122,12 @@ LISTED = tuple(name.rstrip("=") for name in _LISTED.split())
 PLAIN = frozenset(name[:-1] for name in _LISTED.split() if name.endswith("="))
 """The options whose default is shown without `(DEFAULT)`, as if it had been set."""
 AGAIN = {
-    ("cluster.granular-entry-heal", 1): "no (DEFAULT)",
     ("performance.cache-size", 1): "32MB (DEFAULT)",
     ("features.ctime", 1): "on (DEFAULT)",
 }
 """Maps (name, occurrence in the list) to the default that is shown there.
 
-These options either belong to two xlators with different defaults, or their xlator's default
-differs from the value that a new volume gets.
+These options belong to two xlators with different defaults.
 """
 GONE_IN_11 = frozenset({"nfs.disable"})
 OF_POOL = (

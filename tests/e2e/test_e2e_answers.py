@@ -50,7 +50,7 @@ def test_an_option_applies_by_the_time_that_it_is_acknowledged(pool: Pool) -> No
 def test_a_failed_start_leaves_the_volume_as_it_was(pool: Pool) -> None:
     pool.create("v", peers=[0, 1], replica=2)
     assert "type protocol/client" in pool[0].gluster("system", "getspec", "v").out
-    obstacle = pool[1].brick_folder("v") / ".glusterfs/00"
+    obstacle = pool[1].brick_folder("v") / ".glusterfs/indices/xattrop"
     obstacle.touch()
     failed = pool[0].gd2("volume", "start", "v")
     assert failed.code and "gd2 volume start v force" in failed.err
@@ -170,11 +170,14 @@ def test_options_for_the_command_line_reach_bricks_and_services(pool: Pool) -> N
         found = peer.machine.gluster_processes().values()
         return [argv for argv in found if os.path.basename(argv[0]) == program]
 
+    peer.configure(globalthreading=True)
+    peer.restart()
+    pool.whole()
     pool.made("v", replica=3, options={"config.global-threading": "on"})
     settings = ("cluster.localtime-logging", "enable", "cluster.daemon-log-level", "WARNING")
     try:
         assert "when they next start" in peer.gd2_done("volume", "set", "all", *settings).err
-        wanted = {"--localtime-logging", "--log-level=WARNING"}
+        wanted = {"--localtime-logging", "--log-level=WARNING", "--global-threading"}
         until(lambda: any(map(wanted.issubset, command_lines("glusterfs"))), "the new flags apply")
         peer.gd2_done("volume", "stop", "v")
         peer.gd2_done("volume", "start", "v")

@@ -56,9 +56,10 @@ def test_every_listed_name_is_an_option() -> None:
 
 
 def test_the_help_and_the_warnings_agree() -> None:
-    for name in OPTIONS:
+    for name, option in OPTIONS.items():
         warned = without_effect(option_table(), [name], {name: "7"})
         assert bool(warned) == bool(why_no_effect(name)), name
+        assert warned or "has no effect" not in option.help, name
 
 
 def test_short_names_are_recognized_and_a_default_value_causes_no_warning() -> None:
