@@ -10,6 +10,9 @@ import pytest
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
+from releases import RELEASES
+from searches import long_only
+from test_e2e_upgrade import unpacked
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -77,6 +80,25 @@ def test_one_self_heal_daemon_serves_all_volumes(make_pool: MakePool) -> None:
     for name in "a", "b", "c":
         peer.must("POST", f"/v1/volumes/{name}/stop")
     until(lambda: not healers(peer), "the self-heal daemon exits with its last volume")
+
+
+def test_an_upgrade_replaces_the_self_heal_daemons_of_each_volume(
+    make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    (release,) = (each for each in RELEASES if str(each) == "0.6.0")
+    pool = make_pool(1)
+    peer, current = pool[0], pool[0].program
+    peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *current]
+    pool.start().form()
+    for name in "a", "b":
+        replicate(peer, name)
+    until(lambda: len(healers(peer)) == 2, "each volume has a self-heal daemon")
+    former, bricks = healers(peer), peer.brick_pids()
+    peer.program = current
+    peer.restart()
+    until(lambda: not healers(peer) & former, "the former daemons are gone")
+    is_healed_by(peer, "a", "b")
+    assert peer.brick_pids() == bricks
 
 
 def pids(pool: Pool, *volumes: str) -> set[int]:
@@ -206,3 +228,19 @@ def the_limit_and_the_options_decide_where_a_brick_goes(pool: Pool, pid: int) ->
     peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", "off")
     replicate(peer, "e")
     assert len(pids(pool, "e")) == 2 and peer.brick_pids() == before | pids(pool, "e")
+
+
+@long_only
+def test_a_brick_with_a_failing_disk_is_detached_and_returns(make_pool: MakePool) -> None:
+    pool = make_pool(1).start().form()
+    peer = pool[0]
+    peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
+    replicate(peer, "a", "storage.health-check-interval", "1")
+    (pid,) = pids(pool, "a")
+    check = peer.brick_folder("a-1") / ".glusterfs/health_check"
+    until(check.exists, "the brick checks its disk")
+    check.unlink()
+    check.mkdir()
+    until(lambda: not pool.brick_status("a")[1]["online"], "the brick is detached")
+    check.rmdir()
+    assert pid in pids(pool, "a")
