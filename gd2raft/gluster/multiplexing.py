@@ -8,6 +8,7 @@ This module does no I/O.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
@@ -15,8 +16,10 @@ from fnmatch import fnmatchcase
 from gd2raft.core import model
 from gd2raft.core.volumes.option_effects import BRICKS_PER_PROCESS, MULTIPLEX
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import default_of
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.process import Sharing
+from gd2volgen.tables import option_table
 
 DEFAULT_LIMIT = 250
 _MAY_DIFFER = (
@@ -26,7 +29,8 @@ _MAY_DIFFER = (
     "diagnostics.client-log*",
     "user.*",
 )
-_PER_BRICK = ("option auth.", "option auth-path ", "option event-threads ", "subvolumes ")
+_PER_BRICK = ("auth.", "auth-path", "event-threads")
+_TLS, _ONLY_WITH_TLS = "transport.socket.ssl-enabled", ("transport.socket.ssl-", "ssl-")
 _OPTIONAL_XLATORS = ("type debug/", "type user/")
 
 
@@ -56,11 +60,32 @@ def settings_of(brick_volfile: str) -> str:
 
     A process has one protocol/server xlator, which takes its options (such as TLS and root-squash)
     from whichever volfile changed last. A further xlator makes the process replace its whole graph.
+    Values without an effect are left out, because a brick moves whenever the digest changes.
     """
     lines = [line.strip() for line in brick_volfile.splitlines()]
-    server = lines[lines.index("type protocol/server") :]
-    xlators = [line for line in lines if line.startswith(_OPTIONAL_XLATORS)]
-    return _digest((xlators, sorted(line for line in server if not line.startswith(_PER_BRICK))))
+    words = (line.split(maxsplit=2) for line in lines[lines.index("type protocol/server") :])
+    given = {w[1]: _normal(w[2]) for w in words if len(w) == 3 and w[0] == "option"}
+    ignored = _PER_BRICK if given.get(_TLS) is True else (*_PER_BRICK, *_ONLY_WITH_TLS)
+    changed = [
+        (name, value)
+        for name, value in sorted(given.items())
+        if not name.startswith(ignored) and value != _server_defaults().get(name)
+    ]
+    return _digest(([line for line in lines if line.startswith(_OPTIONAL_XLATORS)], changed))
+
+
+@functools.cache
+def _server_defaults() -> dict[str, str | bool]:
+    return {
+        target.split()[1]: _normal(default)
+        for option in option_table().options.values()
+        for target in option.targets
+        if target.startswith("protocol/server ") and (default := default_of(option))
+    }
+
+
+def _normal(value: str) -> str | bool:
+    return value if (flag := truth(value)) is None else flag
 
 
 def _digest(value: object) -> str:

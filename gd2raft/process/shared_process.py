@@ -31,6 +31,8 @@ from gd2raft.tasks import Tasks, cancel_tasks, loop_time, wait_until
 FILES_PER_BRICK = 400
 """An idle brick keeps about 270 files open. The rest is for its clients and their files."""
 _POLL_S = 0.02
+_CLOSING_S = 2.0
+"""A detached brick usually closes its files well within this time."""
 
 
 class Attacher(Protocol):
@@ -105,6 +107,7 @@ class SharedProcess:
         self._changed = asyncio.Event()
         self._requesting = asyncio.Lock()
         self._tasks = Tasks()
+        self._checking: asyncio.Task[None] | None = None
         self._save()
 
     async def close(self) -> None:
@@ -270,6 +273,21 @@ class SharedProcess:
 
         if not member.leaving:
             self._tasks.spawn(watch())
+
+    def signed_in(self) -> None:
+        """Look for bricks that were detached while the process could not reach the daemon."""
+        if self._checking is None or self._checking.done():
+            self._checking = self._tasks.spawn(self._check_members())
+
+    async def _check_members(self) -> None:
+        await asyncio.sleep(_CLOSING_S)
+        known = list(self.members.values())
+        files = await self._resources.in_thread(lambda: set(procfs.open_files(self.pid).values()))
+        if not await self.handle.wait(_POLL_S):  # A process that is exiting has closed all files.
+            for member in known:
+                is_closed = not member.ended and member.note.held not in files
+                if files and is_closed and not await self.serves(member):
+                    self._detached(member)
 
     async def serves(self, member: Member) -> bool:
         try:

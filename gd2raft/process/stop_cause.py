@@ -34,7 +34,10 @@ def was_stopped(handle: Handle | Member, log_offset: int, *, signed_out: bool) -
     log_file, code = handle.line.log_file, handle.exit_code
     if handle.line.foreign:
         return False
-    if code is None:
+    detached = isinstance(handle, Member) and handle.detached
+    if detached:
+        asked = True
+    elif code is None:
         ages = log_errors.ages_of(_SHUTTING_DOWN, log_file, log_offset)
         asked = signed_out or any(age_s <= _SHUTTING_DOWN_S for age_s in ages)
     else:
@@ -43,7 +46,7 @@ def was_stopped(handle: Handle | Member, log_offset: int, *, signed_out: bool) -
     if not asked:
         return False
     first_s, last_s = _DISK_FAILED_S
-    if isinstance(handle, Member) and handle.detached:
+    if detached:
         first_s = 0.0
     ages = log_errors.ages_of(_DISK_FAILED, log_file, log_offset)
     return not any(first_s <= age_s <= last_s for age_s in ages)

@@ -135,7 +135,8 @@ class Supervisor:
 
     def signed_in(self, name: str, port: int, pid: int) -> bool:
         """Handle a SIGNIN, and return whether the process is ours and matches its claims."""
-        if pid in self._sharing.by_pid:
+        if (shared := self._sharing.by_pid.get(pid)) is not None:
+            shared.signed_in()
             if self.handle is None or (self.handle.pid, self.handle.line.port) != (pid, port):
                 return False
             self._come_online()

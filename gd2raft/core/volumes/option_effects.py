@@ -86,7 +86,7 @@ def moving_bricks(table: OptionTable, given: Iterable[str]) -> list[str]:
         "volume now move to a new one; clients can get errors until they have reconnected"
         for option in _known(table, given)
         if any(target.startswith("protocol/server ") for target in option.targets)
-        and not option.name.startswith("auth.")
+        and not option.name.startswith(("auth.", "server.ssl"))  # TLS waits for a restart.
         and not option.name.endswith("event-threads")
     ]
 
