@@ -36,7 +36,8 @@ def test_one_volume_changes_while_the_others_in_its_process_are_written(pool: Po
     assert read(pool, "snaps/s/secret") == expected
     pool[0].gd2_done("snapshot", "delete", "s")
 
-    writers.append(Writer(mounts["secret"].path, every_s=0.5))
+    (directory := mounts["secret"].path / "written").mkdir()
+    writers.append(Writer(directory, every_s=0.5))
     writers[1].start()
     changed = pool[0].gd2("volume", "tls", "secret", "on", timeout_s=400)
     assert changed.code == 0, changed.err
