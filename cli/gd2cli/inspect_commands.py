@@ -262,6 +262,7 @@ COMMANDS = {
         "Record the number and latency of file operations on every brick.\n\n"
         "Use start to begin recording, info to show the results, and stop to end recording.",
         profile,
+        examples=("gd2 volume profile data start", "gd2 volume profile data info"),
     ),
     "top": Spec(
         Grammar(
@@ -269,16 +270,17 @@ COMMANDS = {
             "[brick BRICK] [list-cnt N]",
             names=("VOLUME", "WHAT"),
             words=(
-                Word("bs", "count"),
-                Word("count", "count"),
-                Word("brick", "text"),
-                Word("list-cnt", "count"),
+                Word("bs", "count", help="The block size of the throughput measurement, in bytes."),
+                Word("count", "count", help="The number of blocks of the throughput measurement."),
+                Word("brick", "text", help="Show only this brick."),
+                Word("list-cnt", "count", help="The number of files to show for each brick."),
             ),
         ),
         "Show the busiest files on each brick.\n\n"
         "With bs and count, read-perf and write-perf also measure the throughput of the brick's "
         "disk.",
         top,
+        examples=("gd2 volume top data read list-cnt 10",),
     ),
     "statedump": Spec(
         Grammar(
@@ -292,6 +294,7 @@ COMMANDS = {
         "sections to limit what is dumped. With client, the libgfapi program with that pid on that "
         "host writes a dump on its own machine.",
         statedump,
+        examples=("gd2 volume statedump data inode fd",),
     ),
     "barrier": Spec(
         Grammar("VOLUME enable|disable", names=("VOLUME", "WORD")),
@@ -299,5 +302,6 @@ COMMANDS = {
         "While the barrier is enabled, the bricks delay their replies to operations such as fsync "
         "and unlink, as they do during a volume snapshot.",
         barrier,
+        examples=("gd2 volume barrier data enable",),
     ),
 }

@@ -199,11 +199,17 @@ COMMANDS = {
         "volume's root. SOFT% is the soft limit as a percentage of the hard limit. With "
         "--create-directory, setting a limit first creates PATH if it is missing.",
         quota,
+        examples=(
+            "gd2 volume quota data enable",
+            "gd2 volume quota data limit-usage /projects 100GiB",
+            "gd2 volume quota data list",
+        ),
     ),
     "inode-quota": Spec(
         Grammar("VOLUME enable", names=("VOLUME", "WORD")),
         "Enable inode quota, which counts files and directories. `quota enable` normally enables "
         "it too.",
         inode_quota,
+        examples=("gd2 volume inode-quota data enable",),
     ),
 }

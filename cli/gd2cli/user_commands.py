@@ -72,10 +72,14 @@ COMMANDS = {
         Grammar(
             "NAME role admin|operator|viewer [volume VOLUME]",
             names=("NAME",),
-            words=(Word("role", "text"), Word("volume", "text")),
+            words=(
+                Word("role", "text", help="What the user may do."),
+                Word("volume", "text", help="Restrict the user to this volume."),
+            ),
         ),
         f"Create a user and print the user's secret.\n\n{ROLES_HELP}",
         add,
+        examples=("gd2 user add ann role operator > ann.secret",),
     ),
     "set": Spec(
         Grammar(
@@ -91,11 +95,22 @@ COMMANDS = {
         edit,
         examples=("gd2 user set ann role operator",),
     ),
-    "list": Spec(Grammar(""), "List all users except the built-in user gd2.", list_all),
+    "list": Spec(
+        Grammar(""),
+        "List all users except the built-in user gd2.",
+        list_all,
+        examples=("gd2 user list",),
+    ),
     "renew": Spec(
         NAME,
         "Issue a new secret for a user. The old secret and the user's API tokens stop working immediately.",
         renew,
+        examples=("gd2 user renew ann > ann.secret",),
     ),
-    "remove": Spec(NAME, "Remove a user and revoke the user's access.", remove),
+    "remove": Spec(
+        NAME,
+        "Remove a user and revoke the user's access.",
+        remove,
+        examples=("gd2 user remove ann",),
+    ),
 }

@@ -10,12 +10,11 @@ from gd2cli.spec import Spec
 from gd2cli.volume_text import detail_text, status_text, tasks_text, volume_text, volumes_text
 from gd2cli.volume_words import CREATE as CREATE_GRAMMAR
 from gd2cli.volume_words import brick_problem, create_body
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word, WordError, flags
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
-FORCE = (Word("force"),)
 ALL_VOLUMES = ("", "all")
 
 
@@ -89,7 +88,14 @@ def list_volumes(session: Session, words: Parsed) -> None:
     say_if_none(volumes.data)
 
 
-STATUS_WORDS = ("clients", "mem", "inode", "fd", "callpool", "tasks")
+STATUS_WORDS = {
+    "clients": "Show the clients that are connected to each brick.",
+    "mem": "Show the memory use of each brick.",
+    "inode": "Show the inode table of each brick.",
+    "fd": "Show the open files of each brick.",
+    "callpool": "Show the requests that each brick is working on.",
+    "tasks": "Show only the rebalance or brick removal.",
+}
 
 
 def status(session: Session, words: Parsed) -> None:
@@ -168,6 +174,10 @@ COMMANDS = {
         "placement if nothing has changed. With zones strict, the bricks of a set must be in "
         "different zones. A peer without a zone counts as its own zone.",
         create,
+        examples=(
+            "gd2 volume create data replica 3 node1:/bricks/data node2:/bricks/data node3:/bricks/data",
+            "gd2 volume create data size 100GiB replica 3",
+        ),
     ),
     "clone": Spec(
         Grammar("VOLUME NAME", names=("VOLUME", "NAME")),
@@ -176,36 +186,58 @@ COMMANDS = {
         "placed on the same device as its original. Writes to VOLUME are paused for at most ten "
         "seconds.",
         clone,
+        examples=("gd2 volume clone data data-test",),
     ),
     "start": Spec(
-        Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
+        Grammar(
+            "VOLUME [force]",
+            names=("VOLUME",),
+            words=flags({"force": "Also restart bricks that are down."}),
+        ),
         "Start a volume. With force, also restart the bricks of a started volume that are down.",
         start,
+        examples=("gd2 volume start data",),
     ),
     "stop": Spec(
-        Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
+        Grammar(
+            "VOLUME [force]",
+            names=("VOLUME",),
+            words=flags({"force": "Stop the volume even if a check advises against it."}),
+        ),
         "Stop a volume. Clients lose access to it.",
         stop,
+        examples=("gd2 volume stop data",),
     ),
     "delete": Spec(
-        Grammar("VOLUME [force]", names=("VOLUME",), words=FORCE),
+        Grammar(
+            "VOLUME [force]",
+            names=("VOLUME",),
+            words=flags({"force": "Delete the volume even if one of its peers is offline."}),
+        ),
         "Delete a stopped volume.\n\n"
         "The files on its bricks are kept, except that bricks on devices are destroyed with "
         "their files. With force, the volume is deleted even if a peer with one of its bricks is "
         "offline.",
         delete,
+        examples=("gd2 volume delete data",),
     ),
     "info": Spec(
         Grammar("[VOLUME]", optional=("VOLUME",)),
         "Show the type, bricks and options of a volume, or of all volumes.",
         info,
+        examples=("gd2 volume info data",),
     ),
-    "list": Spec(Grammar(""), "List the names of all volumes.", list_volumes),
+    "list": Spec(
+        Grammar(""), "List the names of all volumes.", list_volumes, examples=("gd2 volume list",)
+    ),
     "status": Spec(
         Grammar(
             "[all|VOLUME [BRICK]] [detail|clients|mem|inode|fd|callpool|tasks]",
             optional=("VOLUME",),
-            words=(Word("detail"), *(Word(word) for word in STATUS_WORDS)),
+            words=(
+                Word("detail", help="Also show each brick's file system and free space."),
+                *flags(STATUS_WORDS),
+            ),
             rest="BRICK",
             rest_check=brick_problem,
         ),
@@ -214,5 +246,6 @@ COMMANDS = {
         "Without a volume name, all started volumes are shown. With BRICK, given as "
         "PEER:/path, only that brick is shown.",
         status,
+        examples=("gd2 volume status data", "gd2 volume status data node1:/bricks/data detail"),
     ),
 }

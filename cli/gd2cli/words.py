@@ -45,9 +45,9 @@ class Word(NamedTuple):
     help: str = ""
 
 
-def flags(described: Mapping[str, str], *, flag_only: bool = False) -> list[Word]:
+def flags(described: Mapping[str, str], *, flag_only: bool = False) -> tuple[Word, ...]:
     """Return keywords that take no value, from their names and descriptions."""
-    return [Word(name, flag_only=flag_only, help=text) for name, text in described.items()]
+    return tuple(Word(name, flag_only=flag_only, help=text) for name, text in described.items())
 
 
 class Grammar(NamedTuple):

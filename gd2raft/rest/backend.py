@@ -329,7 +329,7 @@ class Api(Protocol):
 
     async def ask(
         self,
-        volume: model.Volume,
+        volume: model.Volume | None,
         ask: str,
         arguments: Mapping[str, Any],
         *,

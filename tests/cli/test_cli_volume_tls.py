@@ -28,7 +28,8 @@ def test_only_a_client_that_lacks_bricks_stops_the_change(gd2, peer, monkeypatch
         f"GET {VOLUME}/heal-count": (200, []),
         f"POST {VOLUME}/tls": (200, {}),
         f"GET {VOLUME}/tls": [
-            (200, {"tls": tls, "certificates": ""}) for tls in ("changing", "off")
+            (200, {"tls": tls, "certificates": "", "bricks": [{"tls": "off"}, {"tls": "on"}]})
+            for tls in ("changing", "off")
         ],
     }
     result = gd2("volume", "tls", "v", "off", peers=peer)

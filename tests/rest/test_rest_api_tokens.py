@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
-import time
+from types import SimpleNamespace
 
 import pytest
 from rest_kit import Rest
 
 from gd2raft.core import model
 from gd2raft.core.security import api_tokens
+from gd2raft.rest.v1 import accounts
 
 pytestmark = pytest.mark.fast
 
 THROUGH_A_PROXY = {"X-Forwarded-Proto": "http"}
+
+
+@pytest.fixture(autouse=True)
+def planning_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands are planned at the time 0 here, so the daemon's clock starts there too."""
+    monkeypatch.setattr(accounts, "time", SimpleNamespace(time=lambda: 0.0))
 
 
 def issued(rest: Rest, role: str = "viewer", volume: str = "", **more: object) -> dict[str, str]:
@@ -59,9 +66,9 @@ def test_an_expired_token_says_so(rest: Rest, monkeypatch: pytest.MonkeyPatch) -
     made = issued(rest, lifetime=60)
     record = api_tokens.find(rest.api.view(), made["id"])
     assert record.expires - record.created == 60
-    monkeypatch.setattr(time, "time", lambda: record.expires - 1)
+    monkeypatch.setattr(accounts.time, "time", lambda: record.expires - 1)
     assert rest.get("/v1/volumes", token=made["token"]).status == 200
-    monkeypatch.setattr(time, "time", lambda: record.expires)
+    monkeypatch.setattr(accounts.time, "time", lambda: record.expires)
     assert "has expired" in rest.get("/v1/volumes", token=made["token"]).error["message"]
 
 

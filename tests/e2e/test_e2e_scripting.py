@@ -1,0 +1,171 @@
+"""The examples of docs/scripting.md, and the tools around them, against one real daemon."""
+
+from __future__ import annotations
+
+import json
+import os
+import pty
+import re
+import subprocess
+import tarfile
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from docs_console import ROOT, blocks
+from docs_shell import Shell
+from kit.peer import BIN
+from kit.pool import Pool, open_pool
+from kit.waiting import until
+
+pytestmark = pytest.mark.real
+
+PAGE = ROOT / "docs/scripting.md"
+
+
+@pytest.fixture(scope="module")
+def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
+    with open_pool(1, tmp_path_factory.mktemp("scripting"), "loopback") as pool:
+        pool.start().made("data", peers=(0, 0), replica=2)
+        until((pool[0].state / "tls/services/made.json").exists, "the peer has a certificate")
+        yield pool
+
+
+def as_root(pool: Pool) -> dict[str, str]:
+    secret = (pool[0].state / "auth").read_text()
+    return {"GD2_ENDPOINTS": f"http://{pool[0].address}", "GD2_AUTH_SECRET": secret}
+
+
+@pytest.fixture
+def shells(pool: Pool, tmp_path: Path) -> Iterator[dict[str, Shell]]:
+    own = {"XDG_CONFIG_HOME": str(tmp_path / "config"), "GD2_CONTEXT": "", "no_proxy": "*"}
+    shells = {"on-peer": Shell(tmp_path, **as_root(pool)), "remote": Shell(tmp_path, **own)}
+    yield shells
+    for shell in shells.values():
+        shell.close()
+
+
+def test_the_examples_of_the_page_work(
+    pool: Pool, shells: dict[str, Shell], tmp_path: Path
+) -> None:
+    peer = pool[0]
+    for block in blocks(PAGE):
+        for step in block.steps:
+            command = step.command.replace("node1", peer.address)
+            command = command.replace("/run/gd2raft/", f"{peer.state}/tls/services/")
+            said = shells[block.mark].run(command)
+            assert said.code == 0, (command, said.lines)
+            assert block.mark == "on-peer" or said.lines == step.output, command
+    assert peer.volumes()["data"]["options"]["performance.cache-size"] == "64MB"
+    for private in ("ann.secret", "ann.token", "config/gd2/contexts/prod/secret"):
+        assert (tmp_path / private).stat().st_mode & 0o777 == 0o600
+
+    remote = shells["remote"].run
+    forgot = remote(f"gd2 --endpoints {peer.address} --secret-file ann.secret volume list")
+    assert "no user was named" in forgot.lines[0] and "--user NAME" in "".join(forgot.lines)
+    elsewhere = remote(f"gd2 --endpoints http://{peer.address} volume list")
+    assert "prod" not in "".join(elsewhere.lines) and elsewhere.code == 1
+    in_clear = remote(f"gd2 --endpoints http://{peer.address} --secret-file ann.token volume list")
+    assert "request not sent" in "".join(in_clear.lines)
+    login = remote(f"gd2 login token --endpoints {peer.address} --cacert ca.pem < ann.token")
+    assert login.lines[0].startswith("Logged in as ann (operator)")
+    fetched = remote(f"gd2 login --endpoints {peer.address} --secret-file {peer.state}/auth")
+    assert fetched.code == 0 and remote("gd2 user list").code == 0
+    assert remote("gd2 token revoke $(cat ann.token)").code == 0
+    assert "does not know the API token" in remote("gd2 --context token volume list").lines[0]
+    assert remote("gd2 context remove default && gd2 --json context list").code == 0
+    assert not (tmp_path / "config/gd2/contexts/default").exists()
+
+    assert "a token is required" in remote(f"curl -s http://{peer.address}:24007/metrics").lines[0]
+    assert_prometheus_scrapes(peer.address, tmp_path)
+
+
+def assert_prometheus_scrapes(address: str, directory: Path) -> None:
+    (example,) = re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.S)
+    example = example.replace("node1", address).replace("15s", "200ms")
+    (directory / "prometheus.yml").write_text(example)
+    command = ["prometheus", "--config.file=prometheus.yml", f"--web.listen-address={address}:9090"]
+    command += ["--storage.tsdb.path=series", "--scrape.discovery-reload-interval=200ms"]
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def scraped() -> bool:
+        try:
+            with opener.open(f"http://{address}:9090/api/v1/query?query=gd2raft_peers") as answer:
+                return bool(json.load(answer)["data"]["result"])
+        except OSError:
+            return False
+
+    with subprocess.Popen(command, cwd=directory, stderr=subprocess.DEVNULL) as server:
+        try:
+            until(scraped, "Prometheus has scraped the peer")
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize(
+    ("line", "offered"),
+    [
+        ("volume info ", "data"),
+        ("volume set data performance.cache-si", "performance.cache-size"),
+        ("volume status data det", "detail"),
+        ("volume rebalance data start --w", "--wait"),
+        ("user add ann volume d", "data"),
+        ("peer detach ", "PEER"),
+    ],
+)
+def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
+    asked = {"_GD2_COMPLETE": "bash_complete", "COMP_WORDS": f"gd2 {line}"}
+    asked["COMP_CWORD"] = str(line.count(" ") + 1)
+    done = subprocess.run(
+        [BIN / "gd2"], env=os.environ | as_root(pool) | asked, capture_output=True, text=True
+    )
+    offered = offered.replace("PEER", pool[0].peers()[0]["name"])
+    assert (done.stdout.split(), done.stderr) == ([f"plain,{offered}"], "")
+
+
+def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
+    peer, mount = pool[0], pool.mount("data")
+    peer.gd2_done("volume", "set", "data", "cluster.self-heal-daemon", "off")
+    peer.kill_process(peer.get("/v1/volumes/data/bricks")[1]["pid"], 15)
+    until(lambda: not peer.get("/v1/volumes/data/bricks")[1]["online"], "the brick is down")
+    for number in range(20):
+        (mount.path / f"file{number}").write_text("x")
+    mount.detach()
+    peer.gd2_done("volume", "start", "data", "force")
+    assert "is disabled" in peer.gd2("volume", "heal", "data", "--wait").err
+    peer.gd2_done("volume", "heal", "data", "enable")
+    assert "fully healed" in peer.gd2_done("volume", "heal", "data", "--wait").out
+    assert len(list(peer.brick_folder("data-1").glob("file*"))) == 20
+    one = peer.gd2_done("volume", "status", "data", peer.brick("data-1"), "--json").json
+    assert [brick["info"]["path"] for brick in one] == [str(peer.brick_folder("data-1"))]
+
+    peer.gd2_done("volume", "add-brick", "data", peer.brick("b2"), peer.brick("b3"), "force")
+    reader, terminal = pty.openpty()
+    command = [BIN / "gd2", "--json", "volume", "rebalance", "data", "start", "force", "--wait"]
+    done = subprocess.run(
+        command, env=os.environ | as_root(pool), stdout=subprocess.PIPE, stderr=terminal, timeout=90
+    )
+    assert re.search(rb"\[[-#]{20}\] rebalance of data", os.read(reader, 4096))
+    job = json.loads(done.stdout)
+    assert (done.returncode, job["status"]) == (0, "completed")
+    assert job["files"] == len(list(peer.brick_folder("b2").glob("file*"))) > 0
+
+
+def test_a_support_bundle_has_the_logs_and_no_secret(pool: Pool, tmp_path: Path) -> None:
+    peer = pool[0]
+    user = peer.gd2_done("--json", "user", "add", "bundled", "role", "viewer").json["secret"]
+    logs = "".join(path.read_text(errors="replace") for path in peer.folder.rglob("*.log"))
+    passwords = set(re.findall(r"option \S*password (\S+)", logs))
+    assert passwords, "GlusterFS logs the volumes' passwords"
+    made = peer.gd2_done("support-bundle", "file", tmp_path / "bundle.tar.gz")
+    assert made.err == ""
+    with tarfile.open(tmp_path / "bundle.tar.gz") as archive:
+        files = {entry.name: archive.extractfile(entry).read().decode() for entry in archive}
+    for part in ("/health.json", "/events.json", "/system.json", "/logs/bricks/", "glustershd"):
+        assert any(part in name for name in files), (part, list(files))
+    everything = "".join(files.values())
+    assert "USER_ADD" in everything and '"glusterfs": "1' in everything
+    for secret in (*passwords, user, as_root(pool)["GD2_AUTH_SECRET"].strip()):
+        assert secret not in everything
+    assert "has no log named" in peer.call("GET", f"/v1/peers/{peer.id}/logs/auth").message
