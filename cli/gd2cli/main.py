@@ -107,12 +107,6 @@ def show_version(context: click.Context) -> None:
     context.exit()
 
 
-@click.pass_context
-def root(context: click.Context, /, **given: Any) -> None:
-    # The settings are built only when a command runs, because help and usage errors need no secret.
-    context.obj = lambda local: settings_of(with_context(given, local))
-
-
 def with_context(given: dict[str, Any], local: bool) -> dict[str, Any]:
     """Complete the global options from a saved context. Raises Problem.
 
@@ -173,8 +167,10 @@ def command() -> LazyGroup:
         "gd2",
         help=HELP,
         params=list(OPTIONS),
-        callback=root,
-        context_settings={"help_option_names": ["-h", "--help"]},
+        context_settings={
+            "help_option_names": ["-h", "--help"],
+            "obj": lambda given, local: settings_of(with_context(given, local)),
+        },
     )
 
 

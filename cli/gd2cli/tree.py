@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from gd2cli.problems import BROKEN_PIPE, Problem
-from gd2cli.words import Parsed, WordError, encodable, parse, suggestion, words_of
+from gd2cli.words import Parsed, WordError, encodable, parse, spelling, suggestion
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
+    from gd2cli.settings import Settings
     from gd2cli.spec import Spec
 
 EPILOG = (
@@ -242,6 +243,7 @@ TREE = {
                 "recovery_commands:recover", "Recover a pool that has permanently lost its quorum."
             ),
         },
+        {"s": "status"},  # The abbreviation was unambiguous in 0.2.0.
     ),
     "takeover": Branch(
         "Switch from glusterd to gd2raft, or back.",
@@ -262,6 +264,9 @@ ALONE = {
     "spec": Leaf("apply_commands:spec", "Print the pool's configuration as a pool file."),
     "diff": Leaf("apply_commands:diff", "Show what applying a pool file would change."),
     "apply": Leaf("apply_commands:apply", "Make the pool match a pool file."),
+    "support-bundle": Leaf(
+        "support_commands:support-bundle", "Collect versions, health and logs into one archive."
+    ),
     "login": Leaf("context_commands:login", "Save a pool's endpoints and your credentials."),
 }
 """Top-level commands that have no subcommands."""
@@ -290,23 +295,30 @@ class WordsCommand(click.Command):
         return []
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
-        """Complete the command's keywords that have not been typed yet.
-
-        Volume and brick names are not completed, so that Tab never waits for a daemon.
-        """
         from click.shell_completion import CompletionItem
 
-        dashes = "--" if incomplete.startswith("-") else ""
-        spelt = [
-            *words_of(self.spec.grammar.usage),
-            *(w.name for w in self.spec.grammar.words if dashes and w.name),
-        ]
-        possible = dict.fromkeys(f"{dashes}{word}" for word in spelt)
-        return [
-            CompletionItem(word)
-            for word in possible
-            if word.startswith(incomplete) and word not in ctx.args
-        ]
+        from gd2cli.completion import candidates
+
+        found = candidates(self.spec.grammar, ctx.args, incomplete, lambda: self.settings(ctx))
+        return [CompletionItem(word) for word in found]
+
+    def settings(self, ctx: click.Context) -> Settings:
+        """Build the settings only now, because help and usage errors need no secret."""
+        found: Settings = ctx.obj(ctx.find_root().params, self.spec.local)
+        return found
+
+    def options(self) -> list[tuple[str, str]]:
+        """Return the spelling and the description of each keyword."""
+        grammar = self.spec.grammar
+        return [(spelling(grammar, word), word.help) for word in grammar.words]
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        if options := self.options():
+            with formatter.section("Options"):
+                formatter.write_dl(options)
+        if self.spec.examples:
+            with formatter.section("Examples"):
+                formatter.write("".join(f"  {line}\n" for line in self.spec.examples))
 
     def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
         return [self.spec.grammar.usage]
@@ -325,7 +337,7 @@ class WordsCommand(click.Command):
         from gd2cli.session import Session
 
         try:
-            with Session(ctx.obj(self.spec.local), self.what) as session:
+            with Session(self.settings(ctx), self.what) as session:
                 if not session.settings.dry_run:
                     self.spec.run(session, words)
                     return

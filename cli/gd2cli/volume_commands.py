@@ -202,7 +202,9 @@ COMMANDS = {
         Grammar(
             "VOLUME [force]",
             names=("VOLUME",),
-            words=flags({"force": "Stop the volume even if a check advises against it."}),
+            words=flags(
+                {"force": "Stop the volume even if a rebalance or another job is running."}
+            ),
         ),
         "Stop a volume. Clients lose access to it.",
         stop,

@@ -282,6 +282,19 @@ def words_of(usage: str) -> list[str]:
     return re.findall(r"(?<![\w-])[a-z][a-z-]+", usage)
 
 
+def spelling(grammar: Grammar, word: Word) -> str:
+    """Return a keyword with the placeholder of its value, as the usage line writes them.
+
+    >>> spelling(Grammar("[--at HH:MM] [force]"), Word("at", "text"))
+    '--at HH:MM'
+    """
+    names = "|".join(map(re.escape, (word.name, *word.aliases)))
+    value = r" (?:\[N\]|[^\s\]]+)" if word.takes else ""
+    if found := re.search(rf"(?<![\w-])(?:--)?(?:{names})(?![\w-]){value}", grammar.usage):
+        return found[0]
+    return ("--" if word.flag_only else "") + word.name + (" VALUE" if word.takes else "")
+
+
 def encodable(text: str) -> bool:
     """Arguments that are not UTF-8 arrive with lone surrogates: no JSON can carry them."""
     return not any("\ud800" <= c <= "\udfff" for c in text)

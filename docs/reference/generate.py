@@ -18,6 +18,7 @@ from typing import Any, cast
 import click
 
 from gd2cli import main as cli
+from gd2cli.tree import WordsCommand
 from gd2raft import config
 from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST, Code
 from gd2raft.core.monitoring.conditions import EVENTS
@@ -61,6 +62,10 @@ def commands() -> str:
     for words, command in _leaves(tree, "gd2"):
         usage = " ".join(command.collect_usage_pieces(click.Context(command)))
         lines += [f"## `{words}`", f"```\n{words} {usage}\n```", _paragraphs(command.help or "")]
+        assert isinstance(command, WordsCommand)
+        if options := command.options():
+            lines.append(_table(("option", "meaning"), [(f"`{o}`", what) for o, what in options]))
+        lines.append("\n".join(["```console", *(f"# {e}" for e in command.spec.examples), "```"]))
     return "\n\n".join(lines)
 
 

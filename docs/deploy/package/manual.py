@@ -12,6 +12,7 @@ import click
 from click.shell_completion import BashComplete, FishComplete, ZshComplete
 
 from gd2cli import main
+from gd2cli.tree import WordsCommand
 from gd2raft import __version__, config
 
 COMPLETIONS = {
@@ -81,8 +82,7 @@ def group_page(name: str, group: click.Group) -> str:
         if (child := group.get_command(context, word)) is not None
     ]
     body = "".join(
-        ".SS "
-        f"{text(word)}{synopsis(usage(f'gd2 {name} {word}', child))}{paragraphs(child.help or '')}"
+        f".SS {text(word)}{synopsis(usage(f'gd2 {name} {word}', child))}{description(child)}"
         for word, child in commands
     )
     sections = {
@@ -94,7 +94,7 @@ def group_page(name: str, group: click.Group) -> str:
 
 def command_page(name: str, command: click.Command) -> str:
     sections = {
-        "DESCRIPTION": paragraphs(command.help or ""),
+        "DESCRIPTION": description(command),
         "SEE ALSO": text("gd2(1), gd2raft(8)"),
     }
     return page(f"gd2-{name}", 1, first_sentence(command), usage(f"gd2 {name}", command), sections)
@@ -145,6 +145,17 @@ def entry_point_page() -> str:
     }
     what = "start gd2raft with glusterd's command line"
     return page("gd2raft-glusterd", 8, what, "gd2raft-glusterd [OPTION...]", sections)
+
+
+def description(command: click.Command) -> str:
+    """Format a command's help, followed by its options and examples."""
+    assert isinstance(command, WordsCommand)
+    examples = "".join(f"{text(line)}\n" for line in command.spec.examples)
+    return (
+        paragraphs(command.help or "")
+        + table(command.options())
+        + (f".PP\nExamples:\n.RS\n.EX\n{examples}.EE\n.RE\n" if examples else "")
+    )
 
 
 def first_sentence(command: click.Command) -> str:
