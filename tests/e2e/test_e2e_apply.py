@@ -51,10 +51,10 @@ def test_three_fresh_hosts_reach_a_mounted_volume_and_are_managed_by_files(
 ) -> None:
     pool = make_pool(3).start()
     first, text = pool[0], file_of_the_install_page(pool)
-    revision = first.status()["revision"]
+    revision = first.status["revision"]
     assert "7 commands" in with_file(first, "diff", text).out
     assert first.gd2_done("peer", "probe", pool[1].address, "--dry-run").out.startswith("dry run")
-    assert (first.status()["revision"], len(first.peers())) == (revision, 1)
+    assert (first.status["revision"], len(first.peers())) == (revision, 1)
 
     applied(first, text)
     mount = pool.mount("data")
@@ -112,7 +112,7 @@ def dry_runs_change_nothing(pool: Pool) -> None:
 
 def stale_and_destructive_plans_are_refused(first: Peer) -> None:
     text = "volumes: {data: {options: {user.a: c}}}"
-    plan = with_file(first, "diff", text, "--json").json()["id"]
+    plan = with_file(first, "diff", text, "--json").json["id"]
     first.gd2_done("volume", "set", "data", "user.other", "1")
     assert with_file(first, "apply", text, "--plan", plan).code == 5
     refused = with_file(first, "apply", "volumes: {data: {state: absent}}")
