@@ -17,6 +17,7 @@ from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
+    from gd2cli.client import Answer
     from gd2cli.pool_file import PoolFile
     from gd2cli.session import Session
     from gd2cli.tables import Paint
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 Json = Mapping[str, Any]
 DESTRUCTIVE = "allow-destructive"
 JOB_POLL_S = 1.0
+ATTEMPTS = 3
 RESUME = "fix the cause and run `gd2 apply` again, which continues with the remaining actions"
 
 
@@ -131,7 +133,7 @@ def plan_text(plan: Json, name: str, paint: Paint) -> str:
     lines = []
     for action in actions:
         if action["destructive"]:
-            lines.append(paint(f"! {command_line(action)}", "bad"))
+            lines.append(paint("bad", f"! {command_line(action)}"))
             lines.append(f"    DESTRUCTIVE: {clean(action['destructive'])}")
         else:
             lines.append(f"+ {command_line(action)}")
@@ -150,9 +152,7 @@ def _run(session: Session, source: PoolFile, actions: list[Json], results: list[
         try:
             if action["after-job-of"]:
                 _await_job(session, action["after-job-of"])
-            answer = session.write(
-                action["method"], *action["path"], body=action["body"], if_match=action["if-match"]
-            )
+            answer = _send(session, action)
         except Problem as problem:
             problem.message = f"{source.where(action['at'])}: {problem.message}"
             done = f"{number - 1} of {len(actions)} commands were completed; {RESUME}"
@@ -163,6 +163,19 @@ def _run(session: Session, source: PoolFile, actions: list[Json], results: list[
             make_output_private()
             result["secret"] = secret
             say(f"    secret, shown only once: {clean(secret)}")
+
+
+def _send(session: Session, action: Json, attempts: int = ATTEMPTS) -> Answer:
+    """Send a request, and repeat it if it was undone only because the leader changed."""
+    try:
+        return session.write(
+            action["method"], *action["path"], body=action["body"], if_match=action["if-match"]
+        )
+    except Problem as problem:
+        interrupted = problem.code == "step-failed" and "step" not in dict(problem.lines)
+        if not interrupted or attempts == 1:
+            raise
+    return _send(session, action, attempts - 1)
 
 
 def _await_job(session: Session, volume: str) -> None:

@@ -87,9 +87,12 @@ def test_the_installed_package_serves_a_replicated_volume(machine: SystemdMachin
             f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
             f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
         )
-        machine.done(f"{gd2} peer probe {host}")
-    bricks = " ".join(f"{host}:/bricks/{host}" for host in PEERS)
-    machine.done(f"{gd2} volume create v replica 3 {bricks} force && {gd2} volume start v")
+    bricks = ", ".join(f"{host}:/bricks/{host}" for host in PEERS)
+    machine.path("/root/here/pool.yaml").write_text(
+        f"peers: [{', '.join(PEERS)}]\n"
+        f"volumes:\n  v: {{replica: 3, bricks: [{bricks}], force: true, state: started}}\n"
+    )
+    machine.done(f"{gd2} apply -f pool.yaml")
     machine.done(f"mkdir /srv/v && mount -t glusterfs {PEERS[0]}:/v /srv/v")
     machine.done("echo one > /srv/v/file")
     assert machine.done("cat /bricks/*/file").split() == ["one"] * 3

@@ -36,6 +36,7 @@ PAGES = [
 ]
 RUN = (
     "pool",
+    "pool-file",
     "volumes",
     "grow-and-shrink",
     "devices",

@@ -307,3 +307,15 @@ def test_a_memory_without_extended_attributes_is_left_alone(
     monkeypatch.setattr(module, "MEMORY_FREE_MIN", 0)
     module.keep_tests_in_memory()
     assert "PYTEST_DEBUG_TEMPROOT" not in module.os.environ
+
+
+def test_building_the_package_installs_nothing_that_only_tests_need(module, monkeypatch):
+    installed = []
+    monkeypatch.setattr(module.os, "geteuid", lambda: 0)
+    monkeypatch.setattr(module.shutil, "which", lambda name, path=None: {"apt-get": name}.get(name))
+    monkeypatch.setattr(module, "apt_install", installed.extend)
+    monkeypatch.setattr(module, "ensure_python_packages", lambda: None)
+    monkeypatch.setattr(module, "become", lambda *words: 0)
+    module.cmd_package([])
+    module.cmd_bundle([])
+    assert installed == ["binutils", "git"]
