@@ -60,7 +60,8 @@ def test_a_failure_names_its_line_and_keeps_the_secret_of_a_new_user(
     result = gd2("apply", "-f", file, "--json", peers=peer)
     assert result.code == 1 and "pool.yaml:2: volumes: disk full" in result.err
     assert [each.get("secret") for each in json.loads(result.out)["actions"]] == ["new", None, None]
-    assert "from-the-file" not in result.out and len(peer.seen) == 3
+    assert "from-the-file" not in result.out
+    assert [seen.target for seen in peer.seen[-2:]] == ["/v1/users", "/v1/two"]
 
 
 def test_a_command_that_a_change_of_leader_undid_is_repeated(
