@@ -55,6 +55,8 @@ async def switch(value: str, call: Call) -> Values:
 
 
 async def granular(value: str, call: Call) -> Values:
+    if lookup.volume(call.view(), call.text("volname")).kind != "replicate":
+        raise Refusal("operation failed", 0)
     return await change(call, "options", {"options": {"cluster.granular-entry-heal": value}})
 
 

@@ -161,6 +161,8 @@ def test_gluster_gets_the_refusals_that_glusterd_gives(pool: Pool, tmp_path: Pat
     assert pool[0].gluster("volume", "set", "v", "server.statedump-path", tmp_path).code == 0
     commit = ("volume", "remove-brick", "v", "replica", 2, pool[2].brick("v"), "commit")
     assert "is not decommissioned" in pool[0].gluster(*commit).err
+    pool.made("plain", peers=[0], started=False)
+    assert pool[0].gluster("volume", "heal", "plain", "granular-entry-heal", "disable").code == 1
 
 
 def test_options_for_the_command_line_reach_bricks_and_services(pool: Pool) -> None:

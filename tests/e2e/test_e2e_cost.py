@@ -97,11 +97,13 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
     # a voter and a learner; of both kinds there are more
     concerned = [next(p for p in others if (p.id in voters) is votes) for votes in (True, False)]
     body = {"name": "v", "replica": 2, "bricks": [p.brick("b") for p in concerned], "force": True}
+    cache = {"options": {"performance.cache-size": "8MB"}}
     for method, path, wanted, steps_at in (
         ("POST", "/v1/volumes", body, concerned),
         ("POST", "/v1/volumes/v/start", None, concerned),
-        # only the log: peers follow it by themselves
-        ("POST", "/v1/volumes/v/options", {"options": {"performance.cache-size": "8MB"}}, []),
+        # No process reads this option, so the peers only follow the log.
+        ("POST", "/v1/volumes/v/options", {"options": {"user.note": "a"}}, []),
+        ("POST", "/v1/volumes/v/options", cache, concerned),
         ("POST", "/v1/volumes/v/stop", None, concerned),
         ("DELETE", "/v1/volumes/v", None, concerned),
     ):
@@ -117,9 +119,11 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         )
         assert not unconcerned & told.keys(), f"{method} {path}: {told}"
         steps = sum(counts["step.run"] for counts in told.values())
-        assert steps <= 2 * 2 * len(concerned), (
+        rounds = 3 if path.endswith("/start") else 2  # A start checks, runs and follows.
+        assert steps <= rounds * 2 * len(concerned), (
             f"{method} {path} took {steps} messages about steps: {told}"
         )
-        # A forced create also compares the copies that its bricks may already hold.
-        expected = {"step.run", "volume.ask"} if wanted is body else {"step.run"}
+        # A forced create also compares the copies that its bricks may already hold, and a
+        # change of options asks whether the bricks have applied it.
+        expected = {"step.run", "volume.ask"} if wanted in (body, cache) else {"step.run"}
         assert set().union(*told.values(), ()) <= expected, f"{method} {path}: {told}"

@@ -26,7 +26,7 @@ Change = VolumeSet | VolumeReset | VolumeProfileStart | VolumeProfileStop
 async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
     view = context.view()
     volume = view.volume(request.volume)
-    if volume is None or volume.state is not model.VolumeState.STARTED or _only_notes(request):
+    if volume is None or volume.state is not model.VolumeState.STARTED:
         return []
     online = context.online()
     peers = {context.peer_id, *(peer_id for peer_id in volume.peer_ids() if peer_id in online)}
@@ -51,13 +51,13 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
     ]
 
 
-def _only_notes(request: Change) -> bool:
-    """Return whether the request only sets `user.*` options, which no process reads."""
-    if not isinstance(request, VolumeSet) or request.group:
-        return False
-    return not any(map(goes_into_volfiles, request.options))
+async def _after_set(context: FeatureContext, request: VolumeSet) -> list[str]:
+    """Do not wait if the request only sets `user.*` options, which no process reads."""
+    is_read = request.group or any(map(goes_into_volfiles, request.options))
+    return await await_bricks(context, request) if is_read else []
 
 
-ENTRY = Admission(
-    requests=(VolumeSet, VolumeReset, VolumeProfileStart, VolumeProfileStop), finish=await_bricks
+ENTRIES = (
+    Admission(requests=(VolumeSet,), finish=_after_set),
+    Admission(requests=(VolumeReset, VolumeProfileStart, VolumeProfileStop), finish=await_bricks),
 )

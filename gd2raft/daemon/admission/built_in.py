@@ -38,7 +38,7 @@ def entries(
         volume_options.USER_XLATORS,
         *new_copies.entries(),
         *graph_switch.entries(peers),
-        applied_options.ENTRY,
+        *applied_options.ENTRIES,
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),
         *command_warnings.ENTRIES,
