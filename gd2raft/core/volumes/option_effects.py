@@ -31,8 +31,6 @@ NO_EFFECT: Mapping[str, tuple[str, ...]] = {
     ),
     "GlusterFS reads it only on macOS": ("storage.xattr-user-namespace-mode",),
     "it tunes how glusterd copies volumes between peers": ("glusterd.vol_count_per_thread",),
-    "gd2raft does not manage the volume gluster_shared_storage; create, mount or delete it like "
-    "any other volume": ("cluster.enable-shared-storage",),
     "gd2raft itself decides how a brick is stopped": ("cluster.brick-graceful-cleanup",),
 }
 """Maps each reason to the patterns of the option names that it applies to."""
