@@ -188,7 +188,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     `result` identifies the command's subject for the response, such as {"volume": "v1"}. `last`
     holds changes for the final commit, after the `after` steps. For example, clients learn of new
     bricks only once those bricks are running. `hook` selects the hook scripts that run before and
-    after the command.
+    after the command. `event` adds data that the request does not contain to the command's event.
     """
 
     locks: tuple[str, ...] = ()
@@ -199,6 +199,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     last: tuple[Change, ...] = ()
     result: dict[str, Any] = {}
     hook: Hook | None = None
+    event: dict[str, str] = {}
 
     def check(self) -> None:
         """Assert the invariants of a plan. The engine and the tests call this on every plan."""
@@ -262,7 +263,8 @@ class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
 
     Every finished command is recorded as an event. `event` is its name, and defaults to the name of
     the command in upper case. `audited` lists the fields of the request that the event shows. Never
-    list a field that can hold a secret.
+    list a field that can hold a secret. `failed_event` is the name for a run that was undone, and
+    defaults to `event` followed by "_FAILED".
     """
 
     name: str
@@ -273,6 +275,7 @@ class Command(msgspec.Struct, Generic[Q], frozen=True, kw_only=True):
     role: Role | None = None
     scope: Scope = ""
     event: str = ""
+    failed_event: str = ""
     audited: tuple[str, ...] = ()
 
 

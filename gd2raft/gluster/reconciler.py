@@ -257,9 +257,8 @@ class Reconciler(Worker):
         again = {name for name, count in starts.items() if count != self._starts.get(name, count)}
         self._starts = starts
         if again:
-            self._processes.resume(
-                lambda key: not key.startswith("/") or self._volume_of.get(key) in again
-            )
+            services = {status.key for status in self._processes.services_status()}
+            self._processes.resume(lambda key: key in services or self._volume_of.get(key) in again)
 
     async def follow_volume(
         self, volume: str, timeout_s: float, bricks: list[str] | None = None

@@ -106,6 +106,10 @@ OF_PROCEDURE: Mapping[int, Table] = {
     DELETE: {
         "started": "Volume {volname} has been started.Volume needs to be stopped before deletion.",
         "peer-offline": "Some of the peers are down",
+        "has-snapshots": lambda call, error: (
+            f"Cannot delete Volume {call.text('volname')} ,as it has {error.fields['count']} "
+            "snapshots. To delete the volume, first delete all the snapshots under it."
+        ),
     },
     STOP: {
         "not-started": NOT_STARTED,

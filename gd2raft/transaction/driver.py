@@ -62,7 +62,9 @@ class Driver:
         self._membership = membership
         self._store = membership.store
         self._run_step = run_step
-        self._event_names = {name: command.event for name, command in commands.items()}
+        self._event_names = {
+            name: (each.event, each.failed_event) for name, each in commands.items()
+        }
         self._step_kinds = step_kinds
         self._results = -1  # The number of stored results, or -1 if not counted yet.
         self.driven: set[str] = set()
@@ -128,12 +130,14 @@ class Driver:
         """Add the command's event to the commit if that commit finishes the command."""
         if machine.remembered is None:
             return commit
+        name, failed_name = self._event_names.get(machine.record.command, ("", ""))
         event = command_events.event_of(
             machine.record,
             machine.remembered,
             undone=machine.undone,
             now=time.time(),
-            name=self._event_names.get(machine.record.command, ""),
+            name=name,
+            failed_name=failed_name,
         )
         # The revision keeps the key unique if an Idempotency-Key is reused while its first event is
         # still stored.

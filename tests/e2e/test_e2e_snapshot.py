@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 
 import pytest
 from kit.machine import run_well
-from kit.peer import Peer
+from kit.peer import BIN, REST_PORT, Peer
 from kit.pool import NO_SPINNING, Mount, Pool, open_pool
 from kit.waiting import until
 from searches import long_only
@@ -120,7 +120,7 @@ def clear(pool: Pool, *volumes: str) -> None:
     for mount in pool.mounts:
         mount.detach()
     pool.mounts.clear()
-    pool[0].gd2_done("snapshot", "delete", "all")
+    gluster(pool[0], "snapshot", "delete", "all")
     for name in volumes:
         pool.remove(name)
     for peer in pool.peers:
@@ -166,13 +166,20 @@ def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Po
     until(lambda: checksums(live.path / ".snaps" / later) == tuesday, ".snaps shows the second one")
     assert "Snapshot Daemon on localhost" in gluster(first, "volume", "status", "rep", "snapd")
     gluster(first, "snapshot", "deactivate", later)
+    pid = first.get("/v1/snapshots/mon/status")["snapbrickstatus"][0]["brick"]["pid"]
+    first.kill_process(pid, signal.SIGTERM)
+    until(
+        lambda: "/snaps/" in findings(first).get("SERVICE_OFFLINE", ""), "health reports the brick"
+    )
+    gluster(first, "snapshot", "activate", "mon", "force")
+    assert online(first, "mon") == [True] * 3
     assert len(snapshot_mounts(first)) == 1
 
     assert "needs to be stopped" in first.gluster("snapshot", "restore", "mon").err
     live.detach()
     paths = pool.online("rep").keys()
     first.must("POST", "/v1/volumes/rep/stop")
-    assert first.call("DELETE", "/v1/volumes/rep").status == 424
+    assert "as it has 2 snapshots" in first.gluster("volume", "delete", "rep").err
     restored = first.gd2_done("snapshot", "restore", "mon")
     assert "option features.uss changes from enable to its default" in restored.err
     assert [len(copies_on(peer)) for peer in pool.peers] == [2, 2, 2]
@@ -197,6 +204,8 @@ def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Po
     pool.online("twin")
     assert read(pool, "snaps/mon/rep", 2) == monday
     assert read(pool, "twin", 2) == changed
+    events = first.get("/v1/events")
+    assert [e["data"]["snapshot"] for e in events if e["name"] == "SNAPSHOT_DELETED"] == [later]
     clear(pool, "rep", "twin")
 
 
@@ -259,6 +268,25 @@ def test_other_types_of_volume_are_served_and_restored(
         pool[0].must("POST", f"/v1/{path}")
     assert read(pool, name) == wanted
     clear(pool, name)
+
+
+def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
+    first, page = pool[0], Path(__file__).parents[2] / "docs" / "operate" / "snapshots.md"
+    script = page.read_text().partition("```sh\n")[2].partition("```")[0]
+    wanted = fill(volume(pool, "saved", (1,)).path, "early")
+    (target := first.folder / "backup").mkdir()
+    settings = [
+        f"PATH={BIN}:{os.environ['PATH']}",
+        f"SERVER={first.address}",
+        f"GD2_ENDPOINTS=http://{first.address}:{REST_PORT}",
+        f"GD2_AUTH_SECRET={(first.state / 'auth').read_text().strip()}",
+    ]
+    run_well(first.machine, ["env", *settings, "sh", "-c", script, "sh", "saved", target], 120)
+    (archive,) = target.glob("*.tar.gz")
+    run_well(first.machine, ["tar", "--extract", "--file", archive, "--directory", target])
+    archive.unlink()
+    assert checksums(target) == wanted and first.get("/v1/snapshots") == []
+    clear(pool, "saved")
 
 
 def test_a_schedule_reports_a_missed_run_and_catches_up(pool: Pool) -> None:

@@ -108,6 +108,12 @@ def taken(reached: Reached, listed: Listed) -> Reached:
     return Reached(revision=reached.revision, number=reached.number, missed=reached.missed - told)
 
 
+OF_SNAPSHOTS = {
+    "snapshot": "snapshot_name",
+    "snapshot-id": "snapshot_uuid",
+    "volume": "volume_name",
+}
+"""The names that glustereventsd has for the data of a snapshot's events."""
 WITH_NAME = ("VOLUME_", "BITROT_")
 """The prefixes of events in which glustereventsd calls the volume `name`, except brick events."""
 
@@ -118,6 +124,8 @@ def body_of(pool_id: str, listed: Listed) -> dict[str, Any]:
     message = dict(event.data)
     if event.name.startswith(WITH_NAME) and "BRICK" not in event.name and event.volume:
         message["name"] = event.volume
+    if "snapshot-id" in message:
+        message |= {theirs: message.get(ours, "") for ours, theirs in OF_SNAPSHOTS.items()}
     if event.user:
         message |= {"user": event.user, "request-id": event.request_id}
     if event.count > 1:

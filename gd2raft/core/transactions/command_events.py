@@ -47,7 +47,7 @@ def about(
         elif change.key == model.GLOBAL_OPTIONS:
             found["options"] = _options(view.global_options(), _dict(change.record, "options"))
     found |= _of_newcomers(view, plan)
-    found |= _arguments(view, audited, request)
+    found |= _arguments(view, audited, request) | plan.event
     for lock in plan.locks:
         if lock.startswith("volume/"):
             found.setdefault("volume", lock.removeprefix("volume/"))
@@ -55,16 +55,22 @@ def about(
 
 
 def event_of(
-    record: Transaction, ended: Remembered, *, undone: bool, now: float, name: str = ""
+    record: Transaction,
+    ended: Remembered,
+    *,
+    undone: bool,
+    now: float,
+    name: str = "",
+    failed_name: str = "",
 ) -> Event:
     """Build the event for a finished command. `undone` means that it was rolled back.
 
-    `name` is the command's `event`.
+    `name` and `failed_name` are the command's `event` and `failed_event`.
     """
     name = name or record.command.upper().replace("-", "_")
     error = str((ended.error or {}).get("message", ""))
     return Event(
-        name=name + ("_FAILED" if undone else ""),
+        name=(failed_name or f"{name}_FAILED") if undone else name,
         at=now,
         peer_id=record.initiator,
         data=record.about | ({"error": error} if error else {}),

@@ -55,7 +55,8 @@ ACTIVATE = Command(
     route=Route("POST", "/v1/snapshots/{snapshot}/activate", 200, "snapshot"),
     summary="Start the bricks of a snapshot, so that clients can mount it.",
     event="SNAPSHOT_ACTIVATED",
-    audited=("snapshot", "force"),
+    failed_event="SNAPSHOT_ACTIVATE_FAILED",
+    audited=("force",),
 )
 DEACTIVATE = Command(
     name="snapshot-deactivate",
@@ -66,5 +67,5 @@ DEACTIVATE = Command(
     route=Route("POST", "/v1/snapshots/{snapshot}/deactivate", 200, "snapshot"),
     summary="Stop the bricks of a snapshot. Its data is kept.",
     event="SNAPSHOT_DEACTIVATED",
-    audited=("snapshot",),
+    failed_event="SNAPSHOT_DEACTIVATE_FAILED",
 )

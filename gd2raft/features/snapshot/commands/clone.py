@@ -36,7 +36,7 @@ def plan_clone(view: View, request: SnapshotClone, ids: Ids) -> Plan:
     planned = volume_clone.plan_from_copies(view, source, copies, request.clonename, ids)
     return replace(
         planned,
-        locks=tuple(sorted({*planned.locks, *common.locked(snapshot).locks})),
+        event=common.locked(snapshot).event,
         changes=(*planned.changes, *restore.quota_changes(view, snapshot, request.clonename)),
     )
 
@@ -50,5 +50,5 @@ COMMAND = Command(
     route=Route("POST", "/v1/snapshots/{snapshot}/clone", 201, "volume"),
     summary="Create a writable volume with the contents of a snapshot.",
     event="SNAPSHOT_CLONED",
-    audited=("snapshot",),
+    failed_event="SNAPSHOT_CLONE_FAILED",
 )

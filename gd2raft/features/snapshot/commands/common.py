@@ -52,7 +52,8 @@ def locked(snapshot: Snapshot) -> Plan:
     """Return an empty plan that excludes other commands on the snapshot's volume."""
     return Plan(
         locks=(f"volume/{snapshot.volume}",),
-        result={"snapshot": snapshot.name, "snapshot-id": snapshot.id, "volume": snapshot.volume},
+        result={"snapshot": snapshot.name, "volume": snapshot.volume},
+        event={"snapshot": snapshot.name, "snapshot-id": snapshot.id},
     )
 
 

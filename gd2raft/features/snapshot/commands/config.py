@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup
@@ -44,11 +45,14 @@ def plan_config(view: View, request: SnapshotConfig, ids: Ids) -> Plan:
     most = settings.hard_limit if request.volume else records.HARD_LIMIT_MAX
     _check_range("snap-max-hard-limit", request.snap_max_hard_limit, most)
     _check_range("snap-max-soft-limit", request.snap_max_soft_limit, 100)
+    fields = msgspec.to_builtins(request).items()
+    event = {k: str(v).lower() for k, v in fields if v is not None and k != "volume"}
     if not request.volume:
-        return Plan(changes=(plan.put(view, records.SETTINGS, replace(settings, **given)),))
+        change = plan.put(view, records.SETTINGS, replace(settings, **given))
+        return Plan(changes=(change,), event=event)
     name = lookup.volume(view, request.volume).name
     change = plan.put(view, records.LIMITS + name, records.Limit(hard_limit=given["hard_limit"]))
-    return Plan(locks=(f"volume/{name}",), changes=(change,), result={"volume": name})
+    return Plan(locks=(f"volume/{name}",), changes=(change,), result={"volume": name}, event=event)
 
 
 def _check_range(name: str, value: int | None, most: int) -> None:
@@ -69,5 +73,4 @@ COMMAND = Command(
     route=Route("POST", "/v1/snapshots/config", 200, "snapshot-config"),
     summary="Set the limits on snapshots, auto-delete or activate-on-create.",
     event="SNAPSHOT_CONFIG_UPDATED",
-    audited=("snap_max_hard_limit", "snap_max_soft_limit", "auto_delete", "activate_on_create"),
 )

@@ -221,7 +221,7 @@ def _with_auto_delete(
     over = existing and len(existing) >= records.soft_limit(view, volume.name)
     if not over or not records.settings(view).auto_delete:
         return planned
-    planned = replace(planned, result={**planned.result, "auto-deleted": existing[0].name})
+    planned = replace(planned, event={**planned.event, "auto-deleted": existing[0].name})
     return common.without(view, planned, existing[0])
 
 
@@ -240,5 +240,6 @@ COMMAND = Command(
     ),
     summary="Take a snapshot of a started volume.",
     event="SNAPSHOT_CREATED",
-    audited=("snapname", "suffix", "force", "periods"),
+    failed_event="SNAPSHOT_CREATE_FAILED",
+    audited=("force", "periods"),
 )

@@ -24,5 +24,5 @@ COMMAND = Command(
     route=Route("DELETE", "/v1/snapshots/{snapshot}", 204, "none"),
     summary="Delete a snapshot. A peer that is offline removes its part when it returns.",
     event="SNAPSHOT_DELETED",
-    audited=("snapshot",),
+    failed_event="SNAPSHOT_DELETE_FAILED",
 )

@@ -155,5 +155,6 @@ COMMAND = Command(
     summary="Return a stopped volume to the contents and options of a snapshot. Everything that "
     "was written since is lost, unless a later snapshot has it.",
     event="SNAPSHOT_RESTORED",
-    audited=("snapshot", "force"),
+    failed_event="SNAPSHOT_RESTORE_FAILED",
+    audited=("force",),
 )
