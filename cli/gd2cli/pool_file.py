@@ -76,7 +76,7 @@ class PoolFile:
         try:
             documents = [n for n in yaml.compose_all(text, yaml.SafeLoader) if n.tag != NULL]
         except yaml.MarkedYAMLError as error:
-            raise self._syntax_error(error) from None
+            raise self._syntax_error(error, text) from None
         except yaml.reader.ReaderError as error:
             line = text.count("\n", 0, error.position) + 1
             message = f"{self.name}:{line}: the text contains a control character"
@@ -90,12 +90,15 @@ class PoolFile:
             )
         return documents[0] if documents else None
 
-    def _syntax_error(self, error: yaml.MarkedYAMLError) -> Problem:
+    def _syntax_error(self, error: yaml.MarkedYAMLError, source: str) -> Problem:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
         text = str(error.problem)
         if error.context and error.context_mark:
             text += f" ({error.context} that starts in line {error.context_mark.line + 1})"
         hint = "indent with spaces instead of tabs" if "'\\t'" in text else SYNTAX_HINT
+        if "\xa0" in source:
+            first = source.count("\n", 0, source.index("\xa0")) + 1
+            hint = f"replace the non-breaking space in line {first} with an ordinary space"
         return Problem(f"{self.name}:{line}: invalid YAML: {text}", hint=hint)
 
     def _value(self, node: yaml.Node, at: Location) -> Any:

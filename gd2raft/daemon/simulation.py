@@ -14,9 +14,10 @@ from typing import Any, NoReturn, cast
 
 import msgspec
 
-from gd2raft.core import effects, model
+from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
-from gd2raft.core.simulation import SimulatedState
+from gd2raft.core.transactions import effects
+from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import Registry

@@ -12,13 +12,13 @@ from typing import Any, Protocol, TypeVar
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.effects import Preview
 from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Command, CommandError, Request, View
 from gd2raft.core.pool_file import Section
 from gd2raft.core.security.volume_authority import Authority
-from gd2raft.core.simulation import SimulatedState
+from gd2raft.core.transactions.effects import Preview
+from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService

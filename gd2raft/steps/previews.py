@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import uuid
 from collections.abc import Callable
@@ -17,6 +16,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.gluster.diagnostics.query import DiskQuery
 from gd2raft.steps import brick_contents, brick_paths
 from gd2raft.steps.step import Facts, StepFailed
+from gd2raft.steps.threads import in_thread
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -71,7 +71,7 @@ async def _answer(question: Question) -> Verdict:
     kind, check = CHECKS[question.step]
     try:
         arguments = msgspec.convert(question.arguments, kind.arguments)
-        return Verdict(facts=await asyncio.to_thread(check, arguments))
+        return Verdict(facts=await in_thread(check, arguments))
     except (StepFailed, ProvisionFailed) as error:
         return Verdict(str(error), error.hint)
     except OSError as error:

@@ -162,7 +162,7 @@ def test_the_commands_that_are_marked_so_work_in_their_order(
             else:
                 said = shell.run(command)
             assert said.code == 0, "\n".join([f"# {command}", *said.lines])
-            assert said.lines or "list" in command
+            assert said.lines or "list" in command or " > " in command
 
 
 @pytest.mark.fast

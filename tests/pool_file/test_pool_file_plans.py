@@ -16,7 +16,7 @@ from gd2cli.session import to_yaml
 from gd2cli.tree import WordsCommand
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Invalid
-from gd2raft.core.simulation import SimulatedState
+from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.users import EVERYTHING
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
