@@ -133,6 +133,11 @@ def profile(session: Session, words: Parsed) -> None:
             lambda _: f"volume profile: {name}: {'started' if first == 'start' else 'stopped'}",
         )
     elif first == "info":
+        if session.settings.dry_run and (rest[-1:] != ["peek"] or "clear" in rest):
+            raise WordError(
+                "reading a profile resets its counters, so --dry-run cannot preview it",
+                "use `info peek`, which changes nothing",
+            )
         session.show(
             session.get("volumes", name, "profile", info_option(rest)),
             lambda bricks: by_brick(bricks, profile_lines, session.paint),

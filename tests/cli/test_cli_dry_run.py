@@ -28,3 +28,8 @@ def test_a_command_that_would_change_this_machine_is_stopped(
     result = gd2(*command.split(), "--dry-run", peers=peer)
     assert result.code == 2 and "nothing was done" in result.err
     (tmp_path / "later").write_text("the guard has ended with the command")
+
+
+def test_the_counters_of_a_profile_are_not_reset(gd2: Cli, peer: Peer) -> None:
+    result = gd2("volume", "profile", "v", "info", "clear", "--dry-run", peers=peer)
+    assert (result.code, peer.seen) == (2, [])
