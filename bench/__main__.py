@@ -51,6 +51,10 @@ BENCHMARKS = {
         "bench.reboot.run",
         "Measure client errors and stalls during a rolling reboot, compared with glusterd.",
     ),
+    "snapshot": (
+        "bench.snapshot.run",
+        "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
+    ),
     "gluster": (
         "bench.gluster.run",
         "Compare the output of the `gluster` command on glusterd and on gd2raft.",

@@ -18,7 +18,7 @@ import msgspec
 from gd2raft.commands import new_bricks
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
-from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, Refused, StepKind, View, put
+from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, StepKind, View, put
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 
@@ -49,8 +49,14 @@ class RestoreBrick(Arguments, frozen=True, kw_only=True):
     replaced: str
 
 
+class AttachCopy(Arguments, frozen=True, kw_only=True):
+    """Mount an existing copy. The undo returns it to the state that its record describes."""
+
+    copy: DiskCopy
+
+
 class FollowCopies(Arguments, frozen=True, kw_only=True):
-    """Mount, unmount or delete the copies with these ids, as their records require."""
+    """Unmount or delete the copies with these ids, as their records require."""
 
     copies: list[str]
 
@@ -67,6 +73,14 @@ PAUSE_BRICK = StepKind(
 # The undo of PREPARE_COPY removes what the next two steps have made.
 TAKE_COPY = StepKind("diskcopy.take", MakeCopy, undoable=True, timeout_s=90, traceless=True)
 MOUNT_COPY = StepKind("diskcopy.mount", MakeCopy, undoable=True, timeout_s=90, traceless=True)
+ATTACH_COPY = StepKind(
+    "diskcopy.attach",
+    AttachCopy,
+    undoable=True,
+    timeout_s=90,
+    missed="the copy of a brick is not mounted yet; that peer mounts it when it returns",
+    left="a copy of a brick may still be mounted",
+)
 RESTORE_BRICK = StepKind(
     "diskcopy.restore",
     RestoreBrick,
@@ -78,7 +92,7 @@ FOLLOW_COPIES = StepKind(
     "diskcopy.follow",
     FollowCopies,
     timeout_s=120,
-    missed="the copies of bricks on that peer have not been mounted, unmounted or deleted yet; its "
+    missed="the copies of bricks on that peer have not been unmounted or deleted yet; its "
     "daemon does that as soon as it can",
 )
 
@@ -115,12 +129,11 @@ def new(
 
 def take(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:
     """Copy the source bricks at one instant, and store the records of the copies."""
-    plan = make(view, plan, [MakeCopy(copy=copy) for copy in copies])
-    return _follow(plan, [copy for copy in copies if copy.mounted], first=True)
+    return make(view, plan, [MakeCopy(copy=copy) for copy in copies])
 
 
 def make(view: View, plan: Plan, wanted: Sequence[MakeCopy]) -> Plan:
-    """Add the steps that create the copies. Those that are bricks are also mounted."""
+    """Add the steps that create the copies. It also mounts those that are to be mounted."""
     paused = [each for each in wanted if each.parent is None]
     before = _barriers(*plan.before, _at(PREPARE_COPY, wanted), _at(PAUSE_BRICK, paused))
     records = (
@@ -128,15 +141,21 @@ def make(view: View, plan: Plan, wanted: Sequence[MakeCopy]) -> Plan:
         for step, each in enumerate(wanted, _count(before))
         if not each.as_image
     )
-    bricks = [each for each in wanted if each.copy.is_brick]
-    before = _barriers(*before, _at(TAKE_COPY, wanted), _at(MOUNT_COPY, bricks))
+    mounted = [each for each in wanted if each.copy.mounted]
+    before = _barriers(*before, _at(TAKE_COPY, wanted), _at(MOUNT_COPY, mounted))
     return _with(plan, records, before=before)
 
 
 def mount(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:
-    """Mount the copies before the plan's other `after` steps, and again after every reboot."""
-    plan = _with(plan, (disk_copies.changed(view, copy, mounted=True) for copy in copies))
-    return _follow(plan, copies, first=True)
+    """Mount the copies before the commit, and again after every reboot.
+
+    The commit may start brick processes, which need the mounts. Offline peers mount theirs later.
+    """
+    steps = tuple(
+        ATTACH_COPY.at(copy.peer_id, AttachCopy(copy=copy), must=False) for copy in copies
+    )
+    changes = (disk_copies.changed(view, copy, mounted=True) for copy in copies)
+    return _with(plan, changes, before=_barriers(*plan.before, steps))
 
 
 def unmount(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:
@@ -161,7 +180,6 @@ def restore(
     bricks = [brick for brick in volume.bricks() if brick.id in copies]
     replaced, steps = [], []
     for brick in bricks:
-        _check_same_peer(view, brick, copies[brick.id])
         owner = f"the data that a restore of volume {volume.name} replaced"
         old = new(ids, volume, brick, owner=owner, path="", mark="")
         replaced.append(msgspec.structs.replace(old, leaving=True))
@@ -194,16 +212,6 @@ def prepare_of(volume: model.Volume, brick: model.Brick) -> PrepareBrick:
     )
 
 
-def _check_same_peer(view: View, brick: model.Brick, copy: DiskCopy) -> None:
-    if copy.peer_id != brick.peer_id:
-        raise Refused(
-            f"brick {view.host(brick.peer_id)}:{brick.path} cannot be restored, because its copy "
-            f"is on peer {view.host(copy.peer_id)}",
-            hint=f"make a clone of {copy.owner} instead",
-            code="bricks-changed",
-        )
-
-
 def _with_space(view: View, wanted: MakeCopy) -> DiskCopy:
     """Return the copy's record, with the space on a device that must outlive the copy."""
     copy, space = wanted.copy, wanted.parent.space if wanted.parent else ""
@@ -217,7 +225,7 @@ def _with_space(view: View, wanted: MakeCopy) -> DiskCopy:
     return msgspec.structs.replace(copy, space=space)
 
 
-def _follow(plan: Plan, copies: Iterable[DiskCopy], *, first: bool = False) -> Plan:
+def _follow(plan: Plan, copies: Iterable[DiskCopy]) -> Plan:
     by_peer: dict[str, list[str]] = {}
     for copy in copies:
         by_peer.setdefault(copy.peer_id, []).append(copy.id)
@@ -225,8 +233,7 @@ def _follow(plan: Plan, copies: Iterable[DiskCopy], *, first: bool = False) -> P
         FOLLOW_COPIES.at(peer, FollowCopies(copies=own), must=False)
         for peer, own in by_peer.items()
     )
-    after = _barriers(barrier, *plan.after) if first else _barriers(*plan.after, barrier)
-    return msgspec.structs.replace(plan, after=after)
+    return msgspec.structs.replace(plan, after=_barriers(*plan.after, barrier))
 
 
 def _with(plan: Plan, changes: Iterable[Change], **fields: object) -> Plan:

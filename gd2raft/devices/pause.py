@@ -17,7 +17,6 @@ import os
 import signal
 import time
 from collections.abc import Callable
-from pathlib import Path
 from weakref import WeakValueDictionary
 
 from gd2raft.devices.run_command import ProvisionFailed, system_environment
@@ -49,7 +48,7 @@ class _Stopped:
         """Stop the process, and wait until its threads have finished their system calls."""
         pidfd_send_signal(self._pidfd, signal.SIGSTOP)
         while not (self.expired or is_stopped(self.pid)):  # noqa: ASYNC110 (it is not our child)
-            await asyncio.sleep(POLL_S)
+            await asyncio.sleep(max(POLL_S, (time.monotonic() - self.since) / 4))
 
     async def resume(self) -> None:
         """Continue the process, and wait for the timer, whose signal would end a later pause."""
@@ -104,7 +103,7 @@ class Pauses:
             )
         if stopped is None:
             return PAUSE_S
-        if stopped.expired or not is_stopped(stopped.pid):
+        if stopped.expired or _runs(stopped.pid, str(stopped.pid)):
             raise ProvisionFailed(
                 f"brick {path} continued before it was copied, because a pause may last only "
                 f"{PAUSE_S:g} s",
@@ -164,8 +163,15 @@ async def _with_timer(pid: int) -> _Stopped:
 
 def is_stopped(pid: int) -> bool:
     """Return whether no thread of the process can run."""
-    for thread in Path(f"/proc/{pid}/task").glob("*"):
-        with contextlib.suppress(OSError):  # The thread has exited.
-            if (thread / "stat").read_bytes().rpartition(b") ")[2][:1] not in NOT_RUNNING:
-                return False
-    return True
+    try:
+        return not any(_runs(pid, thread) for thread in os.listdir(f"/proc/{pid}/task"))
+    except OSError:  # The process has exited.
+        return True
+
+
+def _runs(pid: int, thread: str) -> bool:
+    try:
+        with open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as stat:
+            return stat.read(512).rpartition(b") ")[2][:1] not in NOT_RUNNING
+    except OSError:
+        return False

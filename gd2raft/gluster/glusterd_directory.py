@@ -36,18 +36,28 @@ class GlusterdVolume(msgspec.Struct, frozen=True, kw_only=True):
     quota_sum: Values = {}
 
 
+class GlusterdSnapshot(msgspec.Struct, frozen=True, kw_only=True):
+    """The files of one snapshot. `volume` is the hidden volume that serves it."""
+
+    name: str
+    info: Values
+    volume: GlusterdVolume
+
+
 class GlusterdDirectory(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of glusterd's working directory.
 
     `peers` holds the other peers, keyed by file name. `options` holds the global options.
     `op_version_max` is that of the installed GlusterFS, or 0 if glusterd has not recorded it.
+    `missed_snapshot_work` means that a peer has yet to create, delete or restore a snapshot.
     """
 
     own: Values
     peers: dict[str, Values]
     options: Values
     volumes: tuple[GlusterdVolume, ...]
-    snapshots: tuple[str, ...] = ()
+    snapshots: tuple[GlusterdSnapshot, ...] = ()
+    missed_snapshot_work: bool = False
     op_version_max: int = 0
 
     @property
@@ -93,7 +103,8 @@ def read(workdir: Path) -> GlusterdDirectory:
             peers=_all(workdir / "peers"),
             options=_values(workdir / "options"),
             volumes=tuple(_volume(info.parent) for info in volume_infos(workdir)),
-            snapshots=tuple(sorted(info.parent.name for info in workdir.glob("snaps/*/info"))),
+            snapshots=tuple(_snapshot(info) for info in sorted(workdir.glob("snaps/*/info"))),
+            missed_snapshot_work=_has_missed_work(workdir / "snaps/missed_snaps_list"),
         )
     except FileNotFoundError as error:
         raise DirectoryError(
@@ -113,6 +124,17 @@ def _volume(directory: Path) -> GlusterdVolume:
         quota=quota.read_bytes() if quota.exists() else b"",
         quota_sum=_values(directory / "quota.cksum"),
     )
+
+
+def _snapshot(info: Path) -> GlusterdSnapshot:
+    hidden = [_volume(file.parent) for file in info.parent.glob("*/info")]
+    volume = hidden[0] if hidden else GlusterdVolume(name="", info={}, bricks={})
+    return GlusterdSnapshot(name=info.parent.name, info=parse(info.read_text()), volume=volume)
+
+
+def _has_missed_work(file: Path) -> bool:
+    """Each line ends with the state of one operation, and 1 means that it is pending."""
+    return file.exists() and any(line.endswith(":1") for line in file.read_text().splitlines())
 
 
 def _all(directory: Path) -> dict[str, Values]:

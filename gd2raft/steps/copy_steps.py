@@ -6,15 +6,17 @@ where the copy will be in an undo note, so its undo can remove the copy after an
 
 from __future__ import annotations
 
+import contextlib
+
 import msgspec
 
 from gd2raft.commands import disk_copies as kinds
-from gd2raft.commands.disk_copies import FollowCopies, MakeCopy, RestoreBrick
+from gd2raft.commands.disk_copies import AttachCopy, FollowCopies, MakeCopy, RestoreBrick
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import command_lines
 from gd2raft.devices.copies import backends, mounting, restore
 from gd2raft.devices.copies.backend import Unsuitable, name_of
-from gd2raft.devices.run_command import run
+from gd2raft.devices.run_command import ProvisionFailed, run
 from gd2raft.steps import notes
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
@@ -40,6 +42,7 @@ async def prepare(context: StepContext, wanted: MakeCopy) -> Facts:
             await backends.of(source).check(source)
             target = backends.of(source).beside(source, name_of(context.peer_id, copy.id))
     except Unsuitable as error:
+        context.storage.copies.watch.check_soon()
         brick = f"{context.view().host(context.peer_id)}:{copy.source}"
         raise StepFailed(
             f"brick {brick} cannot be copied for {copy.owner}: {error}", hint=error.hint
@@ -93,13 +96,25 @@ async def take(context: StepContext, wanted: MakeCopy) -> Facts:
         finally:
             paused_s = await pauses.release(identity)
         await backend.settle(note.target)
-    context.storage.copies.watch.check_soon()
     return {"location": msgspec.to_builtins(note.target), "pause_ms": round(paused_s * 1000, 1)}
 
 
 async def mount(context: StepContext, wanted: MakeCopy) -> Facts:
     async with context.storage.copies.lock(wanted.copy.id):
         await mounting.mount(wanted.copy, _prepared(context, wanted).target)
+    return {}
+
+
+async def attach(context: StepContext, wanted: AttachCopy) -> Facts:
+    async with context.storage.copies.lock(wanted.copy.id):
+        await mounting.mount(wanted.copy, backends.location_of(wanted.copy))
+    return {}
+
+
+async def unattach(context: StepContext, wanted: AttachCopy) -> Facts:
+    # A failure must not leave the command stuck, because the keeper tries again and reports it.
+    with contextlib.suppress(ProvisionFailed):
+        await context.storage.copies.follow([wanted.copy.id])
     return {}
 
 
@@ -116,7 +131,8 @@ async def restore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
             f"brick {wanted.path} is still running", hint="stop its volume, and try again"
         )
     name, scratch = name_of(context.peer_id, wanted.replaced), context.rundir / "restore"
-    exchange = await restore.prepare(wanted.path, wanted.parent, name, scratch)
+    is_clone = any(copy.path == wanted.path for copy in context.storage.copies.copies())
+    exchange = await restore.prepare(wanted.path, wanted.parent, name, scratch, is_clone)
     await in_thread(notes.write, context, wanted.replaced, exchange)
     async with context.storage.copies.lock(wanted.parent.id):
         await restore.apply(exchange, wanted.parent)
@@ -140,6 +156,7 @@ STEPS = (
     StepCode(kinds.PAUSE_BRICK, pause, resume),
     StepCode(kinds.TAKE_COPY, take, nothing_to_undo),
     StepCode(kinds.MOUNT_COPY, mount, nothing_to_undo),
+    StepCode(kinds.ATTACH_COPY, attach, unattach),
     StepCode(kinds.RESTORE_BRICK, restore_brick, unrestore_brick),
     StepCode(kinds.FOLLOW_COPIES, follow),
 )

@@ -41,6 +41,7 @@ from gd2raft.takeover import (
     quotad_filter,
     services,
     settings,
+    snapshots_back,
     way_back,
 )
 from gd2raft.takeover import journal as journals
@@ -153,6 +154,8 @@ def _decided(state: Path, journal: Journal) -> Decided:
         if journals.load(state) is None
         else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )
+    known = glusterd.read(workdir) if journals.load(state) is not None else None
+    files = snapshots_back.added_to(files, view, known, identity.peer_id)
     # `gluster volume quota list` leaves directories behind, and glusterd does not start if one of
     # them is not a volume.
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]

@@ -16,6 +16,7 @@ from gd2raft.core.monitoring import two_servers
 from gd2raft.core.pool import server_quorum
 from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume
+from gd2raft.takeover import snapshots
 from gd2raft.takeover.records import TYPES, volume_of
 
 IN_CLUSTER = "Peer in Cluster"
@@ -341,12 +342,8 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
             "upgrade all peers and clients to GlusterFS 10 or later, then run: gluster volume "
             f"set all cluster.op-version {model.OP_VERSION_MIN}",
         )
-    if directory.snapshots:
-        yield Problem(
-            "snapshots",
-            f"snapshots are not taken over: {', '.join(directory.snapshots)}",
-            "delete them (gluster snapshot delete NAME), or keep glusterd",
-        )
+    for message, hint in snapshots.obstacles(directory):
+        yield Problem("snapshots", message, hint)
     if facts.geo_replication:
         yield Problem(
             "geo-replication",
@@ -382,16 +379,6 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
             f"commit or stop the removal first: gluster volume remove-brick {name} BRICK... "
             "commit (or stop)",
         )
-    # The id stays set after the snapshot is deleted, and glusterd mounts the bricks because of it.
-    if info.get("restored_from_snap", "").strip("0-"):
-        yield Problem(
-            "from-snapshot",
-            f"volume {name} was restored or cloned from a snapshot. Only glusterd mounts the "
-            "bricks of such a volume (under /run/gluster/snaps), so they would be offline after "
-            "the next reboot",
-            f"copy its data to a new volume through mounts of both, and then delete {name}; or "
-            "keep glusterd",
-        )
     for code, stands_against, what in REFUSED:
         if stands_against(volume):
             yield Problem(
@@ -422,7 +409,6 @@ WAYS_OUT = {
     "nfs-ganesha": "export it in NFS-Ganesha's own configuration, then run: gluster nfs-ganesha disable. If "
     "that is already disabled, stop glusterd on all peers and remove ganesha.enable from their "
     "vols/{0}/info",
-    "uss": "gluster volume set {0} features.uss off",
 }
 REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (
     ("tier", lambda v: v.info.get("tier-enabled", "0") != "0" or v.info.get("type") == "5", "is tiered"),
@@ -430,6 +416,5 @@ REFUSED: tuple[tuple[str, Callable[[GlusterdVolume], bool], str], ...] = (
     ("rdma", lambda v: v.info.get("transport-type", "0") != "0", "uses RDMA"),
     ("nfs", lambda v: v.info.get("nfs.disable") in ("off", "disable", "no", "false", "0"), "is served by gluster's own NFS"),
     ("nfs-ganesha", lambda v: v.info.get("ganesha.enable") in ON, "is exported by NFS-Ganesha through gluster"),
-    ("uss", lambda v: v.info.get("features.uss") in ON, "shows its snapshots to users (features.uss)"),
 )  # fmt: skip
 """The unsupported features, as (problem code, test of a volume, description)."""

@@ -18,7 +18,7 @@ from gd2raft.gluster.glusterd_files import pid_files
 from gd2raft.process import members, procfs
 from gd2raft.process.command_line import BRICK_MUX, GLUSTER_RUN, SELF_HEAL, CommandLine
 
-SERVICES = ("shd/", "gluster/")
+SERVICES = ("shd/", "gluster/", "snapd/", "/snaps/")
 
 
 def hand_over(workdir: Path, rundir: Path) -> None:

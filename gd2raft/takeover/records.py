@@ -1,7 +1,7 @@
 """Converts glusterd's configuration into the records of gd2raft's state, without I/O.
 
 Ids, names, credentials, brick numbers and options are preserved. glusterd's other data, such as
-op-versions, snapshot limits and unknown keys, stays in its directory for a later undo.
+op-versions and unknown keys, stays in its directory for a later undo.
 """
 
 from __future__ import annotations
@@ -93,12 +93,12 @@ def names_in_bricks(directory: GlusterdDirectory) -> Mapping[str, Iterable[str]]
     """Map each peer id to the host names that its bricks use, most frequent first."""
     counts: dict[str, Counter[str]] = {}
     for volume in directory.volumes:
-        for brick in _listed(volume):
+        for brick in listed_bricks(volume):
             counts.setdefault(brick["uuid"], Counter())[brick["hostname"]] += 1
     return {peer: [name for name, _ in names.most_common()] for peer, names in counts.items()}
 
 
-def _listed(old: GlusterdVolume) -> list[Values]:
+def listed_bricks(old: GlusterdVolume) -> list[Values]:
     """Return the volume's bricks in order, without the thin arbiter or leftover brick files."""
     return [old.bricks[old.info[f"brick-{number}"]] for number in range(int(old.info["count"]))]
 
@@ -148,7 +148,7 @@ def layout_of(info: Values) -> Layout:
 
 def _bricks(old: GlusterdVolume) -> Iterator[model.Brick]:
     layout = layout_of(old.info)
-    for number, values in enumerate(_listed(old)):
+    for number, values in enumerate(listed_bricks(old)):
         arbiter = layout.arbiter and number % layout.set_size == layout.set_size - 1
         yield model.Brick(
             id=brick_id(old.info["volume-id"], values),

@@ -45,6 +45,7 @@ from gd2raft.takeover import (
     records,
     services,
     settings,
+    snapshots,
     stock,
     way_back,
     webhooks,
@@ -184,7 +185,7 @@ def _go_over(config: Config, journal: Journal) -> Journal:
         services.end_glusterd()
     known = glusterd.read(workdir)
     limits.counted(state, known)
-    own = limits.records(known) | rebalances.own_parts(known)
+    own = limits.records(known) | rebalances.own_parts(known) | snapshots.own_copies(known)
     versions = way_back.versions(known, {})
     if len(model.dump(versions)) <= glusterd_versions.OWN_BYTES_MAX:
         own[glusterd_versions.KEY] = versions
@@ -192,6 +193,7 @@ def _go_over(config: Config, journal: Journal) -> Journal:
     write_durably(state / takeover_arrival.RECORDS, msgspec.json.encode(encoded))
     if not journal.joins:
         found = records.records(known, journal.pool, journal.own_names, config)
+        found |= snapshots.records(known)
         imported, warnings = webhooks.records(workdir)
         for warning in warnings:
             print(f"Warning: {warning}", file=sys.stderr)

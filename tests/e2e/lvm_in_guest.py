@@ -13,8 +13,10 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pytest
+from kit.disks import ThinVolumes
 from kit.machine import Loopback
 from kit.peer import Peer
+from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill
 from kit.waiting import until
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -47,7 +49,8 @@ def new_disk(number: int, size: int) -> str:
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
     """It is never stopped, because the guest's power is cut."""
     peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
-    peer.altered("import gd2raft.devices.manager as m; m.RETRY_S = 2.0", after_imports=True)
+    quick = "import gd2raft.devices.manager as m; m.RETRY_S = 2.0; pause.PAUSE_S = 40.0"
+    peer.altered(f"{WITH_TRAPS}\n{quick}", after_imports=True)
     eventually(peer.start().answers, "the daemon answers")
     return peer
 
@@ -74,6 +77,15 @@ def create(peer: Peer, name: str, disk: str) -> Path:
     return Path(volume["subvols"][0]["bricks"][0]["path"]).parent
 
 
+def occupy(path: Path, size: int, chunk: int = 256 << 10) -> None:
+    """One block in each chunk of a thin pool allocates as much as writing all of them."""
+    with path.open("wb", buffering=0) as file:
+        os.posix_fallocate(file.fileno(), 0, size)
+        for offset in range(0, size, chunk):
+            os.pwrite(file.fileno(), b"x" * 4096, offset)
+        os.fsync(file.fileno())
+
+
 def findings(peer: Peer) -> dict[str, str]:
     return {found["code"]: found["what"] for found in peer.get("/v1/health")["findings"]}
 
@@ -84,6 +96,38 @@ def finding(peer: Peer, code: str) -> str:
 
 def brick_of(peer: Peer, volume: str) -> Any:
     return peer.get(f"/v1/volumes/{volume}/bricks")[0]
+
+
+def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> None:
+    scenario = Scenario(ThinVolumes(peer, new_disk(7, 2 * GIB), "own"), "own", poll_s=0.05)
+    scenario.snapshot_clone_reboot_and_restore()
+    # Point 3 lies in the pause of a create, and in the exchange of a restore.
+    points = everywhere("die") if os.environ.get("GD2_LONG") else lambda: [(3, "fail")]
+    scenario.interrupt_each_command(points)
+
+    scenario.post("snapshots", volname="own", snapname="last")
+    occupy(scenario.disks.shared[0] / "big", 760 * MIB, chunk=64 << 10)
+    said = peer.call("POST", "/v1/snapshots", {"volname": "own", "snapname": "more"}).message
+    assert "thin pool own/pool has used 8" in said
+    assert "thin pool own/pool" in finding(peer, "THIN_POOL_FULL")
+    peer.must("DELETE", "/v1/snapshots/last")
+    scenario.post("volumes/own/stop")
+    peer.must("DELETE", "/v1/volumes/own")
+    eventually(lambda: "THIN_POOL_FULL" not in findings(peer), "the pool holds no copies")
+
+
+def test_a_clone_on_a_device_outlives_its_source_and_then_frees_the_pool(peer: Peer) -> None:
+    disk = new_disk(8, 2 * GIB)
+    url, group = add(peer, disk)
+    written = fill(create(peer, "source", disk) / "brick")
+    peer.must("POST", "/v1/volumes/source/clone", {"name": "twin"})
+    peer.must("DELETE", "/v1/volumes/source")
+    (brick,) = peer.get("/v1/volumes/twin")["subvols"][0]["bricks"]
+    assert checksums(Path(brick["path"])) == written and peer.get(url)["size"]["used"] >= GIB
+    assert "brick_" not in sh(f"lvs {group}") and "SPACE_NOT_FREED" not in findings(peer)
+    peer.must("DELETE", "/v1/volumes/twin")
+    eventually(lambda: not peer.get(url)["bricks"], "the space is freed")
+    peer.must("DELETE", url)
 
 
 def test_a_disk_without_room_for_a_brick_is_refused_and_left_untouched(peer: Peer) -> None:
@@ -116,15 +160,7 @@ def test_thin_pools_are_trimmed_and_watched_and_snapshots_outlive_their_volume(p
     def used_percent() -> float:
         return float(sh(f"lvs --noheadings -o data_percent {pool}"))
 
-    def occupy(name: str, size: int) -> None:
-        """One block in each chunk of 256 KiB allocates as much as writing all of them."""
-        with (mount / name).open("wb", buffering=0) as file:
-            os.posix_fallocate(file.fileno(), 0, size)
-            for offset in range(0, size, 256 << 10):
-                os.pwrite(file.fileno(), b"x" * 4096, offset)
-            os.fsync(file.fileno())
-
-    occupy("deleted", 200 * MIB)
+    occupy(mount / "deleted", 200 * MIB)
     sh(
         f"rm {mount}/deleted; echo precious > {mount}/file; fsfreeze -f {mount}; fsfreeze -u {mount}"
     )
@@ -133,7 +169,7 @@ def test_thin_pools_are_trimmed_and_watched_and_snapshots_outlive_their_volume(p
     eventually(lambda: "a brick was trimmed" in peer.log.read_text(), "the brick is trimmed")
     assert used_percent() < 10
 
-    occupy("held", 800 * MIB)
+    occupy(mount / "held", 800 * MIB)
     sh(f"lvcreate -s -kn -n mine {brick}; rm {mount}/held")
     peer.must("POST", f"{url}/resync")
     assert f"{pool} of volume thin has used 8" in finding(peer, "THIN_POOL_FULL")

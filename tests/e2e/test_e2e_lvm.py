@@ -7,9 +7,10 @@ import sys
 from pathlib import Path
 
 import pytest
-from kit.guest import missing_packages, run_in_guest
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+from bench.rig.guest import missing_packages, run_in_guest
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 CASES = Path(__file__).with_name("lvm_in_guest.py")
 
@@ -23,13 +24,22 @@ def guest_is_installed() -> None:
         pytest.skip(reason)
 
 
-def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
+def run_cases(tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0) -> None:
     without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
     options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short"]
-    chosen = ["-k", os.environ.get("GD2_LVM_TESTS", "")]
-    done = run_in_guest(tmp_path, [*without_plugins, *options, *chosen, CASES], timeout_s=560)
+    command = [*without_plugins, *options, "-k", chosen, cases]
+    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=860)
     print(done.stdout)
     assert done.returncode == 0, "tests failed in the guest: see the captured output"
+
+
+def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
+    run_cases(tmp_path, CASES, os.environ.get("GD2_LVM_TESTS", ""))
+
+
+@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="takes minutes: GD2_LONG=1")
+def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path) -> None:
+    run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), disks=2)
 
 
 @pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="boots two more guests: GD2_LONG=1")

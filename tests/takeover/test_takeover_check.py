@@ -146,15 +146,3 @@ def test_the_owner_of_two_servers_learns_what_each_failure_means(
             check.Facts(directory=glusterd_directory.read(RECORDED), peers=(other, other))
         )
     )
-
-
-def test_a_volume_from_a_snapshot_is_refused_even_if_no_snapshot_is_left(tmp_path: Path) -> None:
-    workdir = shutil.copytree(RECORDED, tmp_path / "glusterd")
-    info = workdir / "vols/rep/info"
-    values = glusterd_directory.parse(info.read_text())
-    values["restored_from_snap"] = "0b7c1a52-6f0e-4d0a-9c57-3e1f5d2a8b90"
-    info.write_text(glusterd_directory.text_of(values))
-    (problem,) = check.problems(check.Facts(directory=glusterd_directory.read(workdir), peers=()))
-    assert problem.code == "from-snapshot"
-    assert "volume rep was restored or cloned" in problem.message and "reboot" in problem.message
-    assert "delete rep" in problem.hint

@@ -18,6 +18,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import Refused, Unavailable, View
 from gd2raft.core.pool import server_quorum
+from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes import jobs, own_bricks
 from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
 from gd2raft.core.wording import counted
@@ -114,6 +115,8 @@ def options_for_glusterd(view: model.View, volume: model.Volume) -> dict[str, st
 
 def against_going_back(view: model.View) -> Iterator[str]:
     """Yield each obstacle to returning to glusterd, with advice on how to remove it."""
+    copies = (copy for peer in view.peers() for copy in disk_copies.of_peer(view, peer.id))
+    yield from dict.fromkeys(filter(None, map(_against_copy, copies)))
     for volume in view.volumes():
         name = volume.name
         if any(brick.decommissioned for brick in volume.bricks()):
@@ -141,3 +144,17 @@ def against_going_back(view: model.View) -> Iterator[str]:
             )
         if volume.tls:
             yield f"volume {name} uses certificates of the pool (gd2 volume tls {name} off)"
+
+
+def _against_copy(copy: disk_copies.DiskCopy) -> str:
+    """Return why glusterd could not use a disk copy, or "" if it can."""
+    remedy = "copy its files to another volume and delete it" if copy.is_brick else "delete it"
+    if copy.leaving:
+        return f"{copy.owner} is still being deleted (wait, or see gd2 health)"
+    if copy.location is not None and copy.location.backend != "lvm":
+        where = "btrfs" if copy.location.backend == "btrfs" else "a loop device"
+        return f"{copy.owner} is on {where}, and glusterd supports only LVM ({remedy})"
+    if copy.mounted and copy.path != copy.natural_path:
+        remedy = remedy if copy.is_brick else "deactivate it"
+        return f"{copy.owner} is mounted differently than glusterd would mount it ({remedy})"
+    return ""

@@ -76,6 +76,11 @@ class DiskCopy(Record, frozen=True, kw_only=True, omit_defaults=True):
     def key(self) -> str:
         return f"{prefix(self.peer_id)}{self.id}"
 
+    @property
+    def natural_path(self) -> str:
+        """The brick directory if the copy is mounted at `mount`. `path` may differ from it."""
+        return f"{self.mount}/{self.location.subdir if self.location else ''}".rstrip("/")
+
 
 def prefix(peer_id: str) -> str:
     return f"{model.COPIES}{peer_id}/"

@@ -47,12 +47,17 @@ class Backend(Protocol):
         """Raise Unsuitable if the disk cannot hold one more copy."""
         ...
 
-    async def duplicate(self, source: Location, target: Location, mount: str) -> None:
-        """Copy `source` as quickly as possible. `mount` is a directory in it, if it is mounted."""
+    async def duplicate(
+        self, source: Location, target: Location, mount: str, *, live: bool = False
+    ) -> None:
+        """Copy `source` as quickly as possible. `mount` is a directory in it, if it is mounted.
+
+        A `live` copy is going to replace the file system of a brick.
+        """
         ...
 
-    async def settle(self, target: Location, *, live: bool = False) -> None:
-        """Finish a copy. A `live` one replaces a brick's file system, and must appear at boot."""
+    async def settle(self, target: Location) -> None:
+        """Make a copy durable. This can wait until its source is no longer paused."""
         ...
 
     async def exists(self, location: Location) -> bool: ...

@@ -60,7 +60,9 @@ class Btrfs:
         size, free = found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
         check_room("its btrfs file system", size, free)
 
-    async def duplicate(self, source: Location, target: Location, mount: str) -> None:
+    async def duplicate(
+        self, source: Location, target: Location, mount: str, *, live: bool = False
+    ) -> None:
         def snapshot(top: Path) -> None:
             (top / STORE).mkdir(mode=0o700, exist_ok=True)
             with _opened(top / source.name) as origin:
@@ -68,7 +70,7 @@ class Btrfs:
 
         await _at_top(source, snapshot)
 
-    async def settle(self, target: Location, *, live: bool = False) -> None:
+    async def settle(self, target: Location) -> None:
         """Do nothing, because creating a snapshot commits the file system's transaction."""
 
     async def exists(self, location: Location) -> bool:

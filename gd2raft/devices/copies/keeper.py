@@ -74,6 +74,7 @@ class Keeper:
 
     def changed(self, delay_s: float = GATHER_S) -> None:
         """Start the work that the current records call for."""
+        self.watch.check_soon()
         self._tasks = {id: task for id, task in self._tasks.items() if not task.done()}
         current = {copy.id: copy for copy in self.copies()}
         self._applied = {id: copy for id, copy in self._applied.items() if id in current}
@@ -110,6 +111,8 @@ class Keeper:
                 async with self._turns.setdefault(disk, asyncio.Semaphore(AT_ONCE_MAX)):
                     await self._apply(copy)
             except (ProvisionFailed, OSError) as error:
+                self._applied.pop(copy_id, None)
+                self.changed(RETRY_S)
                 return self._failed(copy, error)
             self._failures.pop(copy_id, None)
             self._applied[copy_id] = copy
@@ -146,4 +149,3 @@ class Keeper:
                 if not copy.keep_data:
                     await backends.remove(copy.location)
         await self._forget([copy.key])
-        self.watch.check_soon()

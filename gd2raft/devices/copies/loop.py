@@ -52,7 +52,9 @@ class Images:
         size, free = found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
         check_room(f"the file system of its loop device {directory}", size, free)
 
-    async def duplicate(self, source: Location, target: Location, mount: str) -> None:
+    async def duplicate(
+        self, source: Location, target: Location, mount: str, *, live: bool = False
+    ) -> None:
         draft = f"{target.name}.new"
         if await asyncio.to_thread(_has_reflinks, await _directory(source)):
             if mount:
@@ -68,7 +70,7 @@ class Images:
         finally:
             await hold.release()
 
-    async def settle(self, target: Location, *, live: bool = False) -> None:
+    async def settle(self, target: Location) -> None:
         await asyncio.to_thread(loop_device.settle, f"{target.name}.new", target.name)
 
     async def exists(self, location: Location) -> bool:

@@ -12,6 +12,8 @@ import contextlib
 import os
 import uuid
 
+from msgspec.structs import replace
+
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import mounts
 from gd2raft.devices.copies import backends
@@ -22,7 +24,7 @@ VOLUME_ID = "trusted.glusterfs.volume-id"
 
 
 async def mount(copy: DiskCopy, location: Location) -> None:
-    direct = os.path.normpath(f"{copy.mount}/{location.subdir}") == copy.path
+    direct = replace(copy, location=location).natural_path == copy.path
     root = copy.mount if direct else f"{copy.mount}/{HIDDEN}"
     if not is_mounted(root):
         await mounts.mount((*await backends.of(location).attach(location), root), root)

@@ -40,10 +40,16 @@ class Exchange(msgspec.Struct, frozen=True):
     reader: DiskCopy | None = None
 
 
-async def prepare(path: str, parent: DiskCopy, name: str, scratch: Path) -> Exchange:
-    """Decide how to restore the brick. `name` is for the replaced data. Changes nothing."""
+async def prepare(
+    path: str, parent: DiskCopy, name: str, scratch: Path, is_clone: bool
+) -> Exchange:
+    """Decide how to restore the brick, without changing anything. `name` is for the replaced data.
+
+    The file system of a clone's brick may contain copies of other files, but nobody uses them.
+    """
     try:
         site = await backends.detect(path)
+        site = msgspec.structs.replace(site, is_alone=site.is_alone or is_clone)
     except Unsuitable:
         site = None  # The brick has been moved to another kind of disk since it was copied.
     if site is not None and backends.can_exchange(site, backends.location_of(parent)):
@@ -74,8 +80,8 @@ async def apply(exchange: Exchange, parent: DiskCopy) -> None:
         await directories.copy(exchange.reader.path, exchange.fresh.name)
         await mounting.unmount(exchange.reader, source, detach=not parent.mounted)
     else:
-        await backends.of(source).duplicate(source, exchange.fresh, "")
-        await backends.of(source).settle(exchange.fresh, live=True)
+        await backends.of(source).duplicate(source, exchange.fresh, "", live=True)
+        await backends.of(source).settle(exchange.fresh)
     await _unmount(exchange)
     await _rename(exchange.live, exchange.old)
     await _rename(exchange.fresh, exchange.live)

@@ -7,7 +7,9 @@ never killed, because it could leave the brick's device suspended.
 
 from __future__ import annotations
 
+import math
 import os
+import time
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -21,17 +23,25 @@ from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFaile
 from gd2raft.mount_table import Mount
 
 CHANGE_S = 60.0
+REUSE_S = 1.0
 
 
 class Thin:
-    """Implements backend.Backend."""
+    """Implements backend.Backend.
+
+    Every LVM command reads all disks, so this class avoids listing the volumes twice in a row.
+    """
+
+    def __init__(self) -> None:
+        self._located: dict[Location, tuple[float, list[Volume]]] = {}  # For `check` to reuse.
+        self._names: dict[str, str] = {}  # The groups' names in the latest listing, by UUID.
 
     async def locate(self, mount: Mount, inside: str) -> Location | None:
         """Return the mounted logical volume, or None if the file system is not on LVM."""
         if not os.path.exists(f"/sys/dev/block/{mount.device}/dm"):
             return None
         try:
-            volumes = await lvm_report.volumes()
+            volumes = await self._list()
         except NotInstalled:
             return None
         found = next((each for each in volumes if each.device == mount.device), None)
@@ -42,7 +52,7 @@ class Thin:
                 f"its logical volume {found.vg_name}/{found.lv_name} is not thinly provisioned",
                 hint="create the brick's logical volume in a thin pool, with `lvcreate --thin`",
             )
-        return Location(
+        location = Location(
             backend="lvm",
             disk=found.vg_uuid,
             name=found.lv_name,
@@ -51,12 +61,16 @@ class Thin:
             fstype=mount.fstype,
             options=mount.options,
         )
+        self._located[location] = (time.monotonic(), _members(volumes, location))
+        return location
 
     def beside(self, source: Location, name: str) -> Location:
         return replace(source, name=name)
 
     async def check(self, source: Location) -> None:
-        group = await _group(source)
+        listed_at, group = self._located.pop(source, (-math.inf, []))
+        if time.monotonic() - listed_at > REUSE_S:
+            group = await self._group(source)
         pool = pool_of(group, source)
         if is_filling(pool):
             raise Unsuitable(
@@ -65,29 +79,29 @@ class Thin:
                 f"{pool.lv_name}`. If files were deleted, run `fstrim` on the brick",
             )
 
-    async def duplicate(self, source: Location, target: Location, mount: str) -> None:
-        # A mounted source was located a moment ago. Its brick is paused, so do not query LVM again.
-        group = source.group if mount else (await _group(source))[0].vg_name
-        skipped = ("--setactivationskip", "y")  # A copy has the UUID by which fstab finds a brick.
-        await _change("lvcreate", "-s", *skipped, "--name", target.name, f"{group}/{source.name}")
+    async def duplicate(
+        self, source: Location, target: Location, mount: str, *, live: bool = False
+    ) -> None:
+        # A copy must not appear at boot, because it has the UUID by which fstab finds the brick.
+        skipped = ("--setactivationskip", "n" if live else "y")
+        await _change("lvcreate", "-s", *skipped, "--name", target.name, self._full_name(source))
 
-    async def settle(self, target: Location, *, live: bool = False) -> None:
-        if live:
-            await _change("lvchange", "--setactivationskip", "n", await _full_name(target))
+    async def settle(self, target: Location) -> None:
+        pass
 
     async def exists(self, location: Location) -> bool:
-        return _find(await _group(location), location.name) is not None
+        return _find(await self._group(location), location.name) is not None
 
     async def rename(self, location: Location, target: Location) -> None:
-        await _change("lvrename", await _full_name(location), target.name)
+        await _change("lvrename", self._full_name(location), target.name)
 
     async def remove(self, location: Location) -> None:
-        found = _find(await _group(location), location.name)
+        found = _find(await self._group(location), location.name)
         if found is not None and found.segtype == "thin":  # Never a pool, whatever a record says.
             await _change("lvremove", "-f", f"{found.vg_name}/{found.lv_name}")
 
     async def attach(self, location: Location) -> Words:
-        found = _present(await _group(location), location)
+        found = _present(await self._group(location), location)
         if not found.is_active:
             await _change("lvchange", "-ay", "-K", f"{found.vg_name}/{found.lv_name}")
         options = [each for each in location.options.split(",") if each not in ("", "ro", "nouuid")]
@@ -96,17 +110,37 @@ class Thin:
         return ("mount", "-t", kind, "-o", ",".join(options) or "rw", found.lv_dm_path)
 
     async def detach(self, location: Location) -> None:
-        found = _find(await _group(location), location.name)
+        found = _find(await self._group(location), location.name)
         if found is not None and found.is_active:
             await _change("lvchange", "-an", f"{found.vg_name}/{found.lv_name}")
 
     async def usage(self, location: Location) -> Usage:
-        found = _present(await _group(location), location)
+        found = _present(await self._group(location), location)
         device = f"/dev/{found.vg_name}/{found.lv_name}"
         return Usage(device, found.vg_name, found.lv_size, found.data_percent)
 
     async def copies(self, near: Location) -> list[Location]:
-        return [replace(near, name=each.lv_name) for each in await _group(near) if each.pool_lv]
+        return [
+            replace(near, name=each.lv_name) for each in await self._group(near) if each.pool_lv
+        ]
+
+    async def _list(self) -> list[Volume]:
+        volumes = await lvm_report.volumes()
+        self._names = {each.vg_uuid: each.vg_name for each in volumes}
+        return volumes
+
+    async def _group(self, location: Location) -> list[Volume]:
+        """Return the volumes of the location's group, whatever the group is called now."""
+        if members := _members(await self._list(), location):
+            return members
+        raise DeviceAway(
+            f"LVM does not find volume group {location.group}",
+            hint="reconnect its disk; `vgs` lists the groups that are present",
+        )
+
+    def _full_name(self, location: Location) -> str:
+        """Every operation begins with `locate`, `check` or `exists`, so the names are current."""
+        return f"{self._names.get(location.disk, location.group)}/{location.name}"
 
 
 async def filling_pools(locations: Sequence[Location]) -> list[str]:
@@ -126,16 +160,6 @@ def pool_of(group: Sequence[Volume], location: Location) -> Volume:
     return _present(group, replace(location, name=_present(group, location).pool_lv))
 
 
-async def _group(location: Location) -> list[Volume]:
-    """Return the volumes of the location's group, whatever the group is called now."""
-    if members := _members(await lvm_report.volumes(), location):
-        return members
-    raise DeviceAway(
-        f"LVM does not find volume group {location.group}",
-        hint="reconnect its disk; `vgs` lists the groups that are present",
-    )
-
-
 def _members(volumes: Sequence[Volume], location: Location) -> list[Volume]:
     if location.disk:
         return [each for each in volumes if each.vg_uuid == location.disk]
@@ -153,10 +177,6 @@ def _present(group: Sequence[Volume], location: Location) -> Volume:
             hint="it was removed or renamed outside gd2raft; `lvs` lists the logical volumes",
         )
     return found
-
-
-async def _full_name(location: Location) -> str:
-    return f"{(await _group(location))[0].vg_name}/{location.name}"
 
 
 async def _change(program: str, *arguments: str) -> None:

@@ -33,7 +33,11 @@ FEATURE = Feature(
         *(create.COMMAND, activation.ACTIVATE, activation.DEACTIVATE, delete.COMMAND),
         *(clone.COMMAND, restore.COMMAND, config.COMMAND, schedule.SET, schedule.REMOVE),
     ),
-    amend={"volume-delete": amendments.delete_volume, "peer-remove": amendments.detach_peer},
+    amend={
+        "volume-delete": amendments.delete_volume,
+        "peer-remove": amendments.detach_peer,
+        "takeover-back": amendments.return_to_glusterd,
+    },
     health=health.CHECKS,
     pool_file=pool_file.SECTIONS,
     admission=admission.ENTRIES,

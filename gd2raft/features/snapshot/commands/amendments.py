@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from gd2raft.commands.peer_remove import PeerRemove
+from gd2raft.commands.takeover_back import TakeoverBack
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import plan
 from gd2raft.core.plan import Plan, Refused, View
@@ -43,5 +44,15 @@ def detach_peer(view: View, request: PeerRemove, planned: Plan) -> Plan:
             hint="delete these snapshots first; if the peer is lost for good, add `force`",
             code="has-snapshots",
             http=403,
+        )
+    return planned
+
+
+def return_to_glusterd(view: View, request: TakeoverBack, planned: Plan) -> Plan:
+    if volumes := [schedule.volume for schedule in records.all_schedules(view)]:
+        raise Refused(
+            f"glusterd would not run the snapshot schedules of {some(volumes, 5)}",
+            hint=f"remove each schedule first, as in: gd2 snapshot schedule {volumes[0]} off",
+            code="takeover",
         )
     return planned

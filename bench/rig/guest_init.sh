@@ -10,7 +10,7 @@ mount -t proc proc /proc
 mount -t tmpfs tmpfs /run
 mkdir -p $root /run/changes /run/lib
 ln -s $modules /run/lib/modules
-modprobe -d /run -a overlay dm-thin-pool dm-snapshot loop fuse ipv6
+modprobe -d /run -a overlay dm-thin-pool dm-snapshot loop fuse ipv6 veth bridge
 
 mount -t ext4 -o noinit_itable /dev/ubda /run/changes
 mkdir -p /run/changes/upper /run/changes/work

@@ -1,0 +1,92 @@
+"""Snapshots and clones of real bricks on btrfs and on loop devices. LVM is in lvm_in_guest.py."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from kit.disks import LoopDevices, Subvolumes, shell
+from kit.pool import MakePool, Pool, open_pool
+from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill
+from kit.waiting import until
+from searches import long_only
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+BACKENDS = {"btrfs": Subvolumes, "loop": LoopDevices}
+
+
+@pytest.fixture(scope="module", params=BACKENDS)
+def scenario(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Scenario]:
+    with open_pool(2, tmp_path_factory.mktemp("p"), "namespaces") as pool:
+        pool[0].altered(WITH_TRAPS, after_imports=True)
+        yield Scenario(BACKENDS[request.param](pool.start().form().peers), "v")
+
+
+def test_snapshots_are_one_instant_and_can_be_cloned_and_restored_after_a_reboot(
+    scenario: Scenario,
+) -> None:
+    scenario.snapshot_clone_reboot_and_restore()
+
+
+def test_a_command_that_fails_at_any_point_leaves_nothing_behind(scenario: Scenario) -> None:
+    scenario.interrupt_each_command(everywhere("fail"))
+
+
+def test_a_daemon_that_dies_in_a_command_leaves_nothing_behind(scenario: Scenario) -> None:
+    scenario.interrupt_each_command(lambda: [(3, "die")])
+
+
+@long_only
+def test_a_daemon_that_dies_at_any_point_leaves_nothing_behind(scenario: Scenario) -> None:
+    scenario.interrupt_each_command(everywhere("die"))
+
+
+def test_a_clone_of_a_volume_can_be_snapshotted_and_restored_itself(scenario: Scenario) -> None:
+    scenario.post("volumes/v/clone", name="copy")
+    scenario.post("volumes/copy/start")
+    scenario.post("snapshots", volname="copy", snapname="s")
+    with scenario.mounted("copy") as root:
+        assert checksums(root) == scenario.brick_checksums()
+        fill(root)
+    scenario.post("volumes/copy/stop")
+    scenario.post("snapshots/s/restore")
+    assert scenario.brick_checksums("copy") == scenario.brick_checksums()
+    scenario.peer.must("DELETE", "/v1/snapshots/s")
+    scenario.peer.must("DELETE", "/v1/volumes/copy")
+    scenario.wait_for_contents(scenario.bare)
+
+
+def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
+    make_pool: MakePool,
+) -> None:
+    pool: Pool = make_pool(1, "namespaces")
+    (peer,) = pool.peers
+    peer.altered("import gd2raft.devices.copies.watch as w; w.SETTLE_S = 0", after_imports=True)
+    pool.start()
+    Subvolumes([peer]).create("good")
+    peer.must("POST", "/v1/volumes/good/start")
+    disk = peer.folder / "disk"
+
+    def refusal(volume: str) -> str:
+        return peer.call("POST", "/v1/snapshots", {"volname": volume, "snapname": "s"}).message
+
+    shell(peer, f"mount -t tmpfs none {peer.bricks}")
+    pool.made("memory")
+    said = refusal("memory")
+    assert peer.brick("memory") in said and "(tmpfs on none) cannot make snapshots" in said
+
+    shell(peer, f"fallocate -l 7000M {disk}/big; sync -f {disk}")
+    assert "% full" in refusal("good")
+    shell(peer, f"rm {disk}/big; sync -f {disk}")
+
+    stray = f".gd2-copies/gd2_{peer.id[:8]}_{32 * 'a'}"
+    shell(peer, f"mkdir {disk}/.gd2-copies; btrfs subvolume create {disk}/{stray}")
+    peer.must("POST", "/v1/snapshots", {"volname": "good", "snapname": "s"})
+    (found,) = until(
+        lambda: [f for f in peer.get("/v1/health")["findings"] if f["code"] == "SPACE_NOT_FREED"],
+        "health reports the stray subvolume",
+    )
+    assert stray in found["what"]
