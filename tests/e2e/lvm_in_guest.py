@@ -16,7 +16,7 @@ import pytest
 from kit.disks import ThinVolumes
 from kit.machine import Loopback
 from kit.peer import Peer
-from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill
+from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill, midway
 from kit.waiting import until
 
 MIB, GIB = 1 << 20, 1 << 30
@@ -101,8 +101,7 @@ def brick_of(peer: Peer, volume: str) -> Any:
 def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> None:
     scenario = Scenario(ThinVolumes(peer, new_disk(7, 2 * GIB), "own"), "own", poll_s=0.05)
     scenario.snapshot_clone_reboot_and_restore()
-    # Point 3 lies in the pause of a create, and in the exchange of a restore.
-    points = everywhere("die") if os.environ.get("GD2_LONG") else lambda: [(3, "fail")]
+    points = everywhere("die") if os.environ.get("GD2_LONG") else midway("fail")
     scenario.interrupt_each_command(points)
 
     scenario.post("snapshots", volname="own", snapname="last")

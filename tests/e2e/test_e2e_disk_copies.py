@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from kit.disks import LoopDevices, Subvolumes, shell
 from kit.pool import MakePool, Pool, open_pool
-from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill
+from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill, midway
 from kit.waiting import until
 from searches import long_only
 
@@ -36,7 +36,7 @@ def test_a_command_that_fails_at_any_point_leaves_nothing_behind(scenario: Scena
 
 
 def test_a_daemon_that_dies_in_a_command_leaves_nothing_behind(scenario: Scenario) -> None:
-    scenario.interrupt_each_command(lambda: [(3, "die")])
+    scenario.interrupt_each_command(midway("die"))
 
 
 @long_only

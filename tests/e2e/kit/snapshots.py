@@ -57,12 +57,17 @@ for owner, names in (
 """
 """Makes a daemon fail or die after the number of disk operations that the file TRAP gives."""
 
-Points = Callable[[], Iterable[tuple[int, str]]]
-"""Yields after how many operations to interrupt a command, and whether to "fail" or "die"."""
+Points = Callable[[str], Iterable[tuple[int, str]]]
+"""Yields after how many operations to interrupt a request, and whether to "fail" or "die"."""
 
 
 def everywhere(how: str) -> Points:
-    return lambda: zip(itertools.count(), itertools.repeat(how))
+    return lambda path: zip(itertools.count(), itertools.repeat(how))
+
+
+def midway(how: str) -> Points:
+    """Interrupt a create in its pause, a restore in its exchange and a delete before its end."""
+    return lambda path: [(3 if path.endswith("/restore") else 0, how)]
 
 
 def checksums(root: Path) -> dict[str, str]:
@@ -219,7 +224,7 @@ class Scenario:
     ) -> Iterator[None]:
         """Yield after each interrupted attempt has been dealt with, and end with a whole one."""
         peer, trap = self.peer, self.peer.folder / TRAP
-        for count, (number, how) in enumerate(points()):
+        for count, (number, how) in enumerate(points(path)):
             trap.write_text(f"{number} {how}")
             with contextlib.suppress(OSError, http.client.HTTPException):
                 answer = peer.call(method, path, body, timeout_s=WAIT_S)
