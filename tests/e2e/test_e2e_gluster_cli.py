@@ -136,7 +136,7 @@ def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
     assert "not needed" in done(peer, "peer", "probe", peer.address)
     assert xml(peer, "peer", "probe", "localhost").findtext("opErrno") == "1"
     assert done(peer, "snapshot", "list") == "No snapshots present\n"
-    assert "not supported by gd2raft" in refused(peer, "snapshot", "create", "s1", "gv0").err
+    assert "Snapshot (s1) does not exist" in refused(peer, "snapshot", "activate", "s1").err
     described = ET.fromstring(done(peer, "volume", "set", "help-xml")).findall("option")
     assert len(described) > 200
     assert all(option.findtext("description") for option in described), "GlusterFS's own"
