@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import re
 
+import msgspec
+
 from gd2raft.commands import layout, option_checks, sizing, stale_copies
 from gd2raft.commands.create_request import BrickRequest as BrickRequest
 from gd2raft.commands.create_request import SubvolRequest as SubvolRequest
@@ -164,6 +166,9 @@ def build_volume(
 ) -> model.Volume:
     """Build the volume's record. `spots` holds the placements of bricks placed by size."""
     made = records(bricks, spots, ids)
+    if shape.thin_arbiter is not None:
+        # As in glusterd, the thin arbiter takes the index after each pair of bricks.
+        made = [msgspec.structs.replace(b, index=b.index + b.index // 2) for b in made]
     return model.Volume(
         id=request.identity or ids.uuid(),
         name=request.name,

@@ -208,6 +208,7 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_a_host_that_needs_no_daemon() 
 def test_all_sets_of_a_distributed_volume_share_the_thin_arbiter(bricks: int) -> None:
     volume = created(replica=2, thin_arbiter=1, bricks=[*spread(bricks - 1), "elsewhere:/ta"])
     assert shape(volume) == f"{bricks // 2} x 2 = {bricks - 1}"
+    assert [brick.index for brick in volume.bricks()] == [0, 1, 3, 4, 6, 7][: bricks - 1]
     thin = model.ThinArbiter(host="elsewhere", path="/ta")
     assert all(subvol.thin_arbiter == thin for subvol in volume.subvols)
 
