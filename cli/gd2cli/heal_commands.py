@@ -31,7 +31,6 @@ def heal(session: Session, words: Parsed) -> None:
     name, rest = words.name(0), list(words.rest)
     check_waitable(words, not rest, "a plain `volume heal VOLUME`")
     if words.flag("wait"):
-        session.write("POST", "volumes", name, "heal", query={"type": "index"})
         session.show(until_healed(session, name), lambda _: f"volume heal: {name}: fully healed")
         return
     first = rest.pop(0) if rest else ""

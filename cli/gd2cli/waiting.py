@@ -5,6 +5,7 @@ The work runs in the daemons and in GlusterFS, so interrupting the wait does not
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
@@ -123,7 +124,8 @@ def check_completed(job: dict[str, Any]) -> None:
 
 def until_healed(session: Session, volume: str) -> Answer:
     """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
-    poll, most, triggered_at = _Poll(session), 1, time.monotonic()
+    session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
+    poll, most, triggered_at = _Poll(session), 1, -math.inf
     with Bar() as bar:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
@@ -140,10 +142,9 @@ def until_healed(session: Session, volume: str) -> Answer:
                 poll.tolerate(_unreachable(down[0]))
             else:
                 poll.fine()
-            if not down and time.monotonic() > triggered_at + TRIGGER_EVERY_S:
-                # Self-heal would otherwise return to the remaining files only after ten minutes.
+            # Self-heal would otherwise return to the remaining files only after ten minutes.
+            if time.monotonic() > triggered_at + TRIGGER_EVERY_S and _trigger(session, volume):
                 triggered_at = time.monotonic()
-                _trigger(session, volume)
             most = max(most, left)
             text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
             bar.show(f"heal of {volume}: {text}", None if down else 1 - left / most)
@@ -163,13 +164,16 @@ def _healable(volume: str, bricks: list[dict[str, Any]]) -> int:
     return left
 
 
-def _trigger(session: Session, volume: str) -> None:
+def _trigger(session: Session, volume: str) -> bool:
+    """Ask for a heal. Return False if that should be tried again soon."""
     try:
         session.client.write("POST", "volumes", volume, "heal")
-    except Problem as problem:  # A viewer may wait too. A refusal means that self-heal is off.
+    except Problem as problem:
         session.client.writing = False
         if problem.code == "shd-off":
             raise
+        return problem.code == "role-needed"  # A viewer can only wait.
+    return True
 
 
 def _unreachable(where: str) -> Problem:

@@ -225,7 +225,8 @@ def _success(endpoint: Endpoint, status: int, schema_of: Json) -> Json:
             JSON_TYPE.partition(";")[0]: {"schema": schema_of[repr(endpoint.reply)]}
         }
     elif endpoint.media:
-        response["content"] = {endpoint.media.partition(";")[0]: {"schema": {"type": "string"}}}
+        types = (each.partition(";")[0] for each in endpoint.media.split(","))
+        response["content"] = {each: {"schema": {"type": "string"}} for each in types}
     return response
 
 

@@ -31,6 +31,6 @@ def test_help_has_options_and_examples(path: tuple[str, ...], gd2: Cli) -> None:
         typed = next(part for part in example.split(" | ") if f" {path[-1]}" in part)
         program, *line = shlex.split(re.sub(r" [<>] .*", "", typed))
         line = main.hoisted(line)
-        at = line.index(path[-1], line.index(path[0]))
+        at = line.index(path[-1])
         assert program == "gd2"
         parse(spec.grammar, line[at + 1 :])

@@ -49,7 +49,9 @@ async def page(call: Call) -> Reply:
     return _reply(call, "index.html")
 
 
-@ROUTES.add("GET /ui/{file}", "dashboard-file", media="*/*", errors=(404,), public=True)
+@ROUTES.add(
+    "GET /ui/{file}", "dashboard-file", media=",".join(TYPES.values()), errors=(404,), public=True
+)
 async def file(call: Call) -> Reply:
     """Get a static file of the dashboard."""
     return _reply(call, call.fields["file"])
