@@ -45,6 +45,8 @@ FRESH_NS = 2_000_000_000
 """A directory that changed this recently may change again without getting a new mtime."""
 ENVIRONMENT = "GLUSTERD_WORKDIR"
 VOLS, UNFINISHED = "vols", ".unfinished"
+MARKER = "marker.tstamp"
+"""The file in a volume's directory whose modification time the bricks read. It must be kept."""
 
 log = structlog.get_logger("hooks")
 
@@ -282,7 +284,7 @@ def write_files(directory: Path, texts: Mapping[str, str]) -> None:
         new.write_text(text)
         new.replace(directory / name)
     for file in [path for path in directory.rglob("*") if not path.is_dir()]:
-        if str(file.relative_to(directory)) not in texts:
+        if str(file.relative_to(directory)) not in (*texts, MARKER):
             file.unlink()
 
 

@@ -58,6 +58,7 @@ Feature = Literal[
     "undoable-start",
     "disk-copies",
     "snapshots",
+    "geo-replication",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -100,6 +101,8 @@ FEATURES: Mapping[Feature, int] = {
     "disk-copies": 5,
     # An older daemon would not serve the bricks of a volume snapshot.
     "snapshots": 5,
+    # An older daemon would not replicate its bricks, and would not protect the changelog options.
+    "geo-replication": 5,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -1,0 +1,96 @@
+"""Formats geo-replication sessions and roles for people."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from gd2cli.problems import clean
+from gd2cli.tables import Cell, Paint, table
+
+STYLES = {"Active": "good", "Faulty": "bad", "Stalled": "bad", "Unknown": "bad"}
+CRAWLS = {"Hybrid Crawl": "full copy", "History Crawl": "catching up", "Changelog Crawl": "live"}
+ROLES = {
+    "none": "is not geo-replicated",
+    "invited": "is read-only and waits for a primary to use its token",
+    "secondary": "is the read-only secondary of {primary}",
+    "handing-over": "is read-only and is handing over its role as the primary",
+    "promoting": "is becoming the primary in place of {primary}",
+    "promoted": "accepts writes in place of {primary}, and does not replicate them yet",
+}
+
+
+def lag_text(seconds: int | None) -> str:
+    return "unknown" if seconds is None else f"{seconds} s"
+
+
+def role_text(role: dict[str, Any], paint: Paint) -> str:
+    text = ROLES.get(role["role"], "is a primary").format(primary=role["primary"])
+    lines = [f"Volume {role['volume']} {text}."]
+    if role["role"] == "secondary":
+        lines.append(f"Last report from the primary: {role['last_heard'] or 'none'}")
+        lines.append(f"Has all changes until: {role['complete_until'] or 'first copy unfinished'}")
+        lines += ["A failback has been requested."] if role["failback_requested"] else []
+    if role["waiting_for"]:
+        lines.append(f"Waiting: {role['waiting_for']}")
+    return "\n".join(map(clean, lines))
+
+
+def session_text(session: dict[str, Any], paint: Paint) -> str:
+    workers, check = session["workers"], session["content_check"] or "not run"
+    heading = (
+        f"{session['master_volume']} -> {session['secondary']}: {session['monitor_status']}, lag "
+        f"{lag_text(session['lag_seconds'])} (limit {session['lag_limit_seconds']} s), content "
+        f"check {check}"
+    )
+    heads = ["Brick", "Status", "Mode", "Lag", "Complete until (UTC)", "Sends to"]
+    lines = [paint("head", clean(heading)), table(heads, map(_worker_row, workers), paint)]
+    if workers and workers[0]["checkpoint_completed"] != "N/A":
+        known = [w["checkpoint_completed"] for w in workers if w["worker_status"] != "Unknown"]
+        state = (
+            "reached"
+            if set(known) == {"Yes"} and session["lag_seconds"] is not None
+            else "not reached yet"
+        )
+        lines.append(clean(f"Checkpoint {workers[0]['checkpoint_time_utc']} UTC: {state}"))
+    bricks_by_fault: dict[tuple[str, str], list[str]] = {}
+    for each in (worker for worker in workers if worker["cause"]):
+        bricks_by_fault.setdefault((each["cause"], each["remedy"]), []).append(each["master_brick"])
+    for (cause, remedy), bricks in bricks_by_fault.items():
+        lines += [
+            paint("bad", clean(f"{', '.join(bricks)}: {cause}")),
+            clean(f"  To fix: {remedy}"),
+        ]
+    for problem in (each for each in session["problems"] if each["code"] != "GEOREP_FAULTY"):
+        lines.append(paint("bad", clean(problem["what"])))
+        lines += [clean(f"  To fix: {problem['do']}")] if problem["do"] else []
+    return "\n".join(lines)
+
+
+def _worker_row(worker: dict[str, Any]) -> list[str]:
+    state = worker["worker_status"]
+    return [
+        worker["master_brick"],
+        Cell(state, STYLES.get(state, "")),
+        CRAWLS.get(worker["crawl_status"], "-"),
+        lag_text(worker["lag_seconds"]),
+        worker["last_synced_utc"].replace("N/A", "-"),
+        worker["remote_peer_hostname"].replace("N/A", "-"),
+    ]
+
+
+def status_text(data: dict[str, Any], paint: Paint) -> str:
+    parts = [role_text(role, paint) for role in data["roles"] if role["role"] != "primary"]
+    parts += [session_text(session, paint) for session in data["sessions"]]
+    return "\n\n".join(parts) or "No volume is geo-replicated."
+
+
+def config_text(options: list[dict[str, Any]], paint: Paint) -> str:
+    rows = [[o["name"], o["value"], "changed" if o["modified"] else ""] for o in options]
+    return table(["Setting", "Value", ""], rows, paint)
+
+
+def unsent_text(unsent: dict[str, Any], paint: Paint) -> str:
+    rows = [[each["change"], each["path"]] for each in unsent["changes"]]
+    lines = [table(["Change", "Path"], rows, paint)] if rows else []
+    lines += [clean(f"The list is incomplete: {reason}") for reason in unsent["incomplete"]]
+    return "\n".join(lines) or "Every change has been sent."

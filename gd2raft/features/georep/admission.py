@@ -1,0 +1,264 @@
+"""What the receiving peer checks and does around the geo-replication commands."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from gd2raft.commands import lookup, shrink
+from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.core import model
+from gd2raft.core.plan import Conflict, Refused, View
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import control, host_keys, keys, link, records, status, unsent
+from gd2raft.features.georep.commands import common, create, failover, invite, lifecycle
+from gd2raft.features.georep.commands.failover import GeorepFailback, GeorepFailover
+from gd2raft.features.georep.primary_peer import READY, SETTLE
+from gd2raft.features.georep.workers import GSYNCD_PID
+from gd2raft.gluster.diagnostics.client_mount import through_mount
+from gd2raft.gluster.diagnostics.query import QueryFailed
+
+QUERY_S, SHOWN_MAX = 20.0, 10
+REMOVAL_LAG_MAX_S = 30
+INTERNAL_NAMES = {".trashcan", ".glusterfs", ".shard", ".gfid"}
+
+AnOffer = TypeVar("AnOffer", bound=invite.Offer)
+
+
+def _view(context: FeatureContext) -> View:
+    return View(context.view().reader)
+
+
+def _online_peers(context: FeatureContext, volume: model.Volume) -> list[str]:
+    return [peer for peer in volume.peer_ids() if peer in context.online()]
+
+
+async def _with_entry(
+    context: FeatureContext, volume: model.Volume, request: AnOffer, gateway: str = ""
+) -> AnOffer:
+    """Check that the volume's peers can receive, and choose the one that the token names."""
+    access = records.Access(
+        port=request.port, address=request.address, peer_id=gateway or context.peer_id
+    )
+    hosts = await host_keys.collect(context, volume, access, strict=True)
+    return replace(request, entry=min(hosts, key=lambda host: host.peer_id != context.peer_id))
+
+
+def _first_name(root: Path) -> str:
+    with os.scandir(root) as entries:
+        return next((each.name for each in entries if each.name not in INTERNAL_NAMES), "")
+
+
+async def prepare_invite(
+    context: FeatureContext, request: invite.GeorepInvite
+) -> invite.GeorepInvite:
+    volume = invite.invitable(_view(context), request)
+    request = await _with_entry(context, volume, request)
+    try:
+        name = (
+            "" if request.force else await through_mount(context, volume, GSYNCD_PID, _first_name)
+        )
+    except QueryFailed as error:
+        raise Refused(str(error), hint=error.hint, code="not-mounted") from error
+    if name:
+        raise Conflict(
+            f"volume {volume.name} is not empty (it contains {name[:100]!r}). A secondary is "
+            "read-only, and the primary's files replace files of the same name",
+            hint="use an empty volume, or add force if this is an earlier copy of the primary",
+            code="not-empty",
+        )
+    return request
+
+
+async def _sync_accounts(
+    context: FeatureContext, request: invite.GeorepInvite | invite.GeorepRevoke
+) -> Iterable[str]:
+    return await control.sync_accounts(context, lookup.volume(_view(context), request.volume))
+
+
+async def _check_primary(context: FeatureContext, volume: model.Volume) -> None:
+    peers = _online_peers(context, volume)
+    answers = await context.query_peers(volume, READY.name, {}, peers=peers, timeout_s=QUERY_S)
+    if failed := next((answer for answer in answers.values() if answer.error), None):
+        raise Refused(failed.error, hint=failed.hint(volume.name), code="peer-not-ready")
+
+
+async def prepare_accept(
+    context: FeatureContext, request: create.GeorepAccept
+) -> create.GeorepAccept:
+    """Redeem the token, after every check that could still refuse the command."""
+    keys.parse_token(request.token)
+    volume = create.primary_volume(_view(context), request.volume)
+    await _check_primary(context, volume)
+    key = secrets.token_hex(32)
+    enrolled = await link.redeem(context, volume, request.token, key)
+    return replace(request, token="", key=key, enrolled=enrolled)
+
+
+async def preview_accept(context: FeatureContext, request: create.GeorepAccept) -> None:
+    raise Refused(
+        "creating a session cannot be previewed, because that would use up its token",
+        hint="run the command without --dry-run, with no-start if you want to inspect the session",
+        code="no-preview",
+    )
+
+
+async def prepare_start(context: FeatureContext, request: lifecycle.GeorepStart) -> None:
+    view = _view(context)
+    session = common.session_of(view, request.volume, request.secondary)
+    if not request.force:
+        await _check_primary(context, lookup.volume(view, session.volume))
+
+
+async def _settle(
+    context: FeatureContext, request: lifecycle.SessionRequest | create.GeorepCreate
+) -> Iterable[str]:
+    """Answer only after the online peers have written the files and stopped what must stop."""
+    view = _view(context)
+    session = common.session_of(view, request.volume, request.secondary)
+    volume, arguments = lookup.volume(view, session.volume), {"secondary_id": session.secondary_id}
+    peers = _online_peers(context, volume)
+    answers = await context.query_peers(
+        volume, SETTLE.name, arguments, peers=peers, timeout_s=QUERY_S
+    )
+    offline = [view.host(peer) for peer in volume.peer_ids() if peer not in peers]
+    return [
+        *(f"peer {view.host(peer)}: {one.error}" for peer, one in answers.items() if one.error),
+        *(f"peer {name} is offline, and applies the change when it returns" for name in offline),
+    ]
+
+
+class Deleting(dict[lifecycle.GeorepDelete, records.Session]):
+    """The sessions whose keys must be withdrawn once their records are gone."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        super().__init__()
+
+
+async def _remember_session(context: FeatureContext, request: lifecycle.GeorepDelete) -> None:
+    session = common.session_of(_view(context), request.volume, request.secondary)
+    context.instance(Deleting)[request] = session
+
+
+async def _release(context: FeatureContext, request: lifecycle.GeorepDelete) -> Iterable[str]:
+    session = context.instance(Deleting).pop(request, None)
+    if session is None or not session.invited:
+        return ()
+    try:
+        await link.call(context, link.Login.of(session), link.Release())
+    except Refused as error:
+        advice = f"run `gd2 georep revoke {session.secondary_volume}` there"
+        left = f"the secondary may still accept the session's key ({error.message}): {advice}"
+        return () if error.code == "key-rejected" else (left,)
+    return ()
+
+
+async def _offer_back(
+    context: FeatureContext, session: records.Session, request: AnOffer
+) -> AnOffer:
+    """Complete a request in which a primary offers itself as the secondary."""
+    volume, access = lookup.volume(_view(context), session.volume), session.access
+    if access and (request.port, request.address) == (22, ""):
+        request = replace(request, port=access.port, address=access.address)
+        return await _with_entry(context, volume, request, access.peer_id)
+    return await _with_entry(context, volume, request)
+
+
+async def prepare_failover(context: FeatureContext, request: GeorepFailover) -> GeorepFailover:
+    """Refuse before the volume becomes read-only if the failover could not finish now."""
+    session = failover.switchable(_view(context), request)
+    answer = await link.call(context, link.Login.of(session), link.Describe())
+    if answer.fault:
+        raise Conflict(answer.fault, hint=answer.hint, code="secondary-refused")
+    found = await status.gather(context.query_peers, context.view(), session)
+    if gap := next(found.gaps(), None):
+        raise Conflict(
+            f"a failover would lose data, because {gap.what}",
+            hint=f"fix the cause, and run `gd2 georep start {session.volume} resync force`",
+            code="secondary-incomplete",
+        )
+    if session.state == "Started" and (bad := [b for b in found.leading if b.report.cause]):
+        raise Conflict(
+            f"brick {bad[0].name} cannot send its last changes: {bad[0].report.cause}",
+            hint=bad[0].report.remedy,
+            code="session-faulty",
+        )
+    return await _offer_back(context, session, request)
+
+
+async def prepare_failback(context: FeatureContext, request: GeorepFailback) -> GeorepFailback:
+    view = _view(context)
+    if (own := records.secondary(view, request.volume)) and not own.promotion:
+        return request
+    session = failover.switchable(view, request)
+    if not (await link.call(context, link.Login.of(session), link.Describe())).promoted:
+        raise Conflict(
+            f"volume {session.volume} is still the primary of {session.target}",
+            hint="there is nothing to fail back from",
+            code="still-primary",
+        )
+    volume = lookup.volume(view, session.volume)
+    left = await unsent.gather(context.query_peers, view, volume, session)
+    if (left.changes or left.incomplete) and not request.force:
+        shown = [f"{each.path!r} was {each.change}" for each in left.changes[:SHOWN_MAX]]
+        more = ["and more"] if left.changes[SHOWN_MAX:] else []
+        raise Conflict(
+            f"volume {volume.name} has changes that never reached {session.target}: "
+            + ", ".join([*shown, *more, *left.incomplete]),
+            hint=f"`gd2 georep unsent {volume.name}` lists them. Add force to merge them. Where "
+            "both sites changed a file, the other site's contents replace these, and a file that "
+            "was deleted on either site is deleted on both, so save what you need first",
+            code="unsent-changes",
+        )
+    return await _offer_back(context, session, request)
+
+
+async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> None:
+    """Refuse to remove the only changelogs of changes that have not been sent."""
+    view = _view(context)
+    sessions = [s for s in records.sessions(view, request.volume) if s.state != "Created"]
+    if request.force or not sessions:
+        return
+    leaving = {
+        b.id for b in shrink.chosen(view, lookup.volume(view, request.volume), request.bricks)
+    }
+    for session in sessions:
+        for each in (await status.gather(context.query_peers, view, session)).leading:
+            lag_s = each.report.lag_s
+            if each.brick.id in leaving and (lag_s is None or lag_s > REMOVAL_LAG_MAX_S):
+                raise Conflict(
+                    f"brick {each.name} may have changes that have not reached {session.target}",
+                    hint=f"wait until `gd2 georep status {session.volume}` shows no lag, or add "
+                    "force and resync the session afterwards",
+                    code="geo-replication",
+                )
+
+
+_SETTLED = (
+    create.GeorepCreate,
+    lifecycle.GeorepStop,
+    lifecycle.GeorepPause,
+    lifecycle.GeorepConfig,
+)
+ADMISSION = (
+    Admission(requests=(invite.GeorepInvite,), prepare=prepare_invite),
+    Admission(requests=(invite.GeorepInvite, invite.GeorepRevoke), finish=_sync_accounts),
+    Admission(requests=(create.GeorepAccept,), prepare=prepare_accept, preview=preview_accept),
+    Admission(requests=(lifecycle.GeorepStart,), prepare=prepare_start),
+    Admission(requests=_SETTLED, finish=_settle),
+    Admission(requests=(lifecycle.GeorepDelete,), prepare=_remember_session, finish=_release),
+    Admission(requests=(GeorepFailover,), prepare=prepare_failover),
+    Admission(requests=(GeorepFailback,), prepare=prepare_failback),
+    Admission(requests=(RemoveBrickCommit,), prepare=check_removal),
+    # These requests name hosts of the other site, which must not be looked up as peers.
+    Admission(
+        requests=(create.GeorepCreate, create.GeorepAccept, invite.Offer),
+        host_names=lambda context, request: (),
+    ),
+)

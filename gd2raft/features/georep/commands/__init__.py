@@ -1,0 +1,1 @@
+"""The plans of the geo-replication commands. These modules perform no I/O."""

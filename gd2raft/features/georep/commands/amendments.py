@@ -1,0 +1,123 @@
+"""What geo-replication adds to the plans of other commands."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from gd2raft.commands import lookup
+from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.commands.volume_reset import VolumeReset
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.commands.volume_stop import VolumeStop
+from gd2raft.core import model
+from gd2raft.core import plan as plans
+from gd2raft.core.amend import Amend, planned_volume, with_planned_options
+from gd2raft.core.plan import Plan, Refused, View
+from gd2raft.features.georep import records
+from gd2raft.features.georep.commands import common
+from gd2raft.features.georep.records import StandIn
+
+
+def refuse_stop(view: View, request: VolumeStop, plan: Plan) -> Plan:
+    for session in records.sessions(view, request.volume):
+        if session.state == "Started" and not request.force:
+            raise Refused(
+                f"volume {session.volume} is being replicated to {session.target}",
+                hint=f"run `gd2 georep stop {session.volume} {session.target}` first, or add "
+                "force to suspend the replication until the volume is started again",
+                code="geo-replication",
+            )
+    return plan
+
+
+def forget_volume(view: View, request: VolumeDelete, plan: Plan) -> Plan:
+    name = request.volume
+    resets = [key for key, _ in view.reader.list(f"{records.RESETS}{name}/")]
+    keys = [k for k in (records.MARKS + name, records.SECONDARIES + name) if view.reader.get(k)]
+    sessions = [change for each in records.sessions(view, name) for change in common.removal(each)]
+    return replace(plan, changes=(*plan.changes, *sessions, *map(plans.delete, keys + resets)))
+
+
+def _protected(view: View, volume: model.Volume) -> dict[str, Refused]:
+    """Return the options that must stay enabled, each with the refusal to disable it."""
+    found, name = {}, volume.name
+    sessions, secondary = records.sessions(view, name), records.secondary(view, name)
+    promoted = secondary is not None and secondary.promotion is not None
+    for option in records.JOURNAL_OPTIONS if sessions or promoted else ():
+        found[option] = Refused(
+            f"geo-replication needs {option} on volume {name}, or it would miss changes",
+            hint=f"run `gd2 georep {'delete' if sessions else 'revoke'} {name}` first",
+            code="geo-replication",
+        )
+    if secondary and not (secondary.promotion and secondary.promotion.since):
+        found[records.READ_ONLY] = Refused(
+            f"volume {name} is a geo-replication secondary, so it must stay read-only",
+            hint=f"`gd2 georep failover` makes it the primary, and `gd2 georep revoke {name}` "
+            "ends the replication",
+            code="geo-replication",
+        )
+    return found
+
+
+def protect_options(view: View, request: VolumeSet | VolumeReset, plan: Plan) -> Plan:
+    """Refuse to disable an option that replication needs. A reset of all options skips it."""
+    volume = lookup.volume(view, request.volume)
+    planned, protected = planned_volume(plan, volume.name), _protected(view, volume)
+    lost = [n for n in protected if records.is_on(volume, n) and not records.is_on(planned, n)]
+    if lost and not (isinstance(request, VolumeReset) and request.all):
+        raise protected[lost[0]]
+    if records.CHANGELOG in protected and records.rollover_s(planned) < records.ROLLOVER_MIN_S:
+        raise Refused(
+            f"geo-replication can miss changes if {records.ROLLOVER} is that short",
+            hint=f"use at least {records.ROLLOVER_MIN_S} seconds",
+            code="geo-replication",
+        )
+    if lost:
+        names = (*lost, records.ROLLOVER)
+        kept = {name: volume.options[name] for name in names if name in volume.options}
+        return with_planned_options(plan, volume.name, planned.options | kept)
+    if not records.is_on(planned, records.INDEXING) and records.mark(view, volume.name):
+        return replace(plan, changes=(*plan.changes, plans.delete(records.MARKS + volume.name)))
+    return plan
+
+
+def _assign_stand_ins(view: View, request: Any, plan: Plan) -> Plan:
+    """Let an older brick replicate for each set that gets an empty brick.
+
+    gsyncd makes the first brick of a set active. A new brick has no changelogs, so it would start
+    a full crawl, and deletions and renames that were not yet sent would be lost.
+    """
+    sessions = records.sessions(view, request.volume)
+    if not sessions or all(c.key != model.volume_key(request.volume) for c in plan.changes):
+        return plan
+    old = {b.id: b for b in lookup.volume(view, request.volume).bricks() if not b.reset}
+    volume = planned_volume(plan, request.volume).with_joining()
+    changes = []
+    for session in sessions:
+        waiting = {each.new for each in session.stand_ins}
+        found: list[StandIn] = []
+        for subvol in volume.subvols if volume.set_size > 1 else ():
+            new = [b.id for b in subvol.bricks if b.id in waiting or not _same(old.get(b.id), b)]
+            older = [b.id for b in subvol.bricks if b.id not in new and b.peer_id in view.online]
+            found += [StandIn(new=brick, older=older[0]) for brick in new if older]
+        if tuple(found) != session.stand_ins:
+            changed = replace(session, stand_ins=tuple(found))
+            changes.append(plans.put(view, session.store_key, changed))
+    return replace(plan, changes=(*plan.changes, *changes))
+
+
+def _same(old: model.Brick | None, brick: model.Brick) -> bool:
+    return old is not None and (old.peer_id, old.path) == (brick.peer_id, brick.path)
+
+
+AMEND: dict[str, Amend] = {
+    "volume-stop": refuse_stop,
+    "volume-delete": forget_volume,
+    "volume-set": protect_options,
+    "volume-reset": protect_options,
+    "volume-expand": _assign_stand_ins,
+    "volume-replace-brick": _assign_stand_ins,
+    "volume-reset-brick-commit": _assign_stand_ins,
+}

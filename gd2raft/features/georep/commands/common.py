@@ -1,0 +1,131 @@
+"""Look-ups, checks and changes that several geo-replication commands share."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from gd2raft.commands import lookup
+from gd2raft.core import model, plan
+from gd2raft.core.plan import Change, Conflict, NotFound, Plan, Refused, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.features.georep import records
+from gd2raft.features.georep.records import Session
+
+SESSION_PATH = "/v1/geo-replication/{volume}/{secondary}"
+VOLUME_PATH = "/v1/volumes/{volume}/geo-replication"
+ONLY = "-"
+"""Stands for the secondary of a volume that has exactly one session."""
+
+HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
+NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
+UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+SSH_KEY = re.compile(r"[a-z][a-z0-9@.-]{2,60} [A-Za-z0-9+/=]{40,3000}")
+
+
+def require_level(view: View) -> None:
+    feature_levels.require(
+        view, "geo-replication", "geo-replication requires gd2raft 0.7.0 on every peer"
+    )
+
+
+def check_text(pattern: re.Pattern[str], text: str, what: str) -> None:
+    """Refuse text that is unsafe in a command line or in a configuration file."""
+    if not pattern.fullmatch(text):
+        raise Refused(f"{text[:100]!r} is not a valid {what}", code="bad-name")
+
+
+def check_host(host: records.Host) -> None:
+    check_text(HOST, host.name, "host name")
+    if host.peer_id:
+        check_text(UUID, host.peer_id, "peer id")
+    for key in host.keys:
+        check_text(SSH_KEY, key, "ssh host key")
+
+
+def volume_of(view: View, text: str) -> model.Volume:
+    """Return the volume with this name, or with this id as in GlusterD2's routes."""
+    if UUID.fullmatch(text) and view.volume(text) is None:
+        text = next((each.name for each in view.glance.volumes() if each.id == text), text)
+    return lookup.volume(view, text)
+
+
+def session_of(view: View, volume: str, secondary: str) -> Session:
+    """Return a session by its secondary's id, by [USER@]HOST::VOLUME, by VOLUME or by `ONLY`."""
+    name = volume_of(view, volume).name
+    every = records.sessions(view, name)
+    found = [
+        s
+        for s in every
+        if secondary in (ONLY, s.secondary_id, s.secondary_volume, s.target, f"{s.user}@{s.target}")
+    ]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        raise Refused(
+            f"volume {name} has several geo-replication sessions",
+            hint=f"name one of their secondaries: {', '.join(s.target for s in found)}",
+            code="ambiguous-session",
+        )
+    to = "" if secondary == ONLY else f" to {secondary[:300]}"
+    raise NotFound(
+        f"volume {name} has no geo-replication session{to}",
+        hint=f"`gd2 georep status {name}` shows its sessions and its role",
+        code="session-not-found",
+    )
+
+
+def secondary_of(view: View, volume: str) -> records.Secondary:
+    name = lookup.volume(view, volume).name
+    if (found := records.secondary(view, name)) is None:
+        raise NotFound(
+            f"volume {name} is not a secondary that was set up with `gd2 georep invite`",
+            hint=f"`gd2 georep status {name}` shows its sessions and its role",
+            code="not-a-secondary",
+        )
+    return found
+
+
+def check_not_switching(session: Session) -> None:
+    if session.switch is not None:
+        raise Conflict(
+            f"a failover between volume {session.volume} and {session.target} is in progress",
+            hint=f"wait for it, or run `gd2 georep failover {session.volume} cancel`",
+            code="failover-in-progress",
+        )
+
+
+def stored(view: View, session: Session, *more: Change) -> Plan:
+    """Return the plan that stores a session and makes further changes."""
+    return Plan(
+        locks=(f"volume/{session.volume}",),
+        changes=(plan.put(view, session.store_key, session), *more),
+        result={"volume": session.volume, "secondary": session.secondary_id},
+    )
+
+
+def removal(session: Session) -> tuple[Change, ...]:
+    return plan.delete(session.store_key), plan.delete(records.PROBLEMS + session.id)
+
+
+def with_options(view: View, volume: model.Volume, options: Mapping[str, str]) -> Change:
+    changed = replace(volume, options={**volume.options, **options})
+    return plan.put(view, model.volume_key(volume.name), changed)
+
+
+def journalled(view: View, volume: model.Volume, now: float) -> tuple[Change, ...]:
+    """Return the changes that make a volume record its changes for gsyncd."""
+    off = {name: "on" for name in records.JOURNAL_OPTIONS if not records.is_on(volume, name)}
+    rollover = volume.options.get(records.ROLLOVER, str(records.ROLLOVER_S))
+    if records.rollover_s(volume) < records.ROLLOVER_MIN_S:
+        rollover = str(records.ROLLOVER_S)
+    options = with_options(view, volume, {**off, records.ROLLOVER: rollover})
+    if records.mark(view, volume.name) and records.INDEXING not in off:
+        return (options,)
+    return options, plan.put(view, records.MARKS + volume.name, records.Mark(since=now))
+
+
+def started(session: Session, now: float) -> Session:
+    return replace(session, state="Started", started=now, check="pending", check_error="")

@@ -1,0 +1,76 @@
+"""The health codes of geo-replication. The leader stores the problems that they report."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.features.georep import records, status
+
+STATUS = "gd2 georep status {volume}"
+OBSERVED = (
+    Code(
+        status.FAULTY,
+        Severity.WARNING,
+        "A geo-replication worker cannot send changes to the secondary. The changes are kept on "
+        "the brick and are sent when the worker recovers.",
+        "Fix the cause that `gd2 georep status` shows for the brick. The worker restarts by itself.",
+        STATUS,
+    ),
+    Code(
+        status.LAGGING,
+        Severity.WARNING,
+        "The oldest change that has not reached the secondary is older than the session's "
+        "`lag-limit`. A forced failover would lose the changes since then.",
+        "Start or resume the session if it is not running. Otherwise check the bandwidth between "
+        "the sites, or raise the limit with `gd2 georep config VOLUME lag-limit=SECONDS`.",
+        STATUS,
+    ),
+    Code(
+        status.INCOMPLETE,
+        Severity.WARNING,
+        "The secondary lacks changes that gsyncd treats as sent. Either a test file did not arrive "
+        "intact, or gsyncd gave up on some files or operations.",
+        "Find the cause in the session's gsyncd.log and fix it. Then copy what is missing with "
+        "`gd2 georep start VOLUME resync force`.",
+        STATUS,
+    ),
+)
+FAILOVER = Code(
+    "GEOREP_FAILOVER",
+    Severity.WARNING,
+    "A failover or failback has not finished, so the volume's new changes are not replicated. "
+    "After a forced failover, this lasts until the former primary has rejoined.",
+    "Check what the failover is waiting for. After a forced failover, run `gd2 georep failback "
+    "VOLUME` on the former primary, or `gd2 georep revoke VOLUME` here if that site is gone for good.",
+    STATUS,
+)
+
+
+def _observed(code: str, view: model.View) -> Iterator[Finding]:
+    for session in records.sessions(view):
+        for problem in records.problems(view, session.id):
+            if problem.code == code:
+                name = session.volume
+                yield Finding(code, problem.what, About.VOLUME, name, volume=name, do=problem.do)
+
+
+def _unfinished(view: model.View) -> Iterator[Finding]:
+    found = {
+        session.volume: f"is read-only while it hands over to {session.target}"
+        for session in records.sessions(view)
+        if session.switch
+    }
+    promoted = (each.volume for each in records.secondaries(view) if each.promotion)
+    found |= dict.fromkeys(promoted, "was promoted to primary and has no secondary yet")
+    for name, text in found.items():
+        yield Finding(FAILOVER.name, f"volume {name} {text}", About.VOLUME, name, volume=name)
+
+
+CHECKS = (
+    *(HealthCheck(code, partial(_observed, code.name)) for code in OBSERVED),
+    HealthCheck(FAILOVER, _unfinished),
+)

@@ -1,0 +1,62 @@
+"""Lists what geo-replication adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.georep import (
+    accounts,
+    admission,
+    failover,
+    health,
+    host_keys,
+    monitors,
+    mountbroker,
+    primary_leader,
+    primary_peer,
+    promotion,
+    records,
+    rest,
+    unsent,
+    workers,
+)
+from gd2raft.features.georep.commands import amendments, create, invite, lifecycle
+from gd2raft.features.georep.commands import failover as failover_commands
+
+FEATURE = Feature(
+    name="georep",
+    records=records.KEY_SPACES,
+    commands=(
+        create.CREATE,
+        create.ACCEPT,
+        invite.INVITE,
+        invite.REVOKE,
+        *lifecycle.COMMANDS,
+        *failover_commands.COMMANDS,
+    ),
+    amend=amendments.AMEND,
+    health=health.CHECKS,
+    admission=admission.ADMISSION,
+    routes=rest.ROUTES,
+    replies=rest.REPLIES,
+    gluster_cli=mountbroker.PROCEDURES,
+    queries=(
+        accounts.SYNC,
+        host_keys.OWN_HOST,
+        primary_peer.READY,
+        primary_peer.SETTLE,
+        promotion.JOURNALS,
+        unsent.QUERY,
+        workers.STATUS,
+    ),
+    services=(monitors.SERVICE,),
+    controllers=(
+        accounts.CONTROLLER,
+        failover.CONTROLLER,
+        mountbroker.CLEAN_UP,
+        primary_leader.HEALTH,
+        primary_leader.HEARTBEAT,
+        primary_peer.FILES,
+        primary_peer.WATCH,
+        promotion.CONTROLLER,
+    ),
+)

@@ -1,0 +1,1 @@
+"""Programs that run in the system's Python, as gsyncd does. They use only the standard library."""

@@ -1,0 +1,247 @@
+"""Runs GlusterFS's gsyncd with the adjustments that gd2raft needs, without changing its files.
+
+    gsyncd_shim.py monitor|worker|secondary ARGUMENTS   as gsyncd, with `-c DIRECTORY/gsyncd.conf`
+    gsyncd_shim.py check FILE SIZE WORKER-ARGUMENTS     print the SHA-256 of a file on the secondary
+
+GD2_SYNCDAEMON names the directory with gsyncd's modules. The monitor starts its workers through
+this program too. On the primary, the daemon describes the session in DIRECTORY/launch.json
+(monitors.Launch), and each worker reports in DIRECTORY/worker_BRICK.json (progress.WorkerNotes).
+"""
+
+from __future__ import annotations
+
+import configparser
+import contextlib
+import errno
+import fcntl
+import hashlib
+import json
+import logging
+import os
+import pickle
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+import types
+import uuid
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote_plus
+
+CONNECT_S, CHECK_S, POLL_S = 5.0, 20.0, 0.1
+CLEAN_UP = """
+read -r _
+for mount in "$1"/gsyncd-aux-mount-*; do umount -l "$mount"; rmdir "$mount"; done
+rm -rf "$1"/gsyncd-aux-ssh-* "$1"/copy
+rmdir "$1"
+"""
+PLAIN_DATA = {("_codecs", "encode"), ("os", "stat_result"), ("posix", "stat_result")}
+
+
+def option(name: str) -> str:
+    return sys.argv[sys.argv.index(name) + 1]
+
+
+def session_file(kind: str, brick: str, suffix: str = "") -> Path:
+    return Path(option("-c")).with_name(f"{kind}_{quote_plus(brick)}{suffix}")
+
+
+def read_json(path: Path) -> dict[str, Any]:
+    try:
+        return dict(json.loads(path.read_text()))
+    except (OSError, ValueError):
+        return {}
+
+
+def launch() -> dict[str, Any]:
+    return read_json(Path(option("-c")).with_name("launch.json"))
+
+
+def adjust_everywhere() -> None:
+    sys.dont_write_bytecode = True
+    sys.path.insert(0, os.environ["GD2_SYNCDAEMON"])
+    # Python 3.12 removed readfp, and gsyncd uses the name uuid without importing it.
+    setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
+    vars(import_module("syncdutils"))["uuid"] = uuid
+
+
+def adjust_monitor() -> None:
+    """Keep the monitor in the foreground, and let it start only with the intended configuration."""
+    while (wanted := launch()).get("generation") != os.environ["GD2_GENERATION"]:
+        time.sleep(POLL_S)
+    stop_other_monitor(wanted["pid_file"])
+    for brick in wanted["bricks"]:
+        session_file("worker", brick, ".json").unlink(missing_ok=True)
+    monitor = import_module("monitor")
+    startup = monitor.startup
+    vars(monitor)["startup"] = lambda go_daemon: startup(False)
+    socket.setdefaulttimeout(CONNECT_S)  # It tries each host of the secondary without a timeout.
+
+
+def stop_other_monitor(pid_file: str) -> None:
+    """Stop a monitor that glusterd started. Its progress is on the bricks, so nothing is lost."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(pid_file, "r+") as file:
+        try:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError:
+            group = int(file.read())
+            os.killpg(group, signal.SIGTERM)
+            os.killpg(group, signal.SIGCONT)
+            time.sleep(1)
+            os.killpg(group, signal.SIGKILL)
+            fcntl.lockf(file, fcntl.LOCK_EX)
+
+
+def apply_position(brick: str, wanted: dict[str, Any]) -> None:
+    """Set the brick's progress to the session's position, unless that was done before."""
+    if not (position := wanted["position"]):
+        return
+    try:
+        if os.getxattr(brick, wanted["position_xattr"]).decode() == position["id"]:
+            return
+    except OSError as error:
+        if error.errno != errno.ENODATA:
+            raise
+    for name in ("stime", "entry_stime"):
+        stamp = struct.pack("!II", position.get("time", 0), 0)
+        os.setxattr(brick, f"{wanted['xattr_prefix']}.{name}", stamp)
+    session_file("skipped", brick).unlink(missing_ok=True)
+    session_file("brick", brick, ".status").write_text("")
+    os.setxattr(brick, wanted["position_xattr"], position["id"].encode())
+
+
+class Notes(logging.Handler):
+    """Records what gsyncd reports only in its log."""
+
+    def __init__(self, brick: str) -> None:
+        super().__init__()
+        self.brick = brick
+        self.path = session_file("worker", brick, ".json")
+        self.notes = read_json(self.path)
+        host, attempts = (
+            option("--resource-remote").rpartition("@")[2],
+            self.notes.get("attempts", 0),
+        )
+        self.update(pid=os.getpid(), host=host, registered=0, attempts=attempts + 1)
+
+    def update(self, **values: object) -> None:
+        self.notes.update(values)
+        draft = self.path.with_suffix(".new")
+        draft.write_text(json.dumps(self.notes))
+        draft.replace(self.path)
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.levelno < logging.ERROR:
+            return
+        text = record.getMessage()
+        if "moving on" in text:
+            with session_file("skipped", self.brick).open("a") as file:
+                file.write(f"{int(record.created)}\n")
+        error = record.exc_info[1] if record.exc_info else None
+        self.update(error=(f"{type(error).__name__}: {error}" if error else text)[:500])
+
+
+def adjust_worker() -> None:
+    brick, wanted = option("--local-path"), launch()
+    notes = Notes(brick)
+    gsyncd, primary, changelog = map(import_module, ("gsyncd", "primary", "libgfchangelog"))
+    setup_logging, register = gsyncd.setup_logging, changelog.register
+    should_crawl = primary.GPrimaryCommon.should_crawl
+
+    def setup_with_notes(**arguments: str) -> None:
+        setup_logging(**arguments)
+        logging.getLogger().addHandler(notes)
+
+    def register_with_notes(*arguments: object) -> None:
+        register(*arguments)
+        notes.update(registered=int(time.time()), attempts=0, error="")
+
+    def should_crawl_as_assigned(crawler: object) -> bool:
+        return bool(launch().get("active", {}).get(brick, should_crawl(crawler)))
+
+    vars(gsyncd)["setup_logging"] = setup_with_notes
+    vars(changelog)["register"] = register_with_notes
+    vars(primary)["CHANGELOG_ROLLOVER_TIME"] = wanted["rollover_s"] + 1
+    primary.GPrimaryCommon.should_crawl = should_crawl_as_assigned
+    apply_position(brick, wanted)
+    use_private_directory()
+
+
+def use_private_directory() -> None:
+    """Put gsyncd's mount and ssh socket in a directory that is removed even after a SIGKILL."""
+    tempfile.tempdir = tempfile.mkdtemp(prefix="gd2geo-", dir="/run")  # Socket paths are limited.
+    reader, _open_until_exit = os.pipe()
+    subprocess.Popen(
+        ["sh", "-c", CLEAN_UP, "clean-up", tempfile.tempdir],
+        stdin=reader,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        cwd="/",
+        start_new_session=True,
+    )
+    os.close(reader)
+
+
+class DataUnpickler(pickle.Unpickler):
+    """Accepts only plain data, because an arbitrary pickle can run any code."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        if (module, name) not in PLAIN_DATA:
+            raise pickle.UnpicklingError(f"the primary sent a {module}.{name}, which is not data")
+        return super().find_class(module, name)
+
+
+def adjust_secondary() -> None:
+    vars(import_module("repce"))["pickle"] = types.SimpleNamespace(
+        dumps=pickle.dumps, load=lambda file: DataUnpickler(file).load()
+    )
+
+
+def adjust_check() -> None:
+    """Replace the worker with a reader that uses the same login, mount and rsync."""
+    name, size = sys.argv[2], int(sys.argv[3])
+    sys.argv[1:4] = ["worker"]
+    use_private_directory()
+    vars(import_module("subcmds"))["subcmd_worker"] = lambda args: print(
+        f"sha256={read_back(args, name, size)}", flush=True
+    )
+
+
+def read_back(args: Any, name: str, size: int) -> str:
+    """Wait until the file has its size on the secondary. Return its digest, or what is wrong."""
+    resource, config = import_module("resource"), import_module("gsyncdconfig")
+    resource.Popen.init_errhandler()
+    remote = resource.SSH(args.resource_remote, args.secondary.split("::")[1])
+    remote.connect_remote()
+    deadline = time.monotonic() + CHECK_S
+    while getattr(found := remote.server.lstat(name), "st_size", None) != size:
+        if time.monotonic() > deadline:
+            return f"size {found.st_size}" if hasattr(found, "st_size") else "missing"
+        time.sleep(2 * POLL_S)
+    ssh = [config.get("ssh-command"), config.get("ssh-options"), "-p", str(config.get("ssh-port"))]
+    shell = " ".join([*ssh, *import_module("rconf").rconf.ssh_ctl_args])
+    copy = Path(tempfile.gettempdir(), "copy")
+    command = [config.get("rsync-command"), "--files-from=-", "-e", shell, remote.secondaryurl]
+    subprocess.run([*command, f"{copy}/"], input=name.encode(), check=True)
+    return hashlib.sha256((copy / name).read_bytes()).hexdigest()
+
+
+def main() -> None:
+    adjust_everywhere()
+    adjustments = {
+        "monitor": adjust_monitor,
+        "worker": adjust_worker,
+        "secondary": adjust_secondary,
+        "check": adjust_check,
+    }
+    adjustments[sys.argv[1]]()
+    import_module("gsyncd").main()
+
+
+if __name__ == "__main__":
+    main()

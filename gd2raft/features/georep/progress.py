@@ -1,0 +1,138 @@
+"""Reads how far a brick has been replicated, from the brick itself. Every function here blocks.
+
+A brick closes a changelog every few seconds and names it CHANGELOG.N after that moment. It keeps
+only those that contain changes. After sending one, gsyncd sets the brick's `stime` to N-1.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import struct
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TypeVar
+from urllib.parse import quote_plus
+
+import msgspec
+
+CHANGELOGS = ".glusterfs/changelogs"
+INDEX_ENTRY_BYTES_MAX = 4200
+
+T = TypeVar("T")
+
+
+class WorkerStatus(msgspec.Struct):
+    """The status file that gsyncd keeps for a brick. A count is "N/A" until it is known."""
+
+    worker_status: str = ""
+    crawl_status: str = ""
+    entry: int | str = 0
+    data: int | str = 0
+    meta: int | str = 0
+    failures: int | str = 0
+
+
+class WorkerNotes(msgspec.Struct):
+    """What programs/gsyncd_shim.py records about a worker.
+
+    `registered` is when the worker subscribed to the brick's changelogs. `attempts` counts the
+    starts since that last succeeded.
+    """
+
+    pid: int = 0
+    host: str = ""
+    registered: int = 0
+    attempts: int = 0
+    error: str = ""
+
+
+class Journal(msgspec.Struct, frozen=True):
+    """The times of the first and the latest rollover since changelogs were enabled, or 0."""
+
+    first: int = 0
+    latest: int = 0
+
+
+def read_file(directory: Path, kind: str, brick: str, suffix: str, type_: type[T]) -> T:
+    try:
+        text = (directory / f"{kind}_{quote_plus(brick)}{suffix}").read_bytes()
+        return msgspec.json.decode(text, type=type_)
+    except (OSError, msgspec.MsgspecError):
+        return type_()
+
+
+def skipped_batches(directory: Path, brick: str) -> int:
+    try:
+        return (directory / f"skipped_{quote_plus(brick)}").read_bytes().count(b"\n")
+    except OSError:
+        return 0
+
+
+def is_worker(pid: int, conf: Path) -> bool:
+    try:
+        words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+    except OSError:
+        return False
+    return b"worker" in words and bytes(conf) in words
+
+
+def stime(brick: str, xattr_prefix: str) -> int:
+    """Return the time up to which the brick was sent, or 0 before its first copy is complete."""
+    try:
+        return int(struct.unpack("!II", os.getxattr(brick, f"{xattr_prefix}.stime"))[0])
+    except (OSError, struct.error):
+        return 0
+
+
+def applied_position(brick: str, xattr: str) -> str:
+    try:
+        return os.getxattr(brick, xattr).decode(errors="replace")
+    except OSError:
+        return ""
+
+
+def journal(brick: str) -> Journal:
+    """Read the ends of the brick's newest index, which lists every rollover, even an empty one."""
+    try:
+        with max(Path(brick, CHANGELOGS, "htime").glob("HTIME.*")).open("rb") as index:
+            head = index.read(INDEX_ENTRY_BYTES_MAX).split(b"\0")[0]
+            index.seek(max(0, os.fstat(index.fileno()).st_size - INDEX_ENTRY_BYTES_MAX))
+            tail = index.read().split(b"\0")[-2]
+        return Journal(int(head.rpartition(b".")[2]), int(tail.rpartition(b".")[2]))
+    except (OSError, ValueError, IndexError):
+        return Journal()
+
+
+def _days(brick: str) -> list[Path]:
+    return sorted(Path(brick, CHANGELOGS).glob("[0-9][0-9][0-9][0-9]/*/*"))
+
+
+def _day_of(moment: float) -> tuple[str, ...]:
+    return tuple(time.strftime("%Y %m %d", time.gmtime(moment)).split())
+
+
+def unsent(brick: str, sent_until: int) -> Iterator[tuple[int, Path]]:
+    """Yield the time and path of each changelog that has not been sent, oldest first."""
+    for day in _days(brick):
+        if day.parts[-3:] >= _day_of(sent_until):
+            names = (name.removeprefix("CHANGELOG.") for name in os.listdir(day))
+            times = sorted(int(name) for name in names if name.isdigit())
+            yield from ((n, day / f"CHANGELOG.{n}") for n in times if n - 1 > sent_until)
+
+
+def remove_changelogs(brick: str, before: float) -> None:
+    """Remove the changelogs of all days that ended before this time."""
+    for day in _days(brick):
+        if day.parts[-3:] < _day_of(before):
+            shutil.rmtree(day, ignore_errors=True)
+
+
+def remove_archives(directory: Path, before: float) -> None:
+    """Remove gsyncd's monthly archives of processed changelogs, which nothing reads."""
+    for archive in directory.rglob("archive_*.tar"):
+        with contextlib.suppress(OSError):
+            if archive.stat().st_mtime < before:
+                archive.unlink()

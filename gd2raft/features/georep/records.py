@@ -1,0 +1,282 @@
+"""The stored state of geo-replication, on the primary's pool and on the secondary's pool.
+
+Keys, below features/georep/:
+    sessions/VOLUME/SECONDARY-ID   Session, on the primary
+    problems/SESSION-ID            Problems, which the leader observes for `gd2 health`
+    resets/VOLUME/SECONDARY-ID     Reset, left by `delete reset-sync-time`
+    marks/VOLUME                   Mark
+    secondaries/VOLUME             Secondary, on the secondary
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from gd2raft.core import model
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.model import Record
+
+PREFIX = f"{model.FEATURES}georep/"
+SESSIONS, PROBLEMS, RESETS = f"{PREFIX}sessions/", f"{PREFIX}problems/", f"{PREFIX}resets/"
+MARKS, SECONDARIES = f"{PREFIX}marks/", f"{PREFIX}secondaries/"
+
+INDEXING, CHANGELOG = "geo-replication.indexing", "changelog.changelog"
+JOURNAL_OPTIONS = (INDEXING, "geo-replication.ignore-pid-check", CHANGELOG)
+"""The volume options without which a primary does not record its changes."""
+ROLLOVER, READ_ONLY, SHARD = "changelog.rollover-time", "features.read-only", "features.shard"
+ROLLOVER_S, GLUSTERFS_ROLLOVER_S = 3, 15
+ROLLOVER_MIN_S = 2
+"""With one second, two changelogs can get the same time, which breaks a brick's history search."""
+
+State = Literal["Created", "Started", "Paused", "Stopped"]
+
+
+class Host(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A peer of the secondary. `keys` are its pinned ssh host keys, as "TYPE BASE64"."""
+
+    name: str
+    peer_id: str = ""
+    keys: tuple[str, ...] = ()
+
+
+class Position(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Makes every brick replicate the changes after `time`, or everything if `time` is 0.
+
+    Each brick remembers the `id` of the last position that it applied, and applies it only once.
+    """
+
+    id: str
+    time: int = 0
+
+
+class StandIn(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """An older brick that replicates for its set until a new brick has changelogs of its own."""
+
+    new: str
+    older: str
+
+
+class Access(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """How the other site reaches sshd in this pool.
+
+    If `address` is set, the other site uses only that name, which leads to the peer `peer_id`.
+    """
+
+    port: int = 22
+    address: str = ""
+    peer_id: str = ""
+
+
+class Switch(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A change of roles that the primary drives (see failover.py).
+
+    With `superseded`, the secondary has already been promoted by force, and this volume rejoins it.
+    `waiting` says what delays the next phase.
+    """
+
+    phase: Literal["draining", "handing-over"]
+    began: float
+    superseded: bool = False
+    waiting: str = ""
+
+
+class Session(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The replication of one volume to one secondary volume.
+
+    host: The host in the session's name, [USER@]HOST::VOLUME.
+    hosts: The secondary's peers. If this is empty, gsyncd asks `host` for them when it starts.
+    invited: The session was created from a token, and has its own `key` and pinned host keys.
+        Any other session uses glusterd's key files and directories.
+    config: The settings that differ from the defaults, including ssh-port.
+    origin: The id of the peer that created the session.
+    started: When the session was last started, which also identifies its content check.
+    check: Whether a test file arrived intact at the time `checked`. `check_error` explains a
+        failure.
+    access: How the secondary reached this pool before a failover created this session. Only such
+        a secondary may ask for a failback.
+    """
+
+    id: str
+    volume: str
+    user: str
+    host: str
+    secondary_volume: str
+    secondary_id: str
+    state: State = "Created"
+    hosts: tuple[Host, ...] = ()
+    invited: bool = False
+    key: model.Secret = ""
+    config: dict[str, str] = {}
+    origin: str = ""
+    started: float = 0.0
+    check: Literal["", "pending", "passed", "failed"] = ""
+    checked: float = 0.0
+    check_error: str = ""
+    position: Position | None = None
+    stand_ins: tuple[StandIn, ...] = ()
+    switch: Switch | None = None
+    access: Access | None = None
+
+    @property
+    def secondary(self) -> str:
+        """Return the name of the secondary as the `gluster` command writes it."""
+        user = "" if self.user == "root" else f"{self.user}@"
+        return f"{user}{self.host}::{self.secondary_volume}"
+
+    @property
+    def target(self) -> str:
+        return f"{self.host}::{self.secondary_volume}"
+
+    @property
+    def store_key(self) -> str:
+        return session_key(self.volume, self.secondary_id)
+
+
+class Problem(Record, frozen=True, kw_only=True, omit_defaults=True):
+    code: str
+    what: str
+    do: str = ""
+
+
+class Problems(Record, frozen=True, kw_only=True, omit_defaults=True):
+    found: tuple[Problem, ...] = ()
+
+
+class Reset(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The next session between the two volumes copies everything again."""
+
+
+class Mark(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """When indexing was enabled. gsyncd distrusts all progress marks that are older.
+
+    It is the modification time of marker.tstamp. That time must be the same on all peers, because
+    a later one on a new peer would force a full crawl.
+    """
+
+    since: float
+
+
+class Invitation(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """An unused token. `secret` is the source of its ssh key, and `entry` is the host it names."""
+
+    secret: model.Secret
+    expires: float
+    entry: Host
+
+
+class Primary(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """What a secondary knows about its primary.
+
+    `heard` is when the primary last reported. It then had sent every change that was made before
+    `complete_until`, which is 0 while the first copy is unfinished.
+    """
+
+    volume: str
+    volume_id: str
+    host: str
+    public_key: str
+    heard: float = 0.0
+    complete_until: float = 0.0
+
+
+class Promotion(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A secondary that is becoming a primary, or has become one (see promotion.py).
+
+    The volume's own changes begin after `since`, which is 0 until its bricks keep changelogs.
+    `token` is the former primary's invitation, and `key` is the key of the session that will
+    replicate back to it. `waiting` says what delays the next step.
+    """
+
+    began: float
+    since: int = 0
+    writable: bool = False
+    waiting: str = ""
+    token: model.Secret = ""
+    key: model.Secret = ""
+
+
+class Secondary(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A volume that was offered as a secondary with `gd2 georep invite`.
+
+    user: The unprivileged account that the primary logs in to.
+    former_primary: The volume became a secondary through a failover, so it can fail back.
+    returns: It has asked its primary for a failback.
+    has_unsent: It holds changes from before a forced failover, which it sends after the failback.
+    config: The settings of its former session, which a failback restores.
+    """
+
+    volume: str
+    user: str
+    access: Access = Access()
+    invitation: Invitation | None = None
+    primary: Primary | None = None
+    promotion: Promotion | None = None
+    former_primary: bool = False
+    returns: bool = False
+    has_unsent: bool = False
+    config: dict[str, str] = {}
+
+    @property
+    def receives(self) -> bool:
+        """Return whether the primary may write to the volume."""
+        return self.primary is not None and self.promotion is None
+
+    @property
+    def store_key(self) -> str:
+        return SECONDARIES + self.volume
+
+
+KEY_SPACES = (
+    KeySpace(SESSIONS, Session),
+    KeySpace(PROBLEMS, Problems),
+    KeySpace(RESETS, Reset),
+    KeySpace(MARKS, Mark),
+    KeySpace(SECONDARIES, Secondary),
+)
+
+
+def session_key(volume: str, secondary_id: str) -> str:
+    return f"{SESSIONS}{volume}/{secondary_id}"
+
+
+def sessions(view: model.View, volume: str = "") -> list[Session]:
+    """Return the sessions of one primary volume, or of all volumes."""
+    return model.read_all(view.reader, f"{SESSIONS}{volume}/" if volume else SESSIONS, Session)
+
+
+def session(view: model.View, volume: str, secondary_id: str) -> Session | None:
+    return model.read(view.reader, session_key(volume, secondary_id), Session)
+
+
+def secondary(view: model.View, volume: str) -> Secondary | None:
+    return model.read(view.reader, SECONDARIES + volume, Secondary)
+
+
+def secondaries(view: model.View) -> list[Secondary]:
+    return model.read_all(view.reader, SECONDARIES, Secondary)
+
+
+def mark(view: model.View, volume: str) -> Mark | None:
+    return model.read(view.reader, MARKS + volume, Mark)
+
+
+def problems(view: model.View, session_id: str) -> tuple[Problem, ...]:
+    stored = model.read(view.reader, PROBLEMS + session_id, Problems)
+    return stored.found if stored else ()
+
+
+def granted(view: model.View, user: str) -> list[str]:
+    """Return the volumes that the user may mount through the mountbroker."""
+    return [each.volume for each in secondaries(view) if each.user == user and each.receives]
+
+
+def is_on(volume: model.Volume, option: str) -> bool:
+    return volume.options.get(option, "").lower() in ("on", "yes", "true", "enable", "1")
+
+
+def rollover_s(volume: model.Volume) -> int:
+    """Return the interval at which the volume's bricks close a changelog."""
+    text = volume.options.get(ROLLOVER, "")
+    digits = text.rstrip("abcdefghijklmnopqrstuvwxyz")
+    unit = {"m": 60, "h": 3600, "d": 86400, "w": 604800}.get(text[len(digits) :][:1], 1)
+    return int(digits) * unit if digits.isdigit() else GLUSTERFS_ROLLOVER_S

@@ -1,0 +1,175 @@
+"""Combines the reports of a session's peers into its status, and derives its health problems."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from typing import Literal
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.plan import NotFound
+from gd2raft.features.georep.commands import settings
+from gd2raft.features.georep.records import Problem, Session
+from gd2raft.rest.backend import Answered
+
+QUERY, QUERY_S = "georep-status", 8.0
+FAULTY, LAGGING, INCOMPLETE = "GEOREP_FAULTY", "GEOREP_LAG", "GEOREP_INCOMPLETE"
+
+Ask = Callable[..., Awaitable[Mapping[str, Answered]]]
+"""`FeatureContext.query_peers`, or `Api.ask`."""
+WorkerState = Literal[
+    "Created", "Stopped", "Paused", "Initializing", "Active", "Passive", "Faulty", "Stalled", "Unknown"
+]  # fmt: skip
+
+
+class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The state of one brick in one session. Times are in epoch seconds by the brick's clock.
+
+    synced: gsyncd's progress mark, which stands still while the brick is idle.
+    complete_until: Every change before this time has been sent. It is 0 during the first copy.
+    lag_s: The age of the oldest change that has not been sent, or None if it is unknown.
+    journal_first, journal_latest: The brick's first and latest changelog rollover.
+    entry, data, meta: The operations in progress.
+    failures, skipped: The operations and the batches of files that gsyncd has given up on.
+    """
+
+    status: WorkerState = "Unknown"
+    crawl: str = ""
+    secondary_host: str = ""
+    synced: int = 0
+    complete_until: int = 0
+    lag_s: int | None = None
+    journal_first: int = 0
+    journal_latest: int = 0
+    entry: int = 0
+    data: int = 0
+    meta: int = 0
+    failures: int = 0
+    skipped: int = 0
+    cause: str = ""
+    remedy: str = ""
+
+
+class BrickStatus(msgspec.Struct, frozen=True):
+    brick: model.Brick
+    name: str
+    report: Report
+
+
+class SessionStatus(msgspec.Struct, frozen=True):
+    """`sets` has one list for each replica or disperse set, or for each brick that has no copy."""
+
+    session: Session
+    sets: list[list[BrickStatus]]
+
+    @property
+    def bricks(self) -> list[BrickStatus]:
+        return [each for copies in self.sets for each in copies]
+
+    @property
+    def leading(self) -> list[BrickStatus]:
+        """Return the brick of each set whose progress stands for that set."""
+        return [_leading(copies) for copies in self.sets]
+
+    @property
+    def lag_s(self) -> int | None:
+        lags = [each.report.lag_s for each in self.leading]
+        return None if None in lags else max(lag or 0 for lag in lags)
+
+    @property
+    def complete_until(self) -> int:
+        return min(each.report.complete_until for each in self.leading)
+
+    def problems(self) -> list[Problem]:
+        return [*self._faults(), *self._lag(), *self.gaps()]
+
+    def _about(self, text: str) -> str:
+        return f"geo-replication from {self.session.volume} to {self.session.target} {text}"
+
+    def _faults(self) -> Iterator[Problem]:
+        """Yield one problem for each distinct cause. An offline peer matters if its set is idle."""
+        if self.session.state != "Started":
+            return
+        faulty = [each for each in self.bricks if each.report.status in ("Faulty", "Stalled")]
+        faulty += [each for each in self.leading if each.report.status == "Unknown"]
+        by_cause = {each.report.cause: each for each in reversed(faulty)}
+        for cause, each in sorted(by_cause.items())[:5]:
+            yield Problem(
+                code=FAULTY,
+                what=self._about(f"fails on {each.name}: {cause}"),
+                do=each.report.remedy,
+            )
+
+    def _lag(self) -> Iterator[Problem]:
+        limit = settings.number(self.session, settings.LAG_LIMIT)
+        if self.session.state != "Created" and any(
+            (each.report.lag_s or 0) > limit for each in self.leading
+        ):
+            state = (
+                "" if self.session.state == "Started" else f"is {self.session.state.lower()} and "
+            )
+            doing = "" if self.complete_until else ", because its first copy is not complete"
+            yield Problem(code=LAGGING, what=self._about(f"{state}is over {limit} s behind{doing}"))
+
+    def gaps(self) -> Iterator[Problem]:
+        """Yield the reasons to believe that the secondary lacks changes which count as sent."""
+        if self.session.check == "failed":
+            yield Problem(
+                code=INCOMPLETE, what=self._about(f"is broken: {self.session.check_error}")
+            )
+        if names := [b.name for b in self.bricks if b.report.failures or b.report.skipped]:
+            what = self._about(f"has given up on some changes of {', '.join(names[:3])}")
+            yield Problem(code=INCOMPLETE, what=what)
+
+
+def _leading(copies: list[BrickStatus]) -> BrickStatus:
+    """Choose the active brick, or else the one that is furthest behind."""
+    return max(
+        copies,
+        key=lambda each: (
+            each.report.status in ("Active", "Stalled"),
+            each.report.lag_s is not None,
+            each.report.lag_s or 0,
+        ),
+    )
+
+
+def combine(
+    view: model.View, volume: model.Volume, session: Session, answers: Mapping[str, Answered]
+) -> SessionStatus:
+    def of(brick: model.Brick) -> BrickStatus:
+        answer, host = answers[brick.peer_id], view.brick_host(brick)
+        unknown = Report(
+            cause=f"peer {host} does not report its status",
+            remedy="check that the peer and its daemon are running",
+        )
+        known = None if answer.error else answer.value.get(brick.id)
+        report = unknown if known is None else msgspec.convert(known, Report)
+        return BrickStatus(brick, f"{host}:{brick.path}", report)
+
+    bricks, size = list(map(of, volume.bricks())), volume.set_size
+    sets = [bricks[start : start + size] for start in range(0, len(bricks), size)]
+    return SessionStatus(session, [_with_lag_of_set(copies) for copies in sets])
+
+
+def _with_lag_of_set(copies: list[BrickStatus]) -> list[BrickStatus]:
+    """Give passive bricks the lag of the active one, which sends the same changes."""
+    lead = _leading(copies).report
+    shared = {"lag_s": lead.lag_s, "complete_until": lead.complete_until}
+    return [
+        replace(each, report=replace(each.report, **shared))
+        if each.report.status == "Passive"
+        else each
+        for each in copies
+    ]
+
+
+async def gather(ask: Ask, view: model.View, session: Session) -> SessionStatus:
+    """Query the peers of the session's volume. A peer that does not answer is Unknown."""
+    if (volume := view.volume(session.volume)) is None:
+        raise NotFound(f"volume {session.volume} has just been deleted")
+    arguments = {"secondary_id": session.secondary_id}
+    answers = await ask(volume, QUERY, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S)
+    return combine(view, volume, session, answers)

@@ -1,0 +1,103 @@
+"""Finds and runs the programs that geo-replication depends on."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shutil
+import signal
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from gd2raft.durable_files import write_durably
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process import installed
+
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+PYTHON = "/usr/bin/python3"
+"""The interpreter for which GlusterFS's packages install gsyncd."""
+PROGRAMS = Path(__file__).with_name("programs")
+SHIM, GATE = PROGRAMS / "gsyncd_shim.py", PROGRAMS / "gate.py"
+PACKAGES = {
+    "rsync": "rsync",
+    "ssh": "openssh-client",
+    "ssh-keyscan": "openssh-client",
+    "sshd": "openssh-server",
+    "gluster": "glusterfs-cli",
+    "useradd": "passwd",
+    PYTHON: "python3",
+}
+FOR_PRIMARY = ("rsync", "ssh", PYTHON)
+FOR_SECONDARY = ("rsync", "sshd", "ssh-keyscan", "gluster", "useradd", PYTHON)
+
+
+class Ran(NamedTuple):
+    """The outcome of a program. `code` is None if it was killed for taking too long."""
+
+    code: int | None
+    output: str
+    errors: str
+
+    @property
+    def last_error(self) -> str:
+        return self.errors.strip().rpartition("\n")[2].strip()[:300]
+
+
+def syncdaemon() -> Path:
+    """Return the directory of gsyncd's modules."""
+    return installed.libexec() / "python" / "syncdaemon"
+
+
+def check_installed(context: FeatureContext, programs: Sequence[str]) -> None:
+    """Raise QueryFailed unless this peer can run gsyncd and these programs."""
+    peer = context.view().host(context.peer_id)
+    if not context.has_glusterd_socket:
+        raise QueryFailed(
+            f"the daemon on peer {peer} does not listen on glusterd's socket, so gsyncd cannot use it",
+            "remove glusterdsocket from its configuration, stop glusterd, and restart the daemon",
+        )
+    for program in programs:
+        if shutil.which(program, path=PATH) is None:
+            raise QueryFailed(
+                f"{program} is not installed on peer {peer}",
+                f"run `apt install {PACKAGES[program]}` there",
+            )
+    if not (syncdaemon() / "gsyncd.py").exists():
+        raise QueryFailed(
+            f"GlusterFS's gsyncd is not installed on peer {peer}",
+            "install glusterfs-server (Debian) or glusterfs-geo-replication (RPM) there",
+        )
+
+
+async def run(*command: str | Path, feed: bytes = b"", timeout_s: float = 30.0) -> Ran:
+    """Run a program, and kill it with its children if it takes too long or the call is cancelled."""
+    pipe = asyncio.subprocess.PIPE
+    try:
+        process = await asyncio.create_subprocess_exec(
+            *command, stdin=pipe, stdout=pipe, stderr=pipe, env={"PATH": PATH}, process_group=0
+        )
+    except OSError as error:
+        return Ran(127, "", f"cannot run {command[0]}: {error.strerror}")
+    try:
+        output, errors = await asyncio.wait_for(process.communicate(feed), timeout_s)
+    except TimeoutError:
+        return Ran(None, "", f"timed out after {timeout_s:g} s")
+    finally:
+        if process.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            await process.wait()
+    return Ran(process.returncode, output.decode(errors="replace"), errors.decode(errors="replace"))
+
+
+def keep_file(path: Path, text: str, mode: int = 0o600) -> bool:
+    """Give a file this content, and return whether it had to be written. This blocks."""
+    with contextlib.suppress(FileNotFoundError):
+        if path.read_bytes() == text.encode():
+            return False
+    write_durably(path, text.encode(), mode)
+    path.chmod(mode)
+    return True

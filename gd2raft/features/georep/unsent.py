@@ -1,0 +1,126 @@
+"""Lists the changes that a primary has not sent, by reading the changelogs of its bricks."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+from collections.abc import Iterator
+from itertools import islice
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import progress, status
+from gd2raft.features.georep.commands.common import UUID
+from gd2raft.features.georep.content_check import NAME_PREFIX
+from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.records import Session
+from gd2raft.features.georep.workers import Which, monitor_of, observe
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+
+LISTED_MAX, QUERY_S = 1000, 20.0
+ROOT = "00000000-0000-0000-0000-000000000001"
+RECORD = re.compile(rf"([DME])({UUID.pattern})")
+ENTRY = re.compile(rf"(?P<parent>{UUID.pattern})/(?P<name>.+)", re.DOTALL)
+UNLINK, RMDIR, RENAME = "5", "6", "8"
+"""GlusterFS's numbers of the operations that remove a name."""
+
+Kind = Literal["created", "changed", "renamed", "deleted"]
+
+
+class UnsentChange(msgspec.Struct, frozen=True, order=True):
+    path: str
+    change: Kind
+
+
+class Unsent(msgspec.Struct, frozen=True, kw_only=True):
+    """The changes that have not reached the secondary. `incomplete` says why there may be more."""
+
+    changes: list[UnsentChange] = []
+    incomplete: list[str] = []
+
+
+def parse(changelog: bytes) -> Iterator[tuple[Kind, str, str]]:
+    r"""Yield each change as its kind, a gfid, and a name if that gfid is the parent directory."""
+    fields = changelog.partition(b"\n")[2].decode(errors="replace").split("\0")
+    operation = ""
+    for field, following in zip(fields, [*fields[1:], ""], strict=True):
+        if record := RECORD.fullmatch(field):
+            operation = following
+            if record[1] != "E" and record[2] != ROOT:
+                yield "changed", record[2], ""
+        elif entry := ENTRY.fullmatch(field):
+            kinds: dict[str, Kind] = {UNLINK: "deleted", RMDIR: "deleted", RENAME: "renamed"}
+            yield kinds.get(operation, "created"), entry["parent"], entry["name"]
+
+
+def path_of(brick: str, gfid: str) -> str:
+    """Return the path of a file or directory in the volume, or "" if it no longer exists."""
+    handle, top = f"{brick}/{handle_of(gfid)}", os.path.realpath(brick)
+    with contextlib.suppress(OSError):
+        for name in os.listxattr(handle, follow_symlinks=False):
+            if name.startswith("trusted.gfid2path."):
+                value = os.getxattr(handle, name, follow_symlinks=False)
+                parent, _, leaf = value.decode(errors="replace").partition("/")
+                return f"{path_of(brick, parent).rstrip('/')}/{leaf}"
+        if os.path.isdir(handle):
+            found = os.fsencode(os.path.realpath(handle).removeprefix(top))
+            return found.decode(errors="replace") or "/"
+    return ""
+
+
+def _changes(brick: str, since: int) -> Iterator[UnsentChange]:
+    seen = set()
+    for _, changelog in progress.unsent(brick, since):
+        for change in parse(changelog.read_bytes()):
+            if change not in seen:
+                seen.add(change)
+                kind, gfid, name = change
+                path = path_of(brick, gfid)
+                path = f"{(path or '(deleted directory)').rstrip('/')}/{name}" if name else path
+                if path and not path.startswith(f"/{NAME_PREFIX}"):
+                    yield UnsentChange(path, kind)
+
+
+def _of_peer(monitor: Monitor) -> Unsent:
+    found = Unsent()
+    for brick in monitor.bricks:
+        seen = observe(monitor, monitor.launch(), brick.path)
+        if not seen.synced:
+            found.incomplete.append(f"the first copy of {brick.path} was not finished")
+        elif seen.oldest:
+            found.changes.extend(islice(_changes(brick.path, seen.oldest - 2), LISTED_MAX + 1))
+    return found
+
+
+async def _answer(context: FeatureContext, volume: model.Volume, which: Which) -> Unsent:
+    try:
+        return await asyncio.to_thread(_of_peer, monitor_of(context, volume, which))
+    except OSError as error:
+        raise QueryFailed(f"cannot read {error.filename}: {error.strerror}") from error
+
+
+async def gather(
+    ask: status.Ask, view: model.View, volume: model.Volume, session: Session
+) -> Unsent:
+    arguments = {"secondary_id": session.secondary_id}
+    answers = await ask(volume, QUERY.name, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S)
+    found = [answer.read(Unsent) for answer in answers.values() if not answer.error]
+    changes = {change for each in found for change in each.changes}
+    named = {each.path for each in changes if each.change != "changed"}
+    listed = sorted(c for c in changes if c.change != "changed" or c.path not in named)
+    incomplete = [
+        f"peer {view.host(peer)} did not answer" for peer, a in answers.items() if a.error
+    ]
+    incomplete += [reason for each in found for reason in each.incomplete]
+    if len(changes) > LISTED_MAX:
+        incomplete.append(f"at most {LISTED_MAX} changes are listed")
+    return Unsent(changes=listed[:LISTED_MAX], incomplete=incomplete)
+
+
+QUERY = Query("georep-unsent", _answer, arguments=Which)

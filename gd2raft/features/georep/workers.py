@@ -1,0 +1,270 @@
+"""Watches the workers on this peer: reports their true state, and restarts those that stall."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import signal
+import time
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+import structlog
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import diagnosis, monitors, progress, records, status
+from gd2raft.features.georep.commands import settings
+from gd2raft.features.georep.diagnosis import Fault
+from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.progress import WorkerNotes, WorkerStatus
+from gd2raft.features.georep.status import Report
+from gd2raft.gluster.diagnostics.client_mount import through_mount
+from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+
+GSYNCD_PID = -1
+"""The client pid of gsyncd's mounts, which may write to a read-only volume."""
+NUDGE_XATTR = "trusted.gd2.georep-nudge"
+STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
+LIVE_CRAWL, FULL_CRAWL = "Changelog Crawl", "Hybrid Crawl"
+
+log = structlog.get_logger("georep")
+
+
+class Observation(msgspec.Struct, frozen=True, kw_only=True):
+    """What is on disk about one worker. `oldest` is the first unsent changelog, or 0."""
+
+    worker: WorkerStatus
+    notes: WorkerNotes
+    alive: bool
+    synced: int
+    oldest: int
+    journal: progress.Journal
+    skipped: int
+
+
+@dataclass
+class Patience:
+    """How long a worker has left changelogs unsent without being busy."""
+
+    synced: int
+    since: float
+    restarts: int = 0
+    nudged: bool = False
+
+
+def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observation:
+    """Read a worker's files and its brick. This blocks."""
+    worker = progress.read_file(monitor.directory, "brick", brick, ".status", WorkerStatus)
+    notes = progress.read_file(monitor.directory, "worker", brick, ".json", WorkerNotes)
+    journal = progress.journal(brick)  # This comes first, so that no later changelog is missed.
+    synced, position = progress.stime(brick, monitor.xattr_prefix), launch.position
+    if position and progress.applied_position(brick, launch.position_xattr) != position.id:
+        synced = position.time
+    # A passive brick copies the mark of the active one, which rolls over at other moments.
+    slack_s = launch.rollover_s if worker.worker_status == "Passive" else 0
+    return Observation(
+        worker=worker,
+        notes=notes,
+        alive=progress.is_worker(notes.pid, monitor.conf),
+        synced=synced,
+        oldest=next((n for n, _ in progress.unsent(brick, synced + slack_s)), 0) if synced else 0,
+        journal=journal,
+        skipped=progress.skipped_batches(monitor.directory, brick),
+    )
+
+
+def measured(seen: Observation, session: records.Session, rollover_s: int, now: float) -> Report:
+    """Return the progress of a brick, without the state of its worker."""
+    if not seen.synced:
+        lag_s, until = (int(now - session.started) if session.started else None), 0
+    elif seen.oldest:
+        lag_s, until = (
+            max(1, int(now - seen.oldest)),
+            max(seen.synced, seen.oldest - rollover_s - 1),
+        )
+    else:
+        lag_s, until = 0, max(seen.synced, seen.journal.latest)
+    counts = {name: getattr(seen.worker, name) for name in ("entry", "data", "meta", "failures")}
+    known: dict[str, Any] = {name: n for name, n in counts.items() if isinstance(n, int)}
+    return Report(
+        synced=seen.synced,
+        complete_until=until,
+        lag_s=lag_s,
+        journal_first=seen.journal.first,
+        journal_latest=seen.journal.latest,
+        skipped=seen.skipped,
+        **known,
+    )
+
+
+def worker_state(seen: Observation) -> status.WorkerState:
+    """Return the state of a worker whose monitor runs. A worker that keeps restarting is faulty."""
+    reported, notes = seen.worker.worker_status, seen.notes
+    if seen.alive and notes.registered and reported in ("Active", "Passive"):
+        return "Active" if reported == "Active" else "Passive"
+    failed = notes.attempts > 1 or (notes.pid and not seen.alive)
+    return "Faulty" if failed else "Initializing"
+
+
+class Workers:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._patience: dict[tuple[str, str], Patience] = {}
+        self._diagnoses: dict[str, tuple[float, Fault | None]] = {}
+        self.latest: dict[str, dict[str, Report]] = {}
+        """The reports of the last round, by session id and brick path."""
+
+    async def watch(self, monitor: Monitor) -> None:
+        """Check each worker once, and act on what is wrong."""
+        reports = {}
+        for brick in monitor.bricks:
+            seen = await self._observe(monitor, brick)
+            report = reports[brick.path] = self._report(monitor, brick, seen)
+            if seen is not None and report.status in ("Active", "Stalled"):
+                await self._check_stall(monitor, brick, seen, report)
+        self.latest[monitor.session.id] = reports
+        if any(report.status == "Faulty" for report in reports.values()):
+            await self._diagnose(monitor)
+        else:
+            self._diagnoses.pop(monitor.session.id, None)
+
+    async def reports(self, monitor: Monitor) -> dict[str, Report]:
+        """Return a fresh report for each brick, by brick id."""
+        return {
+            b.id: self._report(monitor, b, await self._observe(monitor, b)) for b in monitor.bricks
+        }
+
+    async def _observe(self, monitor: Monitor, brick: model.Brick) -> Observation | None:
+        try:
+            reading = asyncio.to_thread(observe, monitor, monitor.launch(), brick.path)
+            return await asyncio.wait_for(reading, READ_S)
+        except OSError:
+            return None
+
+    def _report(self, monitor: Monitor, brick: model.Brick, seen: Observation | None) -> Report:
+        if seen is None:
+            return Report(cause=f"{brick.path} cannot be read", remedy="check the brick's disk")
+        session = monitor.session
+        report = measured(seen, session, records.rollover_s(monitor.volume), time.time())
+        idle = replace(report, entry=0, data=0, meta=0)
+        if session.state != "Started":
+            return replace(idle, status=session.state)
+        fault = self._local_fault(monitor, brick)
+        if fault and not self._context.processes.status(brick.path).online:
+            idle = replace(idle, lag_s=None, complete_until=0)  # Its changelogs lack later changes.
+        if fault or (state := worker_state(seen)) == "Faulty":
+            cause, remedy = fault or self._worker_fault(monitor, seen)
+            return replace(idle, status="Faulty", cause=cause, remedy=remedy)
+        if state == "Initializing":
+            return replace(idle, status=state)
+        report = replace(report, status=state, secondary_host=seen.notes.host)
+        patience = self._patience.get((session.id, brick.id))
+        if state == "Active" and patience and patience.restarts and patience.synced == seen.synced:
+            cause = "the worker does not send the changes that are waiting"
+            remedy = f"the daemon restarts it. If that does not help, see {monitor.logs}/gsyncd.log"
+            report = replace(report, status="Stalled", cause=cause, remedy=remedy)
+        crawl = seen.worker.crawl_status
+        return replace(report, crawl=crawl if state == "Active" and crawl != "N/A" else "")
+
+    def _local_fault(self, monitor: Monitor, brick: model.Brick) -> Fault | None:
+        processes, name = self._context.processes, monitor.volume.name
+        if not monitor.should_run:
+            return Fault(f"volume {name} is stopped", f"run `gd2 volume start {name}`")
+        if not processes.status(brick.path).online:
+            return Fault("the brick is offline", f"`gd2 volume status {name}` shows why")
+        if fault := diagnosis.local_fault(monitor):
+            return fault
+        if (process := processes.status(monitor.key)).state == "waiting" or process.stopped:
+            return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
+                f"gsyncd's monitor has exited ({process.last_error})",
+                f"the daemon restarts it. If it fails again, see {monitor.logs}/gsyncd.log",
+            )
+        return None
+
+    def _worker_fault(self, monitor: Monitor, seen: Observation) -> Fault:
+        return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
+            f"the worker has exited ({seen.notes.error or 'without an error message'})",
+            f"it restarts after 10 s. If it fails again, see {monitor.logs}/gsyncd.log, and check "
+            "the bricks and the free space of the secondary",
+        )
+
+    async def _diagnose(self, monitor: Monitor) -> None:
+        """Find the cause, and keep the workers away from hosts that do not work if others do."""
+        session_id = monitor.session.id
+        if time.monotonic() < self._diagnoses.get(session_id, (0.0, None))[0]:
+            return
+        if not monitor.should_run or diagnosis.local_fault(monitor):
+            return
+        found = await diagnosis.diagnose(monitor)
+        self._diagnoses[session_id] = (time.monotonic() + DIAGNOSIS_S, found.fault)
+        avoided = self._context.instance(monitors.Avoided)
+        if found.fault is None and found.broken != avoided.get(session_id, frozenset()):
+            avoided[session_id] = found.broken
+            await self._context.update_processes()
+
+    async def _check_stall(
+        self, monitor: Monitor, brick: model.Brick, seen: Observation, report: Report
+    ) -> None:
+        key, now = (monitor.session.id, brick.id), time.monotonic()
+        patience = self._patience.get(key)
+        if patience is None or patience.synced != seen.synced or not seen.oldest:
+            patience = self._patience[key] = Patience(seen.synced, now)
+        if (
+            not seen.oldest
+            or report.entry
+            or report.data
+            or report.meta
+            or report.crawl == FULL_CRAWL
+        ):
+            patience.since = now
+        elif (
+            report.crawl == LIVE_CRAWL
+            and seen.oldest <= seen.notes.registered
+            and not patience.nudged
+        ):
+            # A full crawl has sent these changes, but only a later change moves the mark past them.
+            patience.nudged, patience.since = await nudge(self._context, monitor.volume), now
+        elif now - patience.since > _patience_s(monitor) * 2**patience.restarts:
+            log.warning("restarting a stalled geo-replication worker", brick=brick.path)
+            patience.restarts, patience.since = patience.restarts + 1, now
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(seen.notes.pid, signal.SIGKILL)
+
+
+def _patience_s(monitor: Monitor) -> float:
+    interval_s = settings.number(monitor.session, "change-interval")
+    return STALL_S + 2 * (records.rollover_s(monitor.volume) + interval_s)
+
+
+async def nudge(context: FeatureContext, volume: model.Volume) -> bool:
+    """Make a harmless change on every brick, which moves their progress marks once it is sent."""
+    try:
+        stamp = str(time.time()).encode()
+        await through_mount(
+            context, volume, GSYNCD_PID, lambda root: os.setxattr(root, NUDGE_XATTR, stamp)
+        )
+    except QueryFailed:
+        return False
+    return True
+
+
+class Which(msgspec.Struct, frozen=True):
+    secondary_id: str
+
+
+def monitor_of(context: FeatureContext, volume: model.Volume, which: Which) -> Monitor:
+    if (session := records.session(context.view(), volume.name, which.secondary_id)) is None:
+        raise QueryFailed("this peer does not know the session yet")
+    return Monitor(context, volume, session)
+
+
+async def answer_status(context: FeatureContext, volume: model.Volume, which: Which) -> Answer:
+    reports = await context.instance(Workers).reports(monitor_of(context, volume, which))
+    return {brick: msgspec.to_builtins(report) for brick, report in reports.items()}
+
+
+STATUS = Query(status.QUERY, answer_status, arguments=Which)
