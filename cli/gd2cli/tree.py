@@ -245,6 +245,30 @@ TREE = {
         },
         {"s": "status"},  # The abbreviation was unambiguous in 0.2.0.
     ),
+    "georep": Branch(
+        "Replicate volumes to a second site.",
+        {
+            "invite": Leaf(
+                "georep_commands:invite", "Make a volume a secondary, and print a token."
+            ),
+            "create": Leaf(
+                "georep_commands:create", "Replicate a volume, using the secondary's token."
+            ),
+            "status": Leaf("georep_commands:status", "Show the state and lag of sessions."),
+            "start": Leaf("georep_commands:start", "Start a session."),
+            "stop": Leaf("georep_commands:stop", "Stop a session."),
+            "pause": Leaf("georep_commands:pause", "Suspend a session."),
+            "resume": Leaf("georep_commands:resume", "Continue a paused session."),
+            "config": Leaf("georep_commands:config", "List or change the settings of a session."),
+            "unsent": Leaf("georep_commands:unsent", "List the changes that have not been sent."),
+            "delete": Leaf("georep_commands:delete", "Delete a stopped session."),
+            "revoke": Leaf("georep_commands:revoke", "Withdraw a primary's access to a secondary."),
+            "failover": Leaf("georep_commands:failover", "Make the secondary the primary."),
+            "failback": Leaf(
+                "georep_commands:failback", "Make a former primary the primary again."
+            ),
+        },
+    ),
     "takeover": Branch(
         "Switch from glusterd to gd2raft, or back.",
         {

@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+import georep_examples
 import msgspec
 
 from gd2raft.commands.hooked import hooked
@@ -190,6 +191,10 @@ SIZED = ("volume-create", {"name": "v1", "size": 2 << 30})
 BITROT = ("bitrot-enable", {"volume": "v1"})
 
 EXAMPLES: dict[str, tuple[Example, ...]] = {
+    **{
+        name: (Example(request, (all_features, CREATED, STARTED, *given)),)
+        for name, (request, given) in georep_examples.REQUESTS.items()
+    },
     "bitrot-disable": (Example({"volume": "v1"}, (CREATED, STARTED, BITROT)),),
     "bitrot-edit": (
         Example({"volume": "v1", "signing-time": 10, "scrub": "pause"}, (CREATED, STARTED, BITROT)),
