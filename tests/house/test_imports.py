@@ -29,7 +29,7 @@ ONLY_IN = {
     "jinja2": ("volgen/gd2volgen", "gd2raft/rpc/codegen"),
     "click": ("cli/gd2cli",),
     "rich": (),  # only bench/ uses it
-    "pickle": (),
+    "pickle": ("gd2raft/features/georep/programs",),  # It restricts what gsyncd may unpickle.
     "marshal": (),
     "shelve": (),
 }

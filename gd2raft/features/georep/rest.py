@@ -78,7 +78,6 @@ async def get_config(call: Call) -> Reply:
     list[GeorepOption],
     parameters=(),
     errors=COMMAND_ERRORS,
-    request=dict[str, str],
 )
 async def set_config(call: Call) -> Reply:
     """Change settings of a session. As in GlusterD2, the body maps names to values."""
@@ -91,7 +90,6 @@ async def set_config(call: Call) -> Reply:
     list[GeorepOption],
     parameters=(),
     errors=COMMAND_ERRORS,
-    request=list[str],
 )
 async def reset_config(call: Call) -> Reply:
     """Restore settings of a session to their defaults. As in GlusterD2, the body lists their names."""
