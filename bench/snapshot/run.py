@@ -102,7 +102,7 @@ def _volume(pool: Gd2raft, backend: str, name: str, files: int) -> Volume:
         device = {"device": str(disk), "provisioner": "loop", "tags": {"for": name}}
         peer.call("POST", f"/v1/devices/{peer.id}", device)
         request, listing = {"size": 1 << 30, "device-tags": {"for": name}}, f"ls {disk}"
-    created = peer.call("POST", "/v1/volumes", {"name": name, **request})
+    created = peer.call("POST", "/v1/volumes", {"name": name, "force": True, **request})
     brick = Path(created["subvols"][0]["bricks"][0]["path"])
     populate(host.path(str(brick)), files)
     settle(host, brick.parent)

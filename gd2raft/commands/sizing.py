@@ -280,7 +280,7 @@ def unwanted(device: devices.Device, sizing: model.Sizing) -> str:
     if sizing.provisioner and device.provisioner != sizing.provisioner:
         return f"its provisioner is {device.provisioner}"
     if sizing.snapshot_factor > 1 and device.provisioner == "loop":
-        return "loop devices do not support volume snapshots, so no space can be reserved for them"
+        return "space for snapshots cannot be reserved on loop devices"
     for name, value in sizing.device_tags.items():
         if device.tags.get(name) != value:
             return f"its tag {name} is not {value}"

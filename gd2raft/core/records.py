@@ -306,6 +306,8 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     `fsid` identifies the file system (from statvfs) and is used for shared-brick-count. `inode` is
     the inode of the directory. Both are 0 while unknown. `leaving` means that the brick has been
     removed from its volume, but its process keeps running until the clients have disconnected.
+
+    `btrfs` is the UUID of the file system if it is btrfs, where each subvolume has its own `fsid`.
     """
 
     volume: str
@@ -313,6 +315,12 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     fsid: int = 0
     inode: int = 0
     leaving: bool = False
+    btrfs: str = ""
+
+    @property
+    def file_system(self) -> int | str:
+        """Return a value that is equal for bricks that share their free space, or 0 if unknown."""
+        return self.btrfs or self.fsid
 
 
 class GlobalOptions(Record, frozen=True, kw_only=True, omit_defaults=True):

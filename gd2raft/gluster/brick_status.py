@@ -77,7 +77,7 @@ def _shares(
 ) -> dict[str, SizeInfo]:
     """Return each brick's share of a file system that the volume's bricks may share, by id."""
     disks = {
-        claim.brick: (peer_id, claim.fsid)
+        claim.brick: (peer_id, claim.file_system)
         for peer_id in volume.peer_ids()
         for claim in view.brick_claims(peer_id).values()
         if claim.volume == volume.name and claim.fsid and not claim.leaving

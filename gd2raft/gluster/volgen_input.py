@@ -110,9 +110,9 @@ class Describer:
             return 0
         if self._sharing is None:
             claims = self._view.brick_claims(self._peer_id)
-            counts = Counter((c.volume, c.fsid) for c in claims.values() if not c.leaving)
+            counts = Counter((c.volume, c.file_system) for c in claims.values() if not c.leaving)
             self._sharing = {
-                path: counts[c.volume, c.fsid] if c.fsid else 1 for path, c in claims.items()
+                path: counts[c.volume, c.file_system] if c.fsid else 1 for path, c in claims.items()
             }
         return self._sharing.get(brick.path, 1)
 

@@ -16,6 +16,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.gluster import pending_marks
+from gd2raft.devices.copies import btrfs
 from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext
@@ -175,7 +176,8 @@ def _mark(path: str, volume_id: bytes, gid: int) -> Facts:
     os.setxattr(path, VOLUME_ID, volume_id)
     # The index xlator needs this directory, and starts before the posix xlator would create it.
     os.makedirs(os.path.join(path, INDICES), mode=0o700, exist_ok=True)
-    return {"fsid": os.statvfs(path).f_fsid, "inode": os.stat(path).st_ino}
+    facts = {"fsid": os.statvfs(path).f_fsid, "inode": os.stat(path).st_ino}
+    return {**facts, "btrfs": disk} if (disk := btrfs.uuid_of(path)) else facts
 
 
 def _restore(context: StepContext, arguments: PrepareBrick) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
 import pytest
@@ -69,6 +70,10 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
     Subvolumes([peer]).create("good")
     peer.must("POST", "/v1/volumes/good/start")
     disk = peer.folder / "disk"
+
+    whole = os.statvfs(peer.machine.seen(disk))
+    size = peer.get("/v1/volumes/good/status")["size"]["capacity"]
+    assert size == whole.f_blocks * whole.f_frsize, "two subvolumes of one disk count once"
 
     def refusal(volume: str) -> str:
         return peer.call("POST", "/v1/snapshots", {"volname": volume, "snapname": "s"}).message

@@ -247,7 +247,7 @@ def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
         ("--name=a/b",): "valid format",
         ("--gluster-volume-options=no.option yes",): "does not exist",
         (f"--clusters={UNKNOWN}",): "not found",
-        ("--snapshot-factor=1.5",): "loop devices do not support volume snapshots",
+        ("--snapshot-factor=1.5",): "cannot be reserved on loop devices",
     }
     for words, why in refusals.items():
         assert why in cli.refused("volume", "create", "--size=1", *words), words

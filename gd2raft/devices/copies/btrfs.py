@@ -44,7 +44,7 @@ class Btrfs:
 
     async def locate(self, mount: Mount, inside: str) -> Location:
         """Find the subvolume that holds `inside`, which is a path from the top level."""
-        disk = await asyncio.to_thread(_uuid_of, mount.point)
+        disk = await asyncio.to_thread(uuid_of, mount.point)
         whole = Location(backend="btrfs", disk=disk, name="", fstype="btrfs")
         name = await _at_top(whole, lambda top: _subvolume_of(top, inside))
         if not inside or (mount.point == "/" and name == mount.root.strip("/")):
@@ -189,9 +189,13 @@ def _commit(top: Path) -> None:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _uuid_of(directory: str) -> str:
+def uuid_of(directory: str) -> str:
+    """Return the UUID of the directory's file system, or "" if it is not btrfs. This blocks."""
     with _opened(directory) as descriptor:
-        fcntl.ioctl(descriptor, FS_INFO, found := bytearray(1024))
+        try:
+            fcntl.ioctl(descriptor, FS_INFO, found := bytearray(1024))
+        except OSError:
+            return ""
     return str(uuid.UUID(bytes=bytes(found[16:32])))
 
 
