@@ -90,6 +90,7 @@ def on_this_machine(backend: str, rounds: int, files: int) -> dict[str, list[Sam
 def _volume(pool: Gd2raft, backend: str, name: str, files: int) -> Volume:
     """Create a volume on a disk of its own."""
     (peer,) = pool.peers
+    pool.reconnect()
     host, disk = peer.host, peer.host.folder / name
     mkfs = "mkfs.btrfs" if backend == "btrfs" else "mkfs.xfs"
     shell(host, f"truncate -s 4G {disk}.img; {mkfs} -q {disk}.img; mkdir {disk}")
@@ -106,8 +107,7 @@ def _volume(pool: Gd2raft, backend: str, name: str, files: int) -> Volume:
     brick = Path(created["subvols"][0]["bricks"][0]["path"])
     populate(host.path(str(brick)), files)
     settle(host, brick.parent)
-    pool.start(name)
-    return Volume(host, pool.connection, name, lambda: len(shell(host, listing).splitlines()))
+    return Volume(host, name, lambda: len(shell(host, listing).splitlines()))
 
 
 def on_lvm(rounds: int, files: int) -> dict[str, list[Sample]]:

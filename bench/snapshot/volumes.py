@@ -10,9 +10,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.rig.glusterd_rpc import Glusterd
+from bench.rig.glusterd_rpc import START, Glusterd
 from bench.rig.namespaces import Host
 from bench.rig.sides import NotDone, wait_for
+from bench.rig.theirs import SOCKET
 
 SNAPSHOT = 39
 """The procedure of the `gluster snapshot` commands."""
@@ -52,10 +53,13 @@ class Writer(threading.Thread):
 
 
 class Volume:
-    """A started volume of one brick. `stored` counts the subvolumes, images or logical volumes."""
+    """Starts and mounts a volume of one brick.
 
-    def __init__(self, host: Host, daemon: Glusterd, name: str, stored: Callable[[], int]) -> None:
-        self._daemon, self._name, self._stored = daemon, name, stored
+    `stored` counts the subvolumes, images or logical volumes."""
+
+    def __init__(self, host: Host, name: str, stored: Callable[[], int]) -> None:
+        self._host, self._name, self._stored = host, name, stored
+        command(host, START, {"volname": name, "flags": "0"})
         target = host.folder / f"mount-{name}"
         target.mkdir()
         host.run(["mount", "-t", "glusterfs", f"{host.address}:/{name}", target])
@@ -84,7 +88,13 @@ class Volume:
 
     def _call(self, kind: str, **entries: str) -> None:
         request = {"type": kind, "snapname": "timed", "hold_snap_locks": "1", **entries}
-        self._daemon.command("snapshot", SNAPSHOT, request)
+        command(self._host, SNAPSHOT, request)
+
+
+def command(host: Host, procedure: int, request: dict[str, str]) -> None:
+    """Send a request on a new connection, as the `gluster` command does."""
+    with Glusterd(host.path(SOCKET), timeout_s=120) as daemon:
+        daemon.command(f"procedure {procedure}", procedure, {**request})
 
 
 def alternate(volumes: Sequence[Volume], rounds: int) -> list[list[Sample]]:
