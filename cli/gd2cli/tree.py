@@ -283,6 +283,9 @@ TREE = {
     ),
 }
 ALONE = {
+    "status": Leaf(
+        "status_commands:status", "Show health, peers, volumes and space on one screen."
+    ),
     "health": Leaf("health_commands:health", "Show problems in the pool and how to fix them."),
     "events": Leaf("event_commands:events", "Show what changed, when, and who changed it."),
     "spec": Leaf("apply_commands:spec", "Print the pool's configuration as a pool file."),

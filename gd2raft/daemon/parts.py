@@ -38,6 +38,7 @@ from gd2raft.daemon.controllers.restored_bricks import RestoredBricks
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.history_rpc import HistoryRpc
+from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.metrics import DaemonMetrics
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -334,7 +335,12 @@ class Parts:
             self.registry.endpoints,
             auth_required=config.restauth,
             heketi_keys=Keys(admin=config.heketi_admin_key, user=config.heketi_user_key),
-            metrics=DaemonMetrics(pool, self.processes, self.traffic),
+            metrics=DaemonMetrics(
+                pool,
+                self.processes,
+                self.traffic,
+                FeatureMetrics(self.context, self.registry.metrics),
+            ),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
         self.glusterd_files = keeper.GlusterdFiles(

@@ -62,6 +62,7 @@ class Registry:
         self.sections = tuple(sections.values())
         self.admission = tuple(entry for f in features for entry in f.admission)
         self.controllers = tuple(entry for f in features for entry in f.controllers)
+        self.metrics = tuple(entry for f in features for entry in f.metrics)
         self.endpoints = (
             *(endpoint_of(command, replies) for command in self.commands.values()),
             *(endpoint for f in features for endpoint in f.routes),

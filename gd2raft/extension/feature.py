@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -15,12 +15,16 @@ from gd2raft.core.plan import Command
 from gd2raft.core.pool_file import Section
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery, Query
 from gd2raft.gluster.services import Service, Volfiles
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.rest.command_routes import ReplyKind
 from gd2raft.rest.routes import Endpoint
 from gd2raft.steps.step import StepCode
+
+Collector = Callable[[FeatureContext], Awaitable[Iterable[str]]]
+"""Returns lines for /metrics (core/monitoring/exposition.py) without contacting other peers."""
 
 
 class Feature(msgspec.Struct, frozen=True, kw_only=True):
@@ -55,3 +59,4 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     services: Sequence[Service] = ()
     volfiles: Sequence[Volfiles] = ()
     controllers: Sequence[Controller] = ()
+    metrics: Sequence[Collector] = ()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
@@ -43,27 +44,32 @@ def _facts(brick: model.Brick, processes: ProcessManager, disk: BrickFacts) -> B
     )
 
 
-def disk_of(path: str) -> BrickFacts:
-    """Return the size and file system of a path, or empty facts if it is not accessible."""
-    import psutil  # Imported late to speed up the daemon's start.
-
-    try:
-        found = os.statvfs(path)
-    except OSError:
-        return BrickFacts()
+def space_of(path: str) -> BrickFacts:
+    """Return the space and the inodes of a path's file system. Raises OSError."""
+    found = os.statvfs(path)
     size = SizeInfo(
         capacity=found.f_blocks * found.f_frsize,
         used=(found.f_blocks - found.f_bfree) * found.f_frsize,
         free=found.f_bavail * found.f_frsize,
     )
+    return BrickFacts(
+        size=size, inodes=found.f_files, inodes_free=found.f_ffree, block_size=found.f_bsize
+    )
+
+
+def disk_of(path: str) -> BrickFacts:
+    """Return the size and file system of a path, or empty facts if it is not accessible."""
+    import psutil  # Imported late to speed up the daemon's start.
+
+    try:
+        known = space_of(path)
+    except OSError:
+        return BrickFacts()
     mounts = [
         p
         for p in psutil.disk_partitions(all=True)
         if path == p.mountpoint or path.startswith(p.mountpoint.rstrip("/") + "/")
     ]
-    known = BrickFacts(
-        size=size, inodes=found.f_files, inodes_free=found.f_ffree, block_size=found.f_bsize
-    )
     if not mounts:
         return known
     best = max(mounts, key=lambda p: len(p.mountpoint))
@@ -72,7 +78,7 @@ def disk_of(path: str) -> BrickFacts:
     )
 
 
-def _shares(
+def shares_of(
     view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]
 ) -> dict[str, SizeInfo]:
     """Return each brick's share of a file system that the volume's bricks may share, by id."""
@@ -92,27 +98,35 @@ def _shares(
     return shares
 
 
-def volume_size(view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
-    """Return the size that `df` would show on a client.
-
-    Each subvolume contributes the size of its smallest brick times its number of data bricks.
-    """
-    total, shares = SizeInfo(), _shares(view, volume, facts)
+def copy_sets(volume: model.Volume) -> Iterator[tuple[Sequence[model.Brick], int]]:
+    """Yield each set of bricks that hold the same files, with its number of data bricks."""
     for subvol in volume.subvols:
-        sets = (
-            [(b,) for b in subvol.bricks]
-            if subvol.type is model.SubvolumeType.DISTRIBUTE
-            else [subvol.bricks]
-        )
-        data = subvol.data_count
-        for bricks in sets:
-            sizes = [
-                shares[b.id] for b in bricks if b.type is model.BrickType.BRICK and b.id in shares
-            ]
-            if sizes:
-                total = SizeInfo(
-                    capacity=total.capacity + data * min(s.capacity for s in sizes),
-                    used=total.used + data * max(s.used for s in sizes),
-                    free=total.free + data * min(s.free for s in sizes),
-                )
-    return total
+        if subvol.type is model.SubvolumeType.DISTRIBUTE:
+            yield from (((brick,), 1) for brick in subvol.bricks)
+        else:
+            yield subvol.bricks, subvol.data_count
+
+
+def set_size(bricks: Sequence[model.Brick], data: int, shares: dict[str, SizeInfo]) -> SizeInfo:
+    """Return the size of a set, which is that of its smallest brick times its data bricks."""
+    sizes = [shares[b.id] for b in bricks if b.type is model.BrickType.BRICK and b.id in shares]
+    return SizeInfo(
+        capacity=data * min((size.capacity for size in sizes), default=0),
+        used=data * max((size.used for size in sizes), default=0),
+        free=data * min((size.free for size in sizes), default=0),
+    )
+
+
+def total_size(sizes: Iterable[SizeInfo]) -> SizeInfo:
+    listed = list(sizes)
+    return SizeInfo(
+        capacity=sum(size.capacity for size in listed),
+        used=sum(size.used for size in listed),
+        free=sum(size.free for size in listed),
+    )
+
+
+def volume_size(view: model.View, volume: model.Volume, facts: dict[str, BrickFacts]) -> SizeInfo:
+    """Return the size that `df` would show on a client."""
+    shares = shares_of(view, volume, facts)
+    return total_size(set_size(bricks, data, shares) for bricks, data in copy_sets(volume))

@@ -27,8 +27,10 @@ class OfDaemon(Protocol):
 
     def gauges(self) -> str: ...
 
-    def counters(self) -> str:
+    async def counters(self) -> str:
         """Render the metrics that change even while the daemon is idle."""
+
+    async def close(self) -> None: ...
 
 
 class Metrics:
@@ -49,11 +51,11 @@ class Metrics:
         self._buckets[route][bisect_left(BUCKETS_S, seconds)] += 1
         self._seconds[route] += seconds
 
-    def text(self) -> bytes:
+    async def text(self) -> bytes:
         """Render all metrics. The gauges that derive from the state are cached until it changes."""
         daemon = self._daemon
         of_state = self._state.text(daemon.state() if daemon else self._api.revision())
-        counters = daemon.counters() if daemon else ""
+        counters = await daemon.counters() if daemon else ""
         return "".join(self._of_server()).encode() + of_state + counters.encode()
 
     def _of_state(self) -> str:

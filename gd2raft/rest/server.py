@@ -172,6 +172,8 @@ class RestServer:
         self._closing = True
         self._watches.end()
         await self._heketi.queue.close()
+        if self._of_daemon is not None:
+            await self._of_daemon.close()
         self._http.pre_shutdown()
         # aiohttp applies this timeout twice: before and after it cancels the reading of bodies.
         await self._http.shutdown(self.limits.close_s / 2)

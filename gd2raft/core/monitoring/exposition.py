@@ -8,7 +8,7 @@ does.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from typing import Literal
 
 from gd2raft.core import retired
@@ -37,6 +37,32 @@ def sample(name: str, value: float, **labels: str) -> str:
 def gauge(name: str, text: str, value: float, **labels: str) -> str:
     """Render a gauge with a single sample."""
     return head(name, "gauge", text) + sample(name, value, **labels)
+
+
+class Families:
+    """Collects samples in any order, and renders them grouped by metric.
+
+    `described` maps each name, without `prefix`, to its help text. A name that ends in `_total` is
+    a counter, and any other is a gauge.
+
+    >>> found = Families("my_", {"size": "The size."})
+    >>> found.add("size", 3, volume="v1")
+    >>> list(found.lines())[-1]
+    'my_size{volume="v1"} 3.0\\n'
+    """
+
+    def __init__(self, prefix: str, described: Mapping[str, str]) -> None:
+        self._prefix = prefix
+        self._described = described
+        self._samples: dict[str, list[str]] = {name: [] for name in described}
+
+    def add(self, name: str, value: float, /, **labels: str) -> None:
+        self._samples[name].append(sample(self._prefix + name, value, **labels))
+
+    def lines(self) -> Iterator[str]:
+        for name, text in self._described.items():
+            yield head(self._prefix + name, "counter" if name.endswith("_total") else "gauge", text)
+            yield from self._samples[name]
 
 
 class Piece:

@@ -2,7 +2,8 @@
 
 Values are read at scrape time. Labels come from the code, such as RPC method names, and never name
 volumes or peers. Otherwise each peer in a pool of a thousand would export a thousand series. The
-exceptions are this peer's own id and the few peers that are in maintenance.
+exceptions are this peer's own id and the few peers that are in maintenance. Features add
+series for this peer's own bricks (feature_metrics.py).
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
 from gd2raft.core.monitoring.health_checks import Seen, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
+from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.usage_metrics import usage
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
@@ -36,7 +38,14 @@ class Number(NamedTuple):
 class DaemonMetrics:
     """Implements rest.metrics.OfDaemon."""
 
-    def __init__(self, pool: PoolMembership, processes: ProcessManager, traffic: Traffic) -> None:
+    def __init__(
+        self,
+        pool: PoolMembership,
+        processes: ProcessManager,
+        traffic: Traffic,
+        features: FeatureMetrics,
+    ) -> None:
+        self._features = features
         self._pool = pool
         self._processes = processes
         self._traffic = traffic
@@ -48,8 +57,11 @@ class DaemonMetrics:
         running = keys and self._running(keys)
         return member, member.current, status, member.online(), running, leads and self._muted()
 
-    def counters(self) -> str:
-        return usage(self._traffic)
+    async def counters(self) -> str:
+        return usage(self._traffic) + await self._features.text()
+
+    async def close(self) -> None:
+        await self._features.close()
 
     def _running(self, keys: list[str]) -> object:
         return [(s.key, s.online, s.restarts) for s in map(self._processes.status, keys)]

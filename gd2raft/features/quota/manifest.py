@@ -12,6 +12,7 @@ from gd2raft.features.quota import (
     gluster_cli,
     gluster_list,
     limit_step,
+    metrics,
     pool_file,
     queries,
     rest,
@@ -49,4 +50,5 @@ FEATURE = Feature(
     services=(QUOTAD.service(),),
     volfiles=(QUOTAD.volfiles(), crawl.VOLFILES),
     controllers=(crawl.CONTROLLER, gluster_list.CONTROLLER, exceeded.CONTROLLER),
+    metrics=(metrics.collect,),
 )

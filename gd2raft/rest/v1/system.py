@@ -95,7 +95,7 @@ class System:
     @ROUTES.add("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
     async def metrics(self, call: Call) -> Reply:
         """Get the metrics in Prometheus's format."""
-        return Reply(body=self._metrics.text(), content_type=TEXT_TYPE)
+        return Reply(body=await self._metrics.text(), content_type=TEXT_TYPE)
 
     @ROUTES.add("GET /openapi.json", "openapi", dict[str, Any], scope="any")
     async def openapi(self, call: Call) -> Reply:

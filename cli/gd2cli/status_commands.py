@@ -1,0 +1,183 @@
+"""gd2 status: the pool's health, peers, volumes, space and jobs on one screen."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any
+
+from gd2cli.health_commands import STYLES
+from gd2cli.problems import Problem, clean
+from gd2cli.spec import Spec
+from gd2cli.tables import Cell, Paint, counted, size, table
+from gd2cli.waiting import UNFINISHED
+from gd2cli.words import Grammar, Parsed
+
+if TYPE_CHECKING:
+    from gd2cli.session import Session
+
+PARTS = {
+    "health": ("health",),
+    "cluster": ("cluster", "status"),
+    "capacity": ("capacity",),
+    "jobs": ("jobs",),
+}
+FINDINGS_MAX, PEERS_MAX, VOLUMES_MAX = 5, 8, 12
+NEARLY_FULL, FULL = 0.85, 0.95
+SPACE = ["Size", "Used", "Free", "Use%"]
+Json = dict[str, Any]
+
+
+def status(session: Session, words: Parsed) -> None:
+    def part(path: tuple[str, ...]) -> Any:
+        try:
+            answer = session.client.get(*path)
+        except Problem as problem:
+            if path == PARTS["health"]:
+                raise
+            if problem.code != "role-needed":  # A user of one volume cannot see the peers.
+                session.warn((f"cannot read {' '.join(path)}: {problem.message}",))
+            return None
+        session.warn(answer.warnings)
+        return answer.data
+
+    with ThreadPoolExecutor() as threads:
+        found = dict(zip(PARTS, threads.map(part, PARTS.values()), strict=True))
+    session.show_data(found, lambda data: status_text(data, session.paint))
+
+
+def status_text(data: Json, paint: Paint) -> str:
+    capacity = data["capacity"] or {"size": {"capacity": 0}, "volumes": [], "peers": []}
+    summary = [
+        *_health(data["health"], paint),
+        *_pool(data["cluster"], paint),
+        *_space(capacity),
+        *_jobs(data["jobs"]),
+    ]
+    blocks = [
+        "\n".join(summary),
+        _peers(data["cluster"], capacity, data["health"], paint),
+        _volumes(capacity["volumes"], data["health"], paint),
+    ]
+    return "\n\n".join(filter(None, blocks))
+
+
+def _health(health: Json, paint: Paint) -> list[str]:
+    if health["healthy"]:
+        return [f"Health:  {paint('good', 'healthy')}"]
+    found = [f for f in health["findings"] or health["muted"] if f["severity"] != "info"]
+    head = paint("bad", counted(len(found), "problem"))
+    lines = [f"Health:  {head} (`gd2 health` explains what to do)"]
+    for each in found[:FINDINGS_MAX]:
+        lines.append(f"  {paint(STYLES[each['severity']], each['code'])}: {clean(each['what'])}")
+    return lines
+
+
+def _pool(cluster: Json | None, paint: Paint) -> list[str]:
+    if cluster is None:
+        return []
+    online = sum(peer["online"] for peer in cluster["peers"])
+    quorum = "" if cluster["quorum"] else ", " + paint("bad", "no quorum")
+    return [f"Peers:   {online} of {len(cluster['peers'])} online{quorum}"]
+
+
+def _space(capacity: Json) -> list[str]:
+    raw = capacity["size"]
+    if not raw["capacity"]:
+        return []
+    silent = sum(bool(peer["error"]) for peer in capacity["peers"])
+    return [
+        f"Space:   {size(raw['used'])} of {size(raw['capacity'])} used ({_share(raw):.0%}), "
+        f"{size(raw['free'])} free, counting every copy"
+        + (f", without {counted(silent, 'peer')} that did not report" if silent else "")
+    ]
+
+
+def _jobs(jobs: list[Json] | None) -> list[str]:
+    running = [
+        clean(f"{job['kind']} of {job['volume']}: {counted(job['files'], 'file')} moved")
+        for job in jobs or ()
+        if job["status"] in UNFINISHED
+    ]
+    return [] if jobs is None else ["Jobs:    " + ("\n         ".join(running) or "none running")]
+
+
+def _peers(cluster: Json | None, capacity: Json, health: Json, paint: Paint) -> str:
+    if cluster is None:
+        return ""
+    sizes = {peer["id"]: peer["size"] for peer in capacity["peers"]}
+    findings = (*health["findings"], *health["muted"])
+    resting = {f["about"].get("peer-id") for f in findings if f["code"] == "PEER_MAINTENANCE"}
+
+    def state(peer: Json) -> Cell:
+        if peer["id"] in resting:
+            return Cell("maintenance", "warn")
+        return Cell("online", "good") if peer["online"] else Cell("offline", "bad")
+
+    peers = sorted(cluster["peers"], key=lambda p: (state(p) == "online", p["name"]))
+    rows = [
+        [p["name"], state(p), p["role"], p["version"], *_cells(sizes.get(p["id"]))]
+        for p in peers[:PEERS_MAX]
+    ]
+    text = table(["Peer", "State", "Role", "Version", *SPACE], rows, paint)
+    return text + _more(len(peers) - PEERS_MAX, "gd2 peer list")
+
+
+def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
+    if not volumes:
+        return "" if health["volumes"] else "There are no volumes."
+    findings = (*health["findings"], *health["muted"])
+    degraded = {f["about"].get("volume") for f in findings if f["code"] in DEGRADING}
+
+    def state(volume: Json) -> Cell:
+        if volume["state"] != "Started":
+            return Cell("not started" if volume["state"] == "Created" else "stopped")
+        if not volume["serving"]:
+            return Cell("unavailable", "bad") if volume["complete"] else Cell("unknown", "warn")
+        if volume["bricks-online"] < volume["bricks"] or volume["name"] in degraded:
+            return Cell("degraded", "warn")
+        return Cell("serving", "good")
+
+    # Show the volumes that need attention first, and then the fullest.
+    volumes = sorted(volumes, key=lambda v: (state(v).style in ("", "good"), -_share(v["size"])))
+    rows = [
+        [v["name"], state(v), v["type"], f"{v['bricks-online']}/{v['bricks']}", *_cells(v["size"])]
+        for v in volumes[:VOLUMES_MAX]
+    ]
+    text = table(["Volume", "State", "Type", "Bricks", *SPACE], rows, paint)
+    return text + _more(len(volumes) - VOLUMES_MAX, "gd2 status --json")
+
+
+DEGRADING = ("VOLUME_DEGRADED", "BRICK_STALE", "BRICK_HANGS", "SPLIT_BRAIN", "HEAL_PENDING")
+
+
+def _share(space: Json) -> float:
+    """Return the used share as df does, which excludes the space that is reserved for root."""
+    return float(space["used"] / max(1, space["used"] + space["free"]))
+
+
+def _cells(space: Json | None) -> list[str]:
+    if not space or not space["capacity"]:
+        return ["-"] * len(SPACE)
+    share = _share(space)
+    style = "bad" if share >= FULL else "warn" if share >= NEARLY_FULL else ""
+    return [
+        *(size(space[key]) for key in ("capacity", "used", "free")),
+        Cell(f"{share:.0%}", style),
+    ]
+
+
+def _more(hidden: int, command: str) -> str:
+    return f"\n... and {hidden} more (`{command}` shows all)" if hidden > 0 else ""
+
+
+COMMANDS = {
+    "status": Spec(
+        Grammar(""),
+        "Show the pool's health, peers, volumes, used and free space, and running jobs.\n\n"
+        "A peer's space is that of its devices and of the file systems that hold its bricks. A "
+        "volume's space is what df shows on a client. Volumes that share a disk also share its "
+        "free space, so their sizes do not add up to the pool's.",
+        status,
+        examples=("gd2 status", "gd2 status --json"),
+    )
+}

@@ -1,0 +1,112 @@
+"""Measures this peer's bricks and file systems. A disk that hangs is reported without sizes."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, space_of
+from gd2raft.gluster.diagnostics.query import PeerQuery
+from gd2raft.rest.backend import BrickFacts, SizeInfo
+
+T = TypeVar("T")
+BRICK_FILE_SYSTEMS = ("xfs", "ext4", "ext3", "btrfs", "zfs", "bcachefs")
+SYSTEM_DIRECTORIES = ("/boot/", "/run/", "/snap/", "/etc/", "/var/lib/docker/")
+
+
+class FileSystem(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
+    """A mounted file system that holds bricks or could hold them. `bricks` are brick ids."""
+
+    path: str
+    fs_type: str
+    size: SizeInfo
+    bricks: list[str]
+
+
+class Measured(msgspec.Struct, frozen=True, kw_only=True):
+    bricks: dict[str, BrickFacts] = {}
+    file_systems: list[FileSystem] = []
+
+
+class Reads:
+    """Runs blocking reads in threads, with at most one for each key even if a disk hangs."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        self._running: dict[str, asyncio.Future[Any]] = {}
+
+    async def read(self, key: str, function: Callable[[], T]) -> T | None:
+        """Return the result, or None if the read fails or takes too long."""
+        if key not in self._running:
+            self._running[key] = asyncio.ensure_future(asyncio.to_thread(_or_none, function))
+            self._running[key].add_done_callback(lambda _: self._running.pop(key))
+        done, _ = await asyncio.wait([self._running[key]], timeout=DISK_TIMEOUT_S)
+        return done.pop().result() if done else None
+
+
+def _or_none(function: Callable[[], T]) -> T | None:
+    try:
+        return function()
+    except OSError:
+        return None
+
+
+def own_volumes(context: FeatureContext) -> list[model.Volume]:
+    """Return the volumes that have a brick on this peer, whether or not they are started."""
+    view = context.view()
+    names = sorted({claim.volume for claim in view.brick_claims(context.peer_id).values()})
+    return [volume for volume in map(view.volume, names) if volume is not None]
+
+
+async def _space(context: FeatureContext, path: str) -> BrickFacts:
+    return await context.instance(Reads).read(path, lambda: space_of(path)) or BrickFacts()
+
+
+async def measure(context: FeatureContext, bricks: list[model.Brick]) -> dict[str, BrickFacts]:
+    """Return the space and the state of each brick, by id."""
+    found = await asyncio.gather(*(_space(context, brick.path) for brick in bricks))
+    return {
+        brick.id: msgspec.structs.replace(facts, online=context.processes.status(brick.path).online)
+        for brick, facts in zip(bricks, found, strict=True)
+    }
+
+
+async def _answer(context: FeatureContext, arguments: object) -> Measured:
+    bricks = [brick for volume in own_volumes(context) for brick in context.bricks(volume)]
+    facts, file_systems = await asyncio.gather(
+        measure(context, bricks), _file_systems(context, bricks)
+    )
+    return Measured(bricks=facts, file_systems=file_systems)
+
+
+async def _file_systems(context: FeatureContext, bricks: list[model.Brick]) -> list[FileSystem]:
+    """List each file system once, even if it is mounted in several places as btrfs often is."""
+    import psutil  # Imported late to speed up the daemon's start.
+
+    mounts = {m.mountpoint: m for m in await asyncio.to_thread(psutil.disk_partitions, True)}
+    held: dict[str, list[model.Brick]] = {}
+    for brick in bricks:
+        above = (point for point in mounts if f"{brick.path}/".startswith(os.path.join(point, "")))
+        held.setdefault(max(above, key=len, default=""), []).append(brick)
+    by_source: dict[str, tuple[str, list[str]]] = {}
+    for point, mount in sorted(mounts.items(), key=lambda item: len(item[0])):
+        here = held.get(point, [])
+        usable = mount.fstype in BRICK_FILE_SYSTEMS and "ro" not in mount.opts.split(",")
+        if any(brick.device for brick in here):
+            continue  # The pool made this file system, and it is counted with its device.
+        if here or (usable and not f"{point}/".startswith(SYSTEM_DIRECTORIES)):
+            source = mount.device if mount.device.startswith("/") else point
+            by_source.setdefault(source, (point, []))[1].extend(brick.id for brick in here)
+    spaces = await asyncio.gather(*(_space(context, point) for point, _ in by_source.values()))
+    return [
+        FileSystem(path=point, fs_type=mounts[point].fstype, size=space.size, bricks=ids)
+        for (point, ids), space in zip(by_source.values(), spaces, strict=True)
+    ]
+
+
+QUERY = PeerQuery("capacity", _answer)

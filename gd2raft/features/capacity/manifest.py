@@ -1,0 +1,10 @@
+"""Lists what capacity reporting adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.capacity import disks, metrics, rest
+
+FEATURE = Feature(
+    name="capacity", routes=rest.ROUTES, queries=(disks.QUERY,), metrics=(metrics.collect,)
+)

@@ -1,0 +1,100 @@
+"""The metrics of this peer's bricks, and of the volumes that they belong to.
+
+No peer knows the size of a whole volume without asking others. Each one reports what its bricks
+imply for their subvolumes, and the recording rules in docs/deploy/prometheus add those up.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+
+from gd2raft.core import model
+from gd2raft.core.monitoring import throughput
+from gd2raft.core.monitoring.exposition import Families
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.capacity.disks import Reads, measure, own_volumes
+from gd2raft.gluster.brick_status import copy_sets, set_size, shares_of
+from gd2raft.process import heal_index
+from gd2raft.rest.backend import BrickFacts
+
+PROFILE_S = 2.0
+HELP = {
+    "brick_online": "1 if the brick's process is serving.",
+    "brick_size_bytes": "Size of the brick's file system.",
+    "brick_used_bytes": "Used space of the brick's file system.",
+    "brick_free_bytes": "Space of the brick's file system that is available to users.",
+    "brick_inodes": "Number of inodes of the brick's file system.",
+    "brick_inodes_free": "Number of free inodes of the brick's file system.",
+    "brick_heal_pending": "Number of entries on this brick that another brick may lack.",
+    "brick_read_bytes_total": "Bytes that clients have read from a profiled brick.",
+    "brick_written_bytes_total": "Bytes that clients have written to a profiled brick.",
+    "brick_calls_total": "File operations that a profiled brick has served.",
+    "brick_call_seconds_total": "Time that a profiled brick has spent on file operations.",
+    "volume_started": "1 if the volume is started.",
+    "volume_bricks": "Number of bricks of the volume on all peers.",
+    "volume_size_bytes": "Capacity that a subvolume adds to its volume, by this peer's bricks.",
+    "volume_used_bytes": "Used space of a subvolume, by this peer's bricks.",
+    "volume_free_bytes": "Free space of a subvolume, by this peer's bricks.",
+}
+
+
+async def collect(context: FeatureContext) -> Iterable[str]:
+    found = Families("gd2raft_", HELP)
+    await asyncio.gather(*(_of_volume(context, each, found) for each in own_volumes(context)))
+    return found.lines()
+
+
+async def _of_volume(context: FeatureContext, volume: model.Volume, found: Families) -> None:
+    bricks = context.bricks(volume)
+    facts, *_ = await asyncio.gather(
+        measure(context, bricks),
+        _load(context, volume, found),
+        *(_backlog(context, volume, brick, found) for brick in bricks),
+    )
+    assert facts is not None
+    found.add("volume_started", volume.state is model.VolumeState.STARTED, volume=volume.name)
+    found.add("volume_bricks", len(list(volume.bricks())), volume=volume.name)
+    for brick in bricks:
+        _of_brick(facts[brick.id], found, volume=volume.name, brick=brick.path)
+    shares = shares_of(context.view(), volume, facts)
+    for number, (copies, data) in enumerate(copy_sets(volume)):
+        if (size := set_size(copies, data, shares)).capacity:
+            labels = {"volume": volume.name, "subvolume": str(number)}
+            found.add("volume_size_bytes", size.capacity, **labels)
+            found.add("volume_used_bytes", size.used, **labels)
+            found.add("volume_free_bytes", size.free, **labels)
+
+
+def _of_brick(facts: BrickFacts, found: Families, **labels: str) -> None:
+    found.add("brick_online", facts.online, **labels)
+    if facts.size.capacity:
+        found.add("brick_size_bytes", facts.size.capacity, **labels)
+        found.add("brick_used_bytes", facts.size.used, **labels)
+        found.add("brick_free_bytes", facts.size.free, **labels)
+    if facts.inodes:  # btrfs has no limit, and reports 0.
+        found.add("brick_inodes", facts.inodes, **labels)
+        found.add("brick_inodes_free", facts.inodes_free, **labels)
+
+
+async def _backlog(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick, found: Families
+) -> None:
+    if volume.kind != "distribute":
+        reads, key = context.instance(Reads), f"heal {brick.path}"
+        if (count := await reads.read(key, lambda: heal_index.count(volume, brick))) is not None:
+            found.add("brick_heal_pending", count, volume=volume.name, brick=brick.path)
+
+
+async def _load(context: FeatureContext, volume: model.Volume, found: Families) -> None:
+    if not throughput.is_profiled(volume):
+        return
+    me, peek = context.peer_id, {"option": "info-cumulative-peek"}
+    answers = await context.query_peers(volume, "profile", peek, peers=(me,), timeout_s=PROFILE_S)
+    for brick in context.bricks(volume):
+        if stats := answers[me].value.get(brick.id, {}).get("cumulative"):
+            load, labels = throughput.counted(stats), {"volume": volume.name, "brick": brick.path}
+            found.add("brick_read_bytes_total", load.read, **labels)
+            found.add("brick_written_bytes_total", load.write, **labels)
+            found.add("brick_calls_total", load.calls, **labels)
+            found.add("brick_call_seconds_total", load.busy_us / 1e6, **labels)

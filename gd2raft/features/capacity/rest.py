@@ -1,0 +1,163 @@
+"""The route that shows how full the pool is. It sends one query to each peer that it reports on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Literal
+
+import msgspec
+
+from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.core.storage import devices
+from gd2raft.features.capacity.disks import QUERY, Measured
+from gd2raft.gluster.brick_status import total_size
+from gd2raft.rest import schemas
+from gd2raft.rest.backend import BrickFacts, SizeInfo
+from gd2raft.rest.call import Call
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import READ, VOLUME, Parameter, Routes
+from gd2raft.rest.schemas import Shape
+
+ROUTES = Routes()
+QUERY_S = 5.0
+SMALL_POOL = 32
+"""Up to this size, peers without bricks or devices are reported too."""
+PEER = Parameter("peer", "Return only this peer, and the volumes that have a brick on it.")
+
+
+class VolumeCapacity(Shape, frozen=True, kw_only=True):
+    """A volume's size as `df` shows it on a client.
+
+    `complete` is false if a brick did not report its size, so that `size` may be too small.
+    `serving` is true if enough bricks are online for clients to use the volume.
+    """
+
+    name: str
+    state: model.VolumeState
+    type: str
+    size: SizeInfo
+    complete: bool
+    serving: bool
+    bricks: int
+    bricks_online: int
+
+
+class DiskCapacity(Shape, frozen=True, kw_only=True):
+    """A mounted file system, or a device on which the pool creates bricks.
+
+    `bricks` is the number of bricks on it. `available` is the space for new bricks. On a device it
+    excludes the space that is reserved for existing bricks, even while they are empty.
+    """
+
+    path: str
+    kind: Literal["filesystem", "device"]
+    type: str
+    size: SizeInfo
+    available: int
+    bricks: int
+
+
+class PeerCapacity(Shape, frozen=True, kw_only=True):
+    """A peer's disks. `size` adds up its devices and the file systems that hold bricks.
+
+    `error` says why the peer did not report.
+    """
+
+    id: str
+    name: str
+    size: SizeInfo
+    disks: list[DiskCapacity]
+    error: str = ""
+
+
+class PoolCapacity(Shape, frozen=True, kw_only=True):
+    """`size` is the raw space of the listed peers, in which each copy of a file counts."""
+
+    size: SizeInfo
+    volumes: list[VolumeCapacity]
+    peers: list[PeerCapacity]
+
+
+@ROUTES.add(
+    "GET /v1/capacity", "capacity", PoolCapacity, parameters=(*READ, VOLUME, PEER), errors=(404,)
+)
+async def capacity(call: Call) -> Reply:
+    """Show the used and free space of the volumes and of the peers' disks.
+
+    With `volume`, only that volume is shown, without any peers.
+    """
+    view = call.view()
+    volumes, peers = _chosen(call, view)
+    asked = {peer.id for peer in peers} | {p for volume in volumes for p in volume.peer_ids()}
+    answers = await call.api.ask(None, QUERY.name, {}, peers=sorted(asked), timeout_s=QUERY_S)
+    measured = {peer: msgspec.convert(answer.value, Measured) for peer, answer in answers.items()}
+    facts = {brick: f for each in measured.values() for brick, f in each.bricks.items()}
+    of_peers = [_peer(view, peer, measured[peer.id], answers[peer.id].error) for peer in peers]
+    return Reply(
+        body=PoolCapacity(
+            size=total_size(peer.size for peer in of_peers),
+            volumes=[_volume(call, view, volume, facts) for volume in volumes],
+            peers=of_peers,
+        )
+    )
+
+
+def _chosen(call: Call, view: model.View) -> tuple[list[model.Volume], list[model.Peer]]:
+    if "volume" in call.query:
+        return [lookup.volume(view, call.query["volume"])], []
+    volumes, peers = list(view.volumes()), list(view.peers())
+    if "peer" in call.query:
+        peer = lookup.peer(view, call.query["peer"])
+        return [volume for volume in volumes if peer.id in volume.peer_ids()], [peer]
+    used = {p for volume in volumes for p in volume.peer_ids()}
+    used |= {device.peer_id for device in devices.all_devices(view)}
+    return volumes, [peer for peer in peers if peer.id in used or len(peers) <= SMALL_POOL]
+
+
+def _volume(
+    call: Call, view: model.View, volume: model.Volume, facts: Mapping[str, BrickFacts]
+) -> VolumeCapacity:
+    mine = {brick.id: facts.get(brick.id, BrickFacts()) for brick in volume.bricks()}
+    return VolumeCapacity(
+        name=volume.name,
+        state=volume.state,
+        type=schemas.volume_info(view, volume).type,
+        size=call.api.volume_size(volume, mine),
+        complete=all(each.size.capacity for each in mine.values()),
+        serving=schemas.serves(volume, mine),
+        bricks=len(mine),
+        bricks_online=sum(each.online for each in mine.values()),
+    )
+
+
+def _peer(view: model.View, peer: model.Peer, measured: Measured, error: str) -> PeerCapacity:
+    disks = [] if error else [*_devices(view, peer, measured), *_file_systems(measured)]
+    size = total_size(disk.size for disk in disks if disk.bricks or disk.kind == "device")
+    return PeerCapacity(id=peer.id, name=peer.name, size=size, disks=disks, error=error)
+
+
+def _file_systems(measured: Measured) -> Iterator[DiskCapacity]:
+    for each in measured.file_systems:
+        yield DiskCapacity(
+            path=each.path,
+            kind="filesystem",
+            type=each.fs_type,
+            size=each.size,
+            available=each.size.free,
+            bricks=len(each.bricks),
+        )
+
+
+def _devices(view: model.View, peer: model.Peer, measured: Measured) -> Iterator[DiskCapacity]:
+    for device in devices.of_peer(view, peer.id):
+        held = devices.spaces(view, device.id)
+        used = sum(measured.bricks.get(space.brick, BrickFacts()).size.used for space in held)
+        yield DiskCapacity(
+            path=device.path,
+            kind="device",
+            type=device.provisioner,
+            size=SizeInfo(capacity=device.size, used=used, free=max(0, device.size - used)),
+            available=devices.free(device, held),
+            bricks=len(held),
+        )
