@@ -89,17 +89,19 @@ def clone(session: Session, words: Parsed) -> None:
 
 
 def restore(session: Session, words: Parsed) -> None:
-    name, force = words.name(0), words.flag("force")
-    preview = session.get("snapshots", name, "restore").data
-    refused = preview["obstacle"] or (preview["missing-bricks"] and not force)
-    if not (refused or preview["volume-started"]):  # Do not ask before a certain refusal.
-        lost = (
-            f"Volume {preview['volume']} returns to snapshot {preview['snapshot']}. Everything "
-            "written since then is lost, unless a later snapshot has it."
-        )
-        session.confirm("\n  ".join(map(clean, (lost, *preview["effects"]))))
+    name, body = words.name(0), words.given("force")
+    path = ("snapshots", name, "restore")
+    preview = session.get(*path).data
+    if preview["obstacle"] or preview["volume-started"] or (preview["missing-bricks"] and not body):
+        # This raises the server's refusal, so that nobody confirms in vain.
+        session.write("POST", *path, body=body, query={"dry-run": "true"})
+    lost = (
+        f"Volume {preview['volume']} returns to snapshot {preview['snapshot']}. Everything "
+        "written since then is lost, unless a later snapshot has it."
+    )
+    session.confirm("\n  ".join(map(clean, (lost, *preview["effects"]))))
     session.show(
-        session.write("POST", "snapshots", name, "restore", body=words.given("force")),
+        session.write("POST", *path, body=body),
         lambda volume: clean(
             f"snapshot restore: {name}: success (start the volume with: gd2 volume start "
             f"{volume['name']})"

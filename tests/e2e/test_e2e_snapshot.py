@@ -264,8 +264,15 @@ def test_other_types_of_volume_are_served_and_restored(
     pool[0].must("POST", "/v1/snapshots/s/activate")
     assert read(pool, f"snaps/s/{name}") == wanted
     live.detach()
-    for path in (f"volumes/{name}/stop", "snapshots/s/restore", f"volumes/{name}/start"):
-        pool[0].must("POST", f"/v1/{path}")
+    pool[0].must("POST", f"/v1/volumes/{name}/stop")
+    if "disperse" in shape:  # One copy is lost, as after the replacement of a disk.
+        pool[0].must("POST", "/v1/snapshots/s/deactivate")
+        (copy,) = copies_on(pool[2])
+        run_well(pool[2].machine, ["btrfs", "subvolume", "delete", f"{DISK}/.gd2-copies/{copy}"])
+        assert "no longer on the disk" in pool[0].gd2_done("snapshot", "status", "s").out
+        assert pool[0].call("POST", "/v1/snapshots/s/restore").code == "snapshot-incomplete"
+    pool[0].must("POST", "/v1/snapshots/s/restore", {"force": "disperse" in shape})
+    pool[0].must("POST", f"/v1/volumes/{name}/start")
     assert read(pool, name) == wanted
     clear(pool, name)
 

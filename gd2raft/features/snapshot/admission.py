@@ -20,7 +20,7 @@ from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.core.wording import counted, some
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import records
+from gd2raft.features.snapshot import bricks, records
 from gd2raft.features.snapshot.commands import restore
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, Survey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
@@ -127,11 +127,21 @@ def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
     return effects
 
 
+async def _with_lost(context: FeatureContext, request: SnapshotRestore) -> SnapshotRestore | None:
+    try:
+        snapshot = records.lookup(context.view(), request.snapshot)
+    except NotFound:
+        return None
+    found = await bricks.reports(context.query_peers, snapshot)
+    return msgspec.structs.replace(request, lost=bricks.lost_in(found))
+
+
 async def _before_restore(
     context: FeatureContext, request: SnapshotRestore, timeout_s: float
 ) -> list[str]:
     try:
-        return restore_effects(context.view(), records.lookup(context.view(), request.snapshot))
+        snapshot = records.lookup(context.view(), request.snapshot)
+        return restore_effects(context.view(), restore.without(snapshot, request.lost))
     except NotFound:
         return []
 
@@ -150,7 +160,7 @@ async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list
 
 ENTRIES = (
     Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
-    Admission(requests=(SnapshotRestore,), wait=_before_restore),
+    Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),
         warnings=_after_change_of_bricks,

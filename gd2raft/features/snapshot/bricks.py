@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.devices.copies import backends
-from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import records
@@ -22,7 +22,7 @@ from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.services import Service
 from gd2raft.mount_table import mount_points
 from gd2raft.process import BrickSpec
-from gd2raft.rest.backend import BrickFacts
+from gd2raft.rest.backend import Answered, BrickFacts
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 MOUNT_POLL_S = 2.0
@@ -130,6 +130,7 @@ class BrickReport(msgspec.Struct, frozen=True):
     group: str = ""
     size: int = 0
     data_percent: float | None = None
+    lost: bool = False  # The copy or its disk is not there.
 
 
 async def _report(context: FeatureContext, volume: model.Volume, named: Named) -> Answer:
@@ -145,18 +146,41 @@ async def _report(context: FeatureContext, volume: model.Volume, named: Named) -
     own = {
         b: c for b, c in records.copies_of(view, snapshot).items() if c.peer_id == context.peer_id
     }
-    reports = await asyncio.gather(
-        *(_of_copy(c, facts.get(b, BrickFacts())) for b, c in own.items())
-    )
-    return dict(zip(own, map(msgspec.to_builtins, reports), strict=True))
+    found = await asyncio.gather(*(_of_copy(c, facts.get(b, BrickFacts())) for b, c in own.items()))
+    return dict(zip(own, map(msgspec.to_builtins, found), strict=True))
 
 
 async def _of_copy(copy: DiskCopy, facts: BrickFacts) -> BrickReport:
     try:
+        location = backends.location_of(copy)
+        if not await backends.of(location).exists(location):
+            raise DeviceAway(f"its copy {location.name} is no longer on the disk")
         usage = await backends.usage(copy)
     except ProvisionFailed as error:
-        return BrickReport(msgspec.structs.replace(facts, error=str(error)))
+        return BrickReport(
+            msgspec.structs.replace(facts, error=str(error)), lost=isinstance(error, DeviceAway)
+        )
     return BrickReport(facts, usage.device, usage.group, usage.size, usage.data_percent)
 
 
 REPORT = Query("snapshot-bricks", _report, Named)
+REPORT_S = 15.0
+
+
+async def reports(
+    query_peers: Callable[..., Awaitable[Mapping[str, Answered]]], snapshot: Snapshot
+) -> dict[str, BrickReport]:
+    """Return the reports by brick id, except those of peers that do not answer."""
+    answers = await query_peers(
+        snapshot.source,
+        REPORT.name,
+        {"snapshot": snapshot.name},
+        peers=sorted({b.peer_id for b in snapshot.source.bricks() if b.id in snapshot.copies}),
+        timeout_s=REPORT_S,
+    )
+    parts = (each.read(dict[str, BrickReport]) for each in answers.values() if not each.error)
+    return {brick: report for part in parts for brick, report in part.items()}
+
+
+def lost_in(found: Mapping[str, BrickReport]) -> tuple[str, ...]:
+    return tuple(sorted(brick for brick, report in found.items() if report.lost))

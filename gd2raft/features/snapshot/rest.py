@@ -22,7 +22,6 @@ from gd2raft.features.snapshot.volfiles import served
 from gd2raft.rest.backend import BrickFacts, Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind
-from gd2raft.rest.peer_queries import ASK_S
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Routes
 from gd2raft.rest.schemas import brick_status, hosts_of_volume
@@ -68,14 +67,7 @@ async def get_status(call: Call) -> Reply:
     view = call.view()
     snapshot = records.lookup(view, call.fields["snapshot"])
     volume, copies = served(view, snapshot).volume, records.copies_of(view, snapshot)
-    peers = sorted({copy.peer_id for copy in copies.values()})
-    arguments = {"snapshot": snapshot.name}
-    answers = await call.api.ask(
-        snapshot.source, bricks.REPORT.name, arguments, peers=peers, timeout_s=ASK_S
-    )
-    reports: dict[str, bricks.BrickReport] = {}
-    for answer in answers.values():
-        reports |= {} if answer.error else answer.read(dict[str, bricks.BrickReport])
+    reports = await bricks.reports(call.api.ask, snapshot)
     absent = bricks.BrickReport(BrickFacts(error="the snapshot has no copy of this brick"))
     hosts, rows = hosts_of_volume(view, volume), []
     for brick, source in zip(volume.bricks(), snapshot.source.bricks(), strict=True):
@@ -124,7 +116,8 @@ async def preview_restore(call: Call) -> Reply:
     """Show whether a snapshot can be restored, and what that would change."""
     view = call.view()
     snapshot = records.lookup(view, call.fields["snapshot"])
-    volume = lookup.volume(view, snapshot.volume)
+    lost = bricks.lost_in(await bricks.reports(call.api.ask, snapshot))
+    snapshot, volume = restore.without(snapshot, lost), lookup.volume(view, snapshot.volume)
     changes = restore.option_changes(snapshot, volume)
     return Reply(
         body=RestorePreview(

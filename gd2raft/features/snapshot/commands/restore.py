@@ -7,7 +7,8 @@ service as by `reset-brick start`, until an administrator has emptied it.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Collection
+from typing import Annotated, NamedTuple
 
 from msgspec.structs import replace
 
@@ -16,6 +17,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.wording import some
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common
@@ -31,6 +33,7 @@ class SnapshotRestore(Request, frozen=True, kw_only=True):
 
     snapshot: str
     force: bool = False
+    lost: Annotated[tuple[str, ...], FOUND] = ()  # The bricks whose copy is not on its disk.
 
 
 class OptionChange(NamedTuple):
@@ -42,7 +45,7 @@ class OptionChange(NamedTuple):
 
 
 def plan_restore(view: View, request: SnapshotRestore, ids: Ids) -> Plan:
-    snapshot = records.lookup(view, request.snapshot)
+    snapshot = without(records.lookup(view, request.snapshot), request.lost)
     volume = lookup.volume(view, snapshot.volume)
     copies = usable_copies(view, snapshot, volume)
     _check(view, snapshot, volume, request.force)
@@ -57,6 +60,11 @@ def plan_restore(view: View, request: SnapshotRestore, ids: Ids) -> Plan:
     )
     planned = replace(common.locked(snapshot), changes=changes)
     return disk_copies.restore(view, planned, volume, copies, ids)
+
+
+def without(snapshot: Snapshot, lost: Collection[str]) -> Snapshot:
+    """Return the snapshot without the copies of the bricks with these ids."""
+    return replace(snapshot, copies={b: c for b, c in snapshot.copies.items() if b not in lost})
 
 
 def _check(view: View, snapshot: Snapshot, volume: model.Volume, force: bool) -> None:
@@ -151,7 +159,7 @@ COMMAND = Command(
     request=SnapshotRestore,
     role="admin",
     plan=plan_restore,
-    route=Route("POST", "/v1/snapshots/{snapshot}/restore", 200, "volume"),
+    route=Route("POST", "/v1/snapshots/{snapshot}/restore", 200, "volume", internal=("lost",)),
     summary="Return a stopped volume to the contents and options of a snapshot. Everything that "
     "was written since is lost, unless a later snapshot has it.",
     event="SNAPSHOT_RESTORED",
