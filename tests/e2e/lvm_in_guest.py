@@ -222,3 +222,18 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
     sh(f"losetup /dev/loop6 {IMAGES}/5")
     eventually(lambda: not peer.get(url)["bricks"], "the space is freed")
     assert sh(f"lvs --noheadings {group}") == ""
+
+
+def test_a_pool_file_turns_an_empty_disk_into_a_volume(peer: Peer) -> None:
+    disk, file = new_disk(9, 2 * GIB), peer.folder / "pool.yaml"
+    devices = f"peers: {{{peer.address}: {{devices: {{{disk}: {{tags: {{use: file}}}}}}}}}}\n"
+    file.write_text(devices + "volumes: {filed: {size: 3GiB, tags: {use: file}}}")
+    assert "volumes.filed.size" in peer.gd2("diff", "-f", file).err, "the disk was measured"
+    file.write_text(devices + "volumes: {filed: {size: 1GiB, tags: {use: file}}}")
+    assert f"formats {peer.address}:{disk} for LVM" in peer.gd2_done("apply", "-f", file).out
+    assert disk in sh("pvs") and "filed" in peer.volumes()
+    file.write_text(
+        devices.replace("tags: {use: file}", "state: absent") + "volumes: {filed: {state: absent}}"
+    )
+    peer.gd2_done("apply", "-f", file, "--allow-destructive")
+    assert disk not in sh("pvs")
