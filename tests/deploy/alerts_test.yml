@@ -81,3 +81,28 @@ tests:
             exp_annotations:
               summary: "gd2raft on a does not answer"
               description: "Its bricks may still be running. Start the daemon, or find out why the peer is unreachable."
+
+  - name: a volume counts each subvolume once, and a full brick or quota raises a warning
+    interval: 1m
+    input_series:
+      - {series: 'gd2raft_volume_size_bytes{job="j", instance="a", volume="v", subvolume="0"}', values: "100x20"}
+      - {series: 'gd2raft_volume_size_bytes{job="j", instance="b", volume="v", subvolume="0"}', values: "120x20"}
+      - {series: 'gd2raft_volume_size_bytes{job="j", instance="b", volume="v", subvolume="1"}', values: "50x20"}
+      - {series: 'gd2raft_brick_used_bytes{job="j", instance="a", volume="v", brick="/b"}', values: "90x20"}
+      - {series: 'gd2raft_brick_free_bytes{job="j", instance="a", volume="v", brick="/b"}', values: "10x20"}
+      - {series: 'gd2raft_quota_limit_bytes{job="j", instance="a", volume="v", path="/p"}', values: "100x20"}
+      - {series: 'gd2raft_quota_used_bytes{job="j", instance="a", volume="v", path="/p", subvolume="0"}', values: "60x20"}
+      - {series: 'gd2raft_quota_used_bytes{job="j", instance="b", volume="v", path="/p", subvolume="0"}', values: "60x20"}
+    promql_expr_test:
+      - expr: volume:gd2raft_size_bytes:sum
+        eval_time: 5m
+        exp_samples: [{labels: 'volume:gd2raft_size_bytes:sum{job="j", volume="v"}', value: 150}]
+    alert_rule_test:
+      - {eval_time: 18m, alertname: GlusterQuotaNearlyUsed, exp_alerts: []}
+      - eval_time: 18m
+        alertname: GlusterBrickFillingUp
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, volume: v, brick: /b}
+            exp_annotations:
+              summary: "Brick /b on a is 90% full"
+              description: "Delete files of volume v, or add bricks and rebalance it."

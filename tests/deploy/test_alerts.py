@@ -82,7 +82,7 @@ def test_rules_and_dashboard_name_what_a_daemon_tells_with_a_help_text_each(
         line + "\n" for line in told.splitlines() if re.match(r"(# \w+ )?gd2raft_", line)
     )
     known = set(re.findall(r"^# TYPE (\w+)", ours, re.M)) | set(re.findall(r"^\w+", ours, re.M))
-    named = set(re.findall(r"gd2raft_\w+", " ".join(expressions())))
+    named = set(re.findall(r"(?<!:)gd2raft_\w+", " ".join(expressions())))
     assert named <= known
     assert set(re.findall(r"^# TYPE (\w+)", ours, re.M)) == set(
         re.findall(r"^# HELP (\w+) \S", ours, re.M)

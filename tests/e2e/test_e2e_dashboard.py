@@ -13,6 +13,7 @@ import pytest
 from kit.pool import MakePool, Pool
 from kit.waiting import until
 
+import gd2raft
 from bench.common.browser import PHONE, WIDE, Page, open_page
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
@@ -51,7 +52,10 @@ def test_a_night_on_duty(make_pool: MakePool) -> None:
         peer.altered(SHORT_SLOTS, after_imports=True)
     pool.start()
     with open_page() as page:
-        for part in (log_in, create, see_the_past, lose_a_brick, grow, delete, lose_the_quorum):
+        for part in (
+            *(log_in, create, see_the_past, lose_a_brick, configure, see_a_peer),
+            *(grow, delete, lose_the_quorum),
+        ):
             part(page, pool)
         wrong = [line for line in page.browser.get_log("browser") if line["source"] != "network"]
         assert wrong == [], "our scripts, or what the page's policy forbids"
@@ -89,6 +93,11 @@ def create(page: Page, pool: Pool) -> None:
     page.click("nav a", "Volumes")
     page.click("button", "Create a volume")
     page.type("name", NAME)
+    layouts = page.find("[name=layout]").text
+    assert "Replica 3" in layouts and "4 + 2" not in layouts, "three peers cannot hold six bricks"
+    page.find(".pick option", " free)")
+    assert page.find("[name=bricks]").get_property("value").count(f"/{NAME}") == 3
+    scene(page, "create-suggested")
     page.type("bricks", "\n".join(pool[0].brick(name) for name in "abc"))
     page.click("dialog button.primary")
     page.find(".said.wrong", "tick “Force”")
@@ -101,6 +110,8 @@ def create(page: Page, pool: Pool) -> None:
     pool[0].must("POST", f"/v1/volumes/{NAME}/options", {"options": {"user.note": MARKUP}})
     page.find(".events li", MARKUP)
     page.find(".verdict.ok")
+    page.find(".tile", "Space on all disks")
+    page.find("td .space", " of ")
     scene(page, "well")
     assert page.run(SPACE_USED) == "90 %", "as df says it"
     page.click("nav a", "Events")
@@ -160,6 +171,46 @@ def act(page: Page, button: str, done: str) -> None:
     until(lambda: page.run("return !document.querySelector('dialog')"), done)
 
 
+def submit(page: Page, **fields: str) -> None:
+    for name, text in fields.items():
+        page.type(name, text)
+    page.click("dialog .buttons button:last-child")
+    until(lambda: page.run("return !document.querySelector('dialog')"), "the dialog closes")
+
+
+def configure(page: Page, pool: Pool) -> None:
+    page.find(".command", f"backup-volfile-servers={pool[1].address}:{pool[2].address} ")
+    page.click("button", "Set an option")
+    submit(page, key="performance.cache-size", value="64MB")
+    page.find("td", "64MB")
+    page.click("[data-key='performance.cache-size'] button", "Reset")
+    submit(page)
+    assert "performance.cache-size" not in pool[0].volumes()[NAME]["options"]
+    page.click("button", "Enable quotas")
+    submit(page)
+    page.click("button", "Add a limit")
+    submit(page, path="/", size="1 GiB")
+    page.find("[data-key=Quotas] td", "of 1.0 GiB")
+    page.find("[data-key=Snapshots]", "has no snapshots")
+    page.find("[data-key=Geo-replication]", "not copied to another site")
+    scene(page, "settings")
+    until(lambda: pool[0].get("/v1/health")["healthy"], "the volume is healed")
+    page.click("[data-head=''] button", "Replace")
+    page.click("[name=force]")
+    submit(page, brick=pool[0].brick("new"), confirm=NAME)
+    page.find("td", pool[0].brick("new"))
+
+
+def see_a_peer(page: Page, pool: Pool) -> None:
+    page.click("nav a", "Peers")
+    page.click("td a", pool[1].address)
+    page.find(".tile", gd2raft.__version__)
+    page.find(".tile", "in service")
+    page.find("[data-key=Disks] td .space", " of ")
+    scene(page, "peer")
+    page.click("[data-key=Bricks] td a", NAME)
+
+
 def grow(page: Page, pool: Pool) -> None:
     page.click("button", "Grow")
     page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
@@ -183,7 +234,7 @@ def delete(page: Page, pool: Pool) -> None:
     page.find(".empty", "no volumes")
     page.click("button", "Create a volume")
     page.type("name", "again")
-    page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
+    page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
     page.click("dialog button.primary")
     hint = page.find(".said .advice", "tick “Force”").text
     assert "--" not in hint and "REST" not in hint

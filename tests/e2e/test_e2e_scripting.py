@@ -124,6 +124,47 @@ def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
     assert (done.stdout.split(), done.stderr) == ([f"plain,{offered}"], "")
 
 
+def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
+    peer = pool[0]
+    disk = peer.brick_folder("disk")
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "none", disk], check=True)
+    peer.gd2_done("volume", "create", "small", peer.brick("disk/a"), peer.brick("disk/b"), "force")
+    for words in (("start", "small"), ("quota", "small", "enable"), ("profile", "small", "start")):
+        peer.gd2_done("volume", *words)
+    peer.gd2_done("volume", "quota", "small", "limit-usage", "/", "1GiB")
+    peer.gd2_done("volume", "set", "small", "features.quota-deem-statfs", "off")
+    mount = pool.mount("small")
+    (mount.path / "file").write_bytes(bytes(50 << 20))
+    seen = os.statvfs(mount.path)
+    mount.detach()
+    assert seen.f_blocks * seen.f_frsize == 200 << 20
+
+    def total(name: str) -> float:
+        found = re.findall(
+            rf'^gd2raft_{name}{{.*volume="small"}} (.+)', peer.text("/metrics"), re.M
+        )
+        return sum(map(float, found))
+
+    until(lambda: total("quota_used_bytes") == 50 << 20, "the quota's usage is reported")
+    assert (total("volume_size_bytes"), total("brick_online")) == (200 << 20, 2)
+    assert (total("brick_written_bytes_total"), total("quota_limit_bytes")) == (50 << 20, 1 << 30)
+    assert 50 << 20 <= total("volume_used_bytes") < 51 << 20
+    shown = peer.gd2_done("status").out
+    assert re.search(
+        r"^small +serving +Distribute +2/2 +200.0 MiB +50.0 MiB +150.0 MiB +25%", shown, re.M
+    ), shown
+    disks = peer.get("/v1/capacity")["peers"][0]["disks"]
+    assert [(d["bricks"], d["size"]["capacity"]) for d in disks if d["path"] == str(disk)] == [
+        (2, 200 << 20)
+    ]
+    print(shown)
+    peer.gd2_done("volume", "stop", "small")
+    assert re.search(r"^small +stopped .* 25%", peer.gd2_done("status").out, re.M)
+    pool.remove("small")
+    subprocess.run(["umount", "--lazy", disk], check=True)
+
+
 def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
     peer, mount = pool[0], pool.mount("data")
     peer.gd2_done("volume", "set", "data", "cluster.self-heal-daemon", "off")

@@ -1,6 +1,18 @@
 # Alerts for pools of gd2raft. The health codes are explained in docs/reference/health.md.
 # `gd2 health mute CODE for 2h` silences a code here too, and `gd2 peer maintenance PEER enter` silences one peer.
 groups:
+  # Each peer reports the subvolumes that it has a brick of. These rules count each subvolume once.
+  - name: gd2raft-volumes
+    rules:
+      - record: volume:gd2raft_size_bytes:sum
+        expr: sum by (job, volume) (min by (job, volume, subvolume) (gd2raft_volume_size_bytes))
+      - record: volume:gd2raft_used_bytes:sum
+        expr: sum by (job, volume) (max by (job, volume, subvolume) (gd2raft_volume_used_bytes))
+      - record: volume:gd2raft_free_bytes:sum
+        expr: sum by (job, volume) (min by (job, volume, subvolume) (gd2raft_volume_free_bytes))
+      - record: directory:gd2raft_quota_used_bytes:sum
+        expr: sum by (job, volume, path) (max by (job, volume, path, subvolume) (gd2raft_quota_used_bytes))
+
   - name: gd2raft
     rules:
       - alert: GlusterDaemonDown
@@ -65,3 +77,43 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lags behind the pool's state"
           description: "Its answers are out of date, and its bricks do not receive changes. Check the daemon's log."
+
+      - alert: GlusterBrickFillingUp
+        expr: gd2raft_brick_used_bytes / (gd2raft_brick_used_bytes + gd2raft_brick_free_bytes) > 0.85
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
+          description: "Delete files of volume {{ $labels.volume }}, or add bricks and rebalance it."
+
+      - alert: GlusterBrickFullSoon
+        expr: predict_linear(gd2raft_brick_free_bytes[6h], 24 * 3600) < 0 and gd2raft_brick_free_bytes / gd2raft_brick_size_bytes < 0.4
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} will be full within a day at its current rate"
+          description: "Find out what is writing to volume {{ $labels.volume }}, or add bricks and rebalance it."
+
+      - alert: GlusterBrickOutOfInodes
+        expr: gd2raft_brick_inodes_free / gd2raft_brick_inodes < 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} has few free inodes"
+          description: "New files will fail even if there is free space. Delete files, or add bricks and rebalance."
+
+      - alert: GlusterHealNotProgressing
+        expr: min_over_time(gd2raft_brick_heal_pending[1h]) > 0 and gd2raft_brick_heal_pending >= gd2raft_brick_heal_pending offset 1h
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Brick {{ $labels.brick }} on {{ $labels.instance }} has {{ $value }} or more entries that are not being healed"
+          description: "Run gd2 health and gd2 volume heal {{ $labels.volume }} info."
+
+      - alert: GlusterQuotaNearlyUsed
+        expr: directory:gd2raft_quota_used_bytes:sum / max by (job, volume, path) (gd2raft_quota_limit_bytes) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Directory {{ $labels.path }} of volume {{ $labels.volume }} has used {{ $value | humanizePercentage }} of its quota"
+          description: "Delete files there, or raise the limit with gd2 volume quota."

@@ -1,16 +1,19 @@
-// The dialog that creates a volume: by size if the pool has devices, or else from a list of bricks.
+// The dialog that creates a volume, either by size on devices or from directories on chosen disks.
 
-import { get } from "./api.js";
+import { get, part } from "./api.js";
 import { h } from "./dom.js";
-import { bytesOf } from "./format.js";
-import { act, dialog } from "./parts.js";
+import { bytesOf, size } from "./format.js";
+import { act, dialog, field } from "./parts.js";
 
-const KINDS = {
-  "replica 3": { replica: 3 },
-  "replica 2 and an arbiter": { replica: 2, arbiter: 1 },
-  "disperse 4 + 2": { disperse: 6, redundancy: 2 },
-  "distribute: no copies": {},
-};
+// `peers` is the number of peers that one set of bricks needs. The first layout that fits is the default.
+const LAYOUTS = [
+  { text: "Replica 3: three copies", peers: 3, body: { replica: 3 } },
+  { text: "Replica 2 with an arbiter: two copies and a tiebreaker", peers: 3, body: { replica: 2, arbiter: 1 } },
+  { text: "Replica 2: two copies, which can end in split-brain", peers: 2, body: { replica: 2 } },
+  { text: "Disperse 2 + 1: survives the loss of one peer", peers: 3, body: { disperse: 3, redundancy: 1 } },
+  { text: "Disperse 4 + 2: survives the loss of two peers", peers: 6, body: { disperse: 6, redundancy: 2 } },
+  { text: "Distribute: no copies", peers: 1, body: {} },
+];
 
 export const forced = () =>
   h("label", { class: "check" }, h("input", { type: "checkbox", name: "force" }), "Force: allow a brick on the root file system, a mount point or a former brick, and two copies on one peer");
@@ -20,30 +23,69 @@ export const named = (text, force) =>
   ({ bricks: text.split(/\s+/).filter(Boolean), force: Boolean(force), flags: { "create-brick-dir": true } });
 
 export async function create() {
-  const devices = await get("/v1/devices").then((r) => r.data, () => []);
-  const bySize = devices.length > 0;
+  const [peers, online] = await Promise.all([
+    get("/v1/capacity").then((r) => r.data.peers.filter((p) => !p.error), () => []),
+    get("/v1/peers?online=true&limit=6").then((r) => r.data.length, () => Infinity),
+  ]);
+  const with_devices = peers.filter((p) => p.disks.some((d) => d.kind === "device" && d.available));
+  const layout = h("select", { name: "layout", onchange: () => disks.suggest(LAYOUTS[layout.value].peers) });
+  const disks = disk_picker(peers, () => box.querySelector("[name=name]").value);
+  const by_size = h("fieldset", {}, field("Size", "size", { placeholder: "100 GiB" }),
+    h("p", { class: "advice" }, `Available on devices: ${with_devices.map((p) => `${p.name} ${size(available(p))}`).join(", ")}.`));
+  const choose = (sized) => {
+    by_size.hidden = by_size.disabled = !sized;
+    disks.element.hidden = disks.element.disabled = sized;
+    const fitting = LAYOUTS.filter((each) => each.peers <= (sized ? with_devices.length : online));
+    layout.replaceChildren(...fitting.map((each) => h("option", { value: String(LAYOUTS.indexOf(each)) }, each.text)));
+    layout.onchange();
+  };
   let created = null; // If the start fails, the next attempt skips the creation.
-  dialog({
+  const box = dialog({
     title: "Create a volume",
     verb: "Create and start",
     fields: [
-      h("label", {}, "Name", h("input", { name: "name", required: true, pattern: "[A-Za-z0-9_\\-]+", autocomplete: "off", spellcheck: "false" })),
-      h("label", {}, "Copies", h("select", { name: "kind" }, Object.keys(KINDS).map((kind) => h("option", {}, kind)))),
-      bySize
-        ? h("label", {}, "Size", h("input", { name: "size", required: true, placeholder: "100 GiB" }))
-        : h("label", {}, "Bricks, one per line, listed set by set", h("textarea", { name: "bricks", rows: 4, required: true, spellcheck: "false", placeholder: "node1:/bricks/data\nnode2:/bricks/data\nnode3:/bricks/data" })),
-      !bySize && forced(),
+      field("Name", "name", { pattern: "[A-Za-z0-9_\\-]+", oninput: () => disks.rename() }),
+      with_devices.length > 0 && h("label", {}, "Bricks", h("select", { onchange: (e) => choose(e.target.selectedIndex === 0) },
+        h("option", {}, "Place them on the pool's devices"), h("option", {}, "Choose directories"))),
+      h("label", {}, "Layout", layout), by_size, disks.element,
     ],
-    run: async ({ name, kind, size, bricks, force }) => {
-      const body = { name, ...KINDS[kind] };
-      if (bySize) {
-        body.size = bytesOf(size);
-        if (!body.size) throw new Error(`${size} is not a valid size. Enter a size such as 100 GiB.`);
-      } else Object.assign(body, named(bricks, force));
+    run: async (typed) => {
+      const body = { name: typed.name, ...LAYOUTS[typed.layout].body, ...(typed.size ? { size: bytesOf(typed.size) } : named(typed.bricks, typed.force)) };
+      if (typed.size && !body.size) throw new Error(`${typed.size} is not a valid size. Enter a size such as 100 GiB.`);
       if (created !== JSON.stringify(body)) await act("/v1/volumes", body);
       created = JSON.stringify(body);
-      await act(`/v1/volumes/${encodeURIComponent(name)}/start`);
-      location.hash = `#/volumes/${encodeURIComponent(name)}`;
+      await act(`/v1/volumes/${part(typed.name)}/start`);
+      location.hash = `#/volumes/${part(typed.name)}`;
     },
   });
+  choose(with_devices.length > 0);
+}
+
+const available = (peer) => peer.disks.filter((d) => d.kind === "device").reduce((sum, d) => sum + d.available, 0);
+
+// One row per peer with its file systems. The choice fills in the list of bricks, which the user may also edit.
+function disk_picker(peers, volume_name) {
+  const bricks = h("textarea", { name: "bricks", rows: 3, required: true, spellcheck: "false", placeholder: "node1:/bricks/data", oninput: () => { edited = true; } });
+  let edited = false;
+  const fill = () => {
+    edited = false;
+    bricks.value = rows.filter((row) => row.box.checked).map((row) => `${row.peer.name}:${row.disk.value === "/" ? "/bricks" : row.disk.value}/${volume_name() || "NAME"}`).join("\n");
+  };
+  const rows = peers.map((peer) => {
+    // Prefer any other disk to the root file system, which a full brick would take down.
+    const found = peer.disks.filter((d) => d.kind === "filesystem").sort((a, b) => (a.path === "/") - (b.path === "/") || b.available - a.available);
+    return { peer, free: found[0]?.available, box: h("input", { type: "checkbox", onchange: fill }), disk: h("select", { "aria-label": `Disk of ${peer.name}`, onchange: fill }, found.map((d) => h("option", { value: d.path }, `${d.path} (${size(d.available)} free)`))) };
+  }).filter((row) => row.free !== undefined);
+  return {
+    element: h("fieldset", {},
+      rows.map((row) => h("div", { class: "pick" }, h("label", { class: "check" }, row.box, row.peer.name), row.disk)),
+      h("label", {}, "Bricks, one per line, listed set by set", bricks), forced()),
+    rename: () => edited || fill(),
+    suggest(number) {
+      if (edited) return;
+      const emptiest = rows.toSorted((a, b) => b.free - a.free).slice(0, number);
+      for (const row of rows) row.box.checked = emptiest.includes(row);
+      fill();
+    },
+  };
 }

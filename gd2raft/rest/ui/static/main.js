@@ -11,6 +11,7 @@ import { login } from "./login.js";
 import { here, log_in_as, may } from "./me.js";
 import * as overview from "./overview.js";
 import { loading, prose } from "./parts.js";
+import * as peer from "./peer.js";
 import * as peers from "./peers.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
@@ -30,7 +31,7 @@ let shown = null;
 function route() {
   const [, first = "", second = ""] = location.hash.split("/"); // Volume names and codes need no unescaping.
   const at = Object.hasOwn(PAGES, first) ? first : "";
-  const page = at === "volumes" && second ? volume : PAGES[at][1];
+  const page = (second && { volumes: volume, peers: peer }[at]) || PAGES[at][1];
   page.open?.(second);
   return { at, page, title: second || PAGES[at][0] };
 }
@@ -51,7 +52,7 @@ function content({ at, page }) {
 function draw() {
   const { at, title } = shown;
   const worst = live.problem ? "bad" : health.overall();
-  document.title = `${worst === "bad" ? "● " : ""}${title} · gd2raft`;
+  document.title = `${worst === "bad" ? "● " : ""}${shown.page.title?.() ?? title} · gd2raft`;
   const me = here();
   const fresh = h("div", {},
     h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "Skip to content"),

@@ -1,14 +1,32 @@
-// The overview page: the pool's health, what to do about problems, and recent events.
+// The overview page: the pool's health and space, its volumes, what to do about problems, and recent events.
 
+import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
-import { count, part_of } from "./format.js";
+import { count, part_of, size } from "./format.js";
 import { findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
-import { may } from "./me.js";
-import { command, events, newest_first } from "./parts.js";
+import { here, may } from "./me.js";
+import { card, command, events, newest_first, space } from "./parts.js";
+import { by_trouble, volume_table } from "./volumes.js";
 
-export const { load, every_ms } = jobs;
+const VOLUMES_SHOWN = 8;
+const SPACE_MS = 60_000;
+let capacity = null;
+let all_volumes = [];
+let measured = { at: 0, volumes: "" };
+
+export const every_ms = () => Math.min(jobs.every_ms(), SPACE_MS);
+
+// Measuring the space queries every peer with bricks, so an event alone does not repeat it.
+export async function load(redraw) {
+  [all_volumes] = await Promise.all([all("/v1/volumes"), jobs.load()]);
+  redraw();
+  const volumes = all_volumes.map((v) => v.id + v.state + v.subvols.length).join();
+  if (volumes === measured.volumes && Date.now() - measured.at < SPACE_MS / 2) return;
+  measured = { at: Date.now(), volumes };
+  capacity = await get(`/v1/capacity${here().volume ? `?volume=${part(here().volume)}` : ""}`).then((r) => r.data, () => null);
+}
 
 const found = (code) => all_findings().filter((f) => f.code === code).length;
 
@@ -26,17 +44,18 @@ export function show() {
     h("section", { class: "tiles", "aria-label": "At a glance" },
       tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
       tile("Volumes serving", volumes ? part_of(started - down - unknown, volumes) : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes", down ? "bad" : unknown ? "warn" : ""),
+      capacity?.size.capacity > 0 && tile("Space on all disks", `${size(capacity.size.free)} free`, space(capacity.size), "#/peers"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
     running.length > 0 && card("Running", jobs.job_table(running)),
+    all_volumes.length > 0 && card("Volumes", volume_table(by_trouble(all_volumes).slice(0, VOLUMES_SHOWN), (v) => capacity?.volumes.find((each) => each.name === v.name)?.size),
+      all_volumes.length > VOLUMES_SHOWN && h("p", { class: "more" }, h("a", { href: "#/volumes" }, `All ${count(all_volumes.length, "volume")}`))),
     volumes === 0 && may("admin") && overall() === "ok" && first_steps(peers),
     card("What has changed", events(newest_first(live.events).slice(0, 8)), h("p", { class: "more" }, h("a", { href: "#/events" }, "All events"))),
     notes.length > 0 && card("Notices", findings(notes)),
     muted.length > 0 && h("details", { class: "card" }, h("summary", {}, `${count(muted.length, "finding")} muted`), findings(muted)),
   ];
 }
-
-const card = (title, ...content) => h("section", { class: "card", "data-key": title }, h("h2", {}, title), content);
 
 function verdict(wrong, down) {
   const kind = overall();

@@ -33,9 +33,24 @@ export const space = (s) =>
 
 export const when = (moment) => (moment ? h("time", { datetime: moment, title: clock(moment) }, ago(moment)) : "");
 
+// A card with a title. `title` may also be [title, buttons].
+export function card(title, ...content) {
+  const [text, buttons] = Array.isArray(title) ? title : [title];
+  return h("section", { class: "card", "data-key": text }, buttons ? h("div", { class: "row" }, h("h2", {}, text), h("div", { class: "actions" }, buttons)) : h("h2", {}, text), content);
+}
+
+export const figure = (label, value, more) =>
+  h("div", { class: "tile" }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
+
+export const field = (label, name, attributes) =>
+  h("label", {}, label, h("input", { name, required: true, autocomplete: "off", spellcheck: "false", ...attributes }));
+
+// A button that opens a dialog.
+export const action = (text, wish, kind = "") => h("button", { type: "button", class: kind, onclick: () => dialog(wish) }, text);
+
 export const loading = () => h("p", { class: "empty" }, "Loading …");
 
-export const prose = (text) => `${sentence(text)}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
+export const prose = (text) => `${sentence(text).replace(/\.$/, "")}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 
 // A command with a button that copies it.
 export const command = (text) => h("div", { class: "command" }, h("code", {}, wrapped(text)), copy(text));
@@ -61,11 +76,11 @@ function select(text) {
   field.remove();
 }
 
-// Emphasize what happened over its details. A failure's cause comes first, because the end may be cut off.
+// Emphasize what happened over its details. The cause of a failure may quote a log, so it is shown only on request.
 function event_text({ text, data }) {
-  const [head, ...rest] = text.split(": ");
-  const all = rest.join(": "), cause = `, error ${data?.error}`;
-  const details = all.includes(cause) ? `${data.error}; ${all.replace(cause, "")}` : all;
+  const line = data?.error ? [", error ", ": error ", ": "].reduce((rest, joint) => rest.replace(joint + data.error, ""), text) : text;
+  const [head, ...rest] = line.split(": ");
+  const details = rest.join(": ");
   return [wrapped(head), details && h("span", { class: "quiet" }, ": ", wrapped(details))];
 }
 
@@ -75,7 +90,8 @@ export function events(list, empty = "No recent events.", dated = when) {
   return h("ol", { class: "events", reversed: true }, list.map((e) =>
     h("li", { class: kinds[e.severity], "data-key": e.id },
       dated(e.timestamp),
-      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), event_text(e)),
+      h("span", { class: "text" }, e.severity !== "info" && h("span", { class: "unseen" }, `${e.severity}: `), event_text(e),
+        e.data?.error && h("details", {}, h("summary", {}, "Cause"), wrapped(sentence(e.data.error)))),
       h("span", { class: "quiet", title: e.user && `request ${e["request-id"]}` }, e.user && `by ${e.user}`))));
 }
 

@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 import { by_name, count, part_of } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { command, loading, pager, status, table } from "./parts.js";
+import { state_of } from "./peer.js";
 
 const SHOWN = 30;
 const MANY = 200;
@@ -41,8 +42,8 @@ export function show(redraw) {
       table(["Peer", "State", "Zone", "Address", "Id"], rows.map((p) => ({
         key: p.id,
         cells: [
-          [h("strong", {}, p.name), voters.has(p.id) && [" ", h("span", { class: "quiet whole" }, "voter")]],
-          p.online ? status("ok", "online") : [status("bad", live.stale ? "not seen" : "offline"), commands.has(p.id) && command(commands.get(p.id))],
+          [h("strong", {}, h("a", { class: "name", href: `#/peers/${p.id}` }, p.name)), voters.has(p.id) && [" ", h("span", { class: "quiet whole" }, "voter")]],
+          p.online || p["in-maintenance"] ? status(...state_of(p)) : [status("bad", live.stale ? "not seen" : "offline"), commands.has(p.id) && command(commands.get(p.id))],
           p.metadata._zone === p.id ? "–" : p.metadata._zone,
           p["peer-addresses"].join(", "),
           h("code", { class: "whole", title: p.id }, p.id.slice(0, 8)),

@@ -1,17 +1,23 @@
-// The page of one volume: its bricks, pending heals, clients and load.
+// The page of one volume: its bricks, pending heals, clients and load, and the cards of its features.
 
 import { ask, get, part } from "./api.js";
 import { chart } from "./chart.js";
 import { forced, named } from "./create.js";
 import { h } from "./dom.js";
 import { bytesOf, count, size } from "./format.js";
+import * as georep from "./georep.js";
 import { findings } from "./health.js";
 import { job_table, runs } from "./jobs.js";
 import { live } from "./live.js";
 import { may } from "./me.js";
-import { act, dialog, events, events_of, loading, space, status, table, wrapped } from "./parts.js";
+import { act, action as button, dialog, events, events_of, field, figure, loading, space, status, table, wrapped } from "./parts.js";
+import * as quota from "./quota.js";
+import * as snapshots from "./snapshots.js";
+import { mounting, options } from "./volume_options.js";
 import { findings_of, shape, state_of } from "./volumes.js";
 
+// Each feature has `sources`, the routes that it needs by name, and `show`, which gets their answers.
+const FEATURES = [snapshots, georep, quota];
 let name = "";
 let now = {};
 
@@ -33,6 +39,7 @@ export async function load(redraw) {
     heals: started && volume.subvols[0].type !== "Distribute" && path("/heal-count"),
     clients: started && path("/status/clients"),
     history: started && `/ui/history/${part(name)}`,
+    ...Object.assign({}, ...FEATURES.map((feature) => feature.sources(volume))),
   };
   await Promise.all(Object.entries(parts).map(async ([key, wish]) => {
     mine[key] = wish && (await get(wish).then((r) => r.data, () => null));
@@ -56,14 +63,13 @@ export function show() {
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
     h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [])),
+    started && mounting(volume),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
+    FEATURES.map((feature) => feature.show(volume, now)),
+    options(volume),
     h("section", { class: "card" }, h("h2", {}, "What has changed"), events(events_of(live.events, name))),
-    h("details", { class: "card" }, h("summary", {}, "Options"), table(["Option", "Value"], Object.entries(volume.options).sort().map(([k, v]) => ({ key: k, cells: [h("code", {}, k), v] })), "None are set.")),
   ];
 }
-
-const figure = (label, value, more) =>
-  h("div", { class: "tile" }, h("span", { class: "label" }, label), h("strong", {}, value), h("span", { class: "quiet" }, more));
 
 // Every good brick of a set lists what another has missed, so count only each set's longest list.
 export function heal_total(volume, heals) {
@@ -81,6 +87,7 @@ function brick_table(volume, bricks, heals) {
   const sets = new Map(volume.subvols.flatMap((s, i) => s.bricks.map((b) => [b.id, i + 1])));
   const hanging = new Set(findings_of(volume).filter((f) => f.code === "BRICK_HANGS").map((f) => f.about["peer-id"] + f.about.name.slice(f.about.name.indexOf(":/") + 1)));
   const several = volume.subvols.length > 1;
+  const replaceable = may("operator", true) && volume.subvols[0].type !== "Distribute";
   const rows = bricks.map((b) => ({
     key: b.info.id,
     cells: [
@@ -90,10 +97,21 @@ function brick_table(volume, bricks, heals) {
       space(b.size),
       waiting.get(b.info.id)?.toLocaleString("en") ?? "–",
       b.port ? h("span", { class: "whole" }, b.port) : "–",
+      ...(replaceable ? [h("div", { class: "actions" }, button("Replace", replace(b.info)))] : []),
     ],
   }));
-  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port"], rows, "The peers of this volume are not responding.");
+  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port", ...(replaceable ? [""] : [])], rows, "The peers of this volume are not responding.");
 }
+
+const replace = (old) => ({
+  title: `Replace ${old.host}:${old.path}`, verb: "Replace", danger: true, confirm: name,
+  text: "The brick leaves the volume, and self-heal fills the new one from the other copies. Until then the volume has one copy less.",
+  fields: [field("New brick", "brick", { pattern: ".+:/.+", placeholder: `${old.host}:/bricks/new` }), forced()],
+  run: ({ brick, force }) => {
+    const at = brick.indexOf(":/");
+    return act(path("/replacebrick"), { "src-peerid": old["peer-id"], "src-brickpath": old.path, "dst-peerid": brick.slice(0, at).trim(), "dst-brickpath": brick.slice(at + 1).trim(), force: Boolean(force), flags: { "create-brick-dir": true } });
+  },
+});
 
 function busy(history) {
   if (history === undefined) return loading();
@@ -112,7 +130,6 @@ function busy(history) {
 function actions(volume) {
   if (!may("operator")) return false;
   const started = volume.state === "Started";
-  const button = (text, wish, kind = "") => h("button", { type: "button", class: kind, onclick: () => dialog(wish) }, text);
   const simple = (title, text, verb, more, body) => ({ title, text, verb, run: () => act(path(more), body) });
   return h("div", { class: "actions" },
     !started && button("Start", simple(`Start ${name}`, "This starts the volume's bricks, so that clients can mount it.", "Start", "/start"), "primary"),

@@ -23,12 +23,13 @@ export async function load(redraw) {
   }
 }
 
-// Return the current page of volumes, with unhealthy ones first.
-function rows(go) {
+const rows = (go) => pager(by_trouble(volumes.filter((v) => v.name.toLowerCase().includes(wanted.toLowerCase()))), page, SHOWN, go);
+
+// Return the volumes with the unhealthy ones first.
+export function by_trouble(list) {
   const trouble = all_findings().filter((f) => f.severity !== "info");
-  const found = volumes.filter((v) => v.name.toLowerCase().includes(wanted.toLowerCase()));
-  const ranks = new Map(found.map((v) => [v, { bad: 0, warn: 1 }[state_of(v, trouble)[0]] ?? 2]));
-  return pager(found.sort((a, b) => ranks.get(a) - ranks.get(b)), page, SHOWN, go);
+  const ranks = new Map(list.map((v) => [v, { bad: 0, warn: 1 }[state_of(v, trouble)[0]] ?? 2]));
+  return list.toSorted((a, b) => ranks.get(a) - ranks.get(b));
 }
 
 // Return the volume's findings, including those about peers that keep clients from its bricks.
@@ -41,11 +42,12 @@ export function findings_of(volume, findings = all_findings()) {
 
 // Warnings that leave all of a volume's bricks and copies intact.
 const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate expiring", JOB_FAILING: "job failing", QUOTA_EXCEEDED: "over quota" };
+const BESIDE = /^(SNAPSHOT|GEOREP)_/; // These concern copies of the volume, not the volume itself.
 
 // Return the volume's state as [colour, label].
 export function state_of(volume, findings) {
   if (volume.state !== "Started") return ["", volume.state === "Created" ? "not started" : "stopped"];
-  const mine = findings_of(volume, findings).filter((f) => f.severity !== "info");
+  const mine = findings_of(volume, findings).filter((f) => f.severity !== "info" && !BESIDE.test(f.code));
   if (mine.some((f) => f.severity === "error")) return ["bad", "unavailable"];
   if (mine.some((f) => f.code === "VOLUME_UNKNOWN")) return ["warn", "unknown"];
   if (mine.some((f) => f.code === "SPLIT_BRAIN")) return ["warn", "split-brain"];
@@ -67,16 +69,19 @@ export function show(redraw) {
     h("div", { class: "row" }, h("h1", {}, "Volumes"), may("operator", true) && h("button", { type: "button", class: "primary", onclick: create }, "Create a volume")),
     h("section", { class: "card" },
       volumes.length > SHOWN && h("label", { class: "search" }, `Find among ${count(volumes.length, "volume")}`, h("input", { type: "search", value: wanted, oninput: (e) => { wanted = e.target.value; page = 1; redraw(); load_page(); } })),
-      table(["Volume", "State", "Type", "Space", "Bricks"], shown.map((v) => ({
-        key: v.id,
-        cells: [
-          h("strong", {}, volume_link(v.name)),
-          status(...state_of(v)),
-          [v.type.toLowerCase(), " ", h("span", { class: "quiet" }, shape(v))],
-          space(sizes.get(v.name)?.size),
-          String(v.subvols.reduce((n, s) => n + s.bricks.length, 0)),
-        ],
-      })), wanted ? "No volume matches." : "There are no volumes yet.", "brief"),
+      volume_table(shown, (v) => sizes.get(v.name)?.size, wanted ? "No volume matches." : "There are no volumes yet."),
       buttons),
   ];
 }
+
+export const volume_table = (list, size_of, empty) =>
+  table(["Volume", "State", "Type", "Space", "Bricks"], list.map((v) => ({
+    key: v.id,
+    cells: [
+      h("strong", {}, volume_link(v.name)),
+      status(...state_of(v)),
+      [v.type.toLowerCase(), " ", h("span", { class: "quiet" }, shape(v))],
+      space(size_of(v)),
+      String(v.subvols.reduce((n, s) => n + s.bricks.length, 0)),
+    ],
+  })), empty, "brief");

@@ -1,0 +1,80 @@
+// The page of one peer: its role, version, maintenance, disks and bricks.
+
+import { all, get, part } from "./api.js";
+import { h } from "./dom.js";
+import { count, size } from "./format.js";
+import { findings } from "./health.js";
+import { all_findings } from "./live.js";
+import { may } from "./me.js";
+import { act, action, card, figure, loading, space, status, table, volume_link, wrapped } from "./parts.js";
+
+const ROLES = { leader: "decides every change", voter: "can become the leader", learner: "keeps a copy of the configuration" };
+const MAINTENANCE = { none: "in service", entering: "entering", active: "in maintenance", healing: "healing" };
+let id = "";
+let now = {};
+
+export const open = (wanted) => { if (id !== wanted) now = {}; id = wanted; };
+export const title = () => now.peer?.name;
+export const every_ms = () => (now.maintenance?.pending.length ? 3000 : 30_000);
+const path = (more = "") => `/v1/peers/${part(id)}${more}`;
+
+export async function load(redraw) {
+  const mine = now;
+  const peer = (mine.peer = (await get(path())).data);
+  const parts = {
+    member: get("/v1/cluster/status").then((r) => r.data.peers.find((p) => p.id === peer.id)),
+    maintenance: get(path("/maintenance")).then((r) => r.data),
+    capacity: get(`/v1/capacity?peer=${peer.id}`).then((r) => r.data.peers[0]),
+    volumes: all("/v1/volumes"),
+  };
+  await Promise.all(Object.entries(parts).map(async ([key, asked]) => {
+    mine[key] = await asked.catch(() => null);
+    redraw();
+  }));
+}
+
+export function show() {
+  const { peer, member, maintenance, capacity, volumes } = now;
+  if (!peer) return loading();
+  const mine = all_findings().filter((f) => f.about["peer-id"] === peer.id);
+  const zone = peer.metadata._zone === peer.id ? "no zone" : `zone ${peer.metadata._zone}`;
+  return [
+    h("div", { class: "row" }, h("p", { class: "back" }, h("a", { href: "#/peers" }, "All peers")), actions(peer)),
+    h("div", { class: "row head" }, h("h1", {}, wrapped(peer.name)), status(...state_of(peer))),
+    h("section", { class: "tiles" },
+      figure("Role", member?.role ?? "–", ROLES[member?.role]),
+      figure("Version", member?.version ?? "–", `${peer["peer-addresses"].join(", ")}, ${zone}`),
+      figure("Space", capacity?.size.capacity ? `${size(capacity.size.free)} free` : "–", capacity?.size.capacity ? space(capacity.size) : capacity?.error || "no bricks or devices"),
+      figure("Maintenance", MAINTENANCE[maintenance?.state] ?? "–", maintenance?.pending[0]?.what)),
+    mine.length > 0 && card("What to do", findings(mine)),
+    card("Disks", capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
+    card("Bricks", volumes === undefined ? loading() : brick_table(peer, volumes ?? [], mine, capacity)),
+  ];
+}
+
+export const state_of = (peer) => (peer["in-maintenance"] ? ["warn", "maintenance"] : peer.online ? ["ok", "online"] : ["bad", "offline"]);
+
+const disk_table = (disks) =>
+  table(["Disk", "Type", "Space", "For new bricks", "Bricks"], disks.map((d) => ({
+    key: `${d.kind} ${d.path}`,
+    cells: [h("strong", {}, wrapped(d.path)), d.kind === "device" ? `${d.type} device` : d.type, space(d.size), size(d.available), String(d.bricks)],
+  })), "This peer did not report any disks.");
+
+function brick_table(peer, volumes, found) {
+  const state = (volume, brick) => {
+    if (volume.state !== "Started" || (peer["in-maintenance"] && !now.maintenance?.["keep-bricks"])) return status("", "stopped");
+    if (!peer.online) return status("warn", "unknown");
+    const finding = found.find((f) => f.severity !== "info" && f.about.name?.endsWith(`:${brick.path}`));
+    return finding ? status("warn", finding.code) : status("ok", "online");
+  };
+  const rows = volumes.flatMap((v) => v.subvols.flatMap((s) => s.bricks).filter((b) => b["peer-id"] === peer.id).map((b) => ({
+    key: b.id,
+    cells: [[h("strong", {}, wrapped(b.path)), b.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")], state(v, b), volume_link(v.name)],
+  })));
+  return table(["Brick", "State", "Volume"], rows, `No brick of the pool's ${count(volumes.length, "volume")} is on this peer.`, "brief");
+}
+
+const actions = (peer) =>
+  may("operator", true) && h("div", { class: "actions" }, peer["in-maintenance"]
+    ? action("Exit maintenance", { title: `Bring ${peer.name} back`, verb: "Exit maintenance", text: "Its bricks start again, and self-heal copies what they have missed.", run: () => act(path("/maintenance/exit")) }, "primary")
+    : action("Enter maintenance", { title: `Take ${peer.name} out of service`, verb: "Enter maintenance", text: "Its bricks stop, so that you can reboot or repair it. This is refused if a volume would go offline.", run: () => act(path("/maintenance/enter")) }));

@@ -1,0 +1,66 @@
+// The card of a volume's page that lists its snapshots and their schedule.
+
+import { ask, get, part } from "./api.js";
+import { h } from "./dom.js";
+import { clock, sentence } from "./format.js";
+import { may } from "./me.js";
+import { act, action, card, command, dialog, field, loading, status, table, when, wrapped } from "./parts.js";
+
+const PERIODS = ["hourly", "daily", "weekly", "monthly"];
+const SHOWN = 10;
+const path = (snapshot, more = "") => `/v1/snapshots/${snapshot.id}${more}`;
+const schedule_path = (volume) => `/v1/volumes/${part(volume.name)}/snapshot-schedule`;
+
+export const sources = (volume) => ({ snapshots: `/v1/snapshots?volume=${part(volume.name)}`, schedule: schedule_path(volume) });
+
+export function show(volume, { snapshots, schedule }) {
+  const rows = (snapshots?.[0]?.snaps ?? []).toReversed().map((s) => ({
+    key: s.id,
+    cells: [
+      [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(`mount -t glusterfs ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} /mnt`)],
+      [status(s.active ? "ok" : "", s.active ? "active" : "inactive"), s["missing-bricks"].length > 0 && status("warn", "lacks a brick")],
+      when(s["created-at"]),
+      ...(may("operator") ? [buttons(volume, s)] : []),
+    ],
+  }));
+  const list = (shown) => table(["Snapshot", "State", "Taken", ...(may("operator") ? [""] : [])], shown, snapshots ? "This volume has no snapshots." : "The snapshots could not be loaded.");
+  return card(["Snapshots", may("operator") && [volume.state === "Started" && action("Take a snapshot", create(volume)), may("admin") && action("Schedule", plan(volume, schedule))]],
+    schedule && h("p", { class: "quiet" }, `The schedule keeps ${PERIODS.filter((p) => schedule[p]).map((p) => `${schedule[p]} ${p}`).join(", ")} snapshots. The next one is due on ${clock(schedule["next-run"])}.`),
+    snapshots === undefined ? loading() : list(rows.slice(0, SHOWN)),
+    rows.length > SHOWN && h("details", {}, h("summary", {}, `${rows.length - SHOWN} older`), list(rows.slice(SHOWN))));
+}
+
+const create = (volume) => ({
+  title: `Take a snapshot of ${volume.name}`, verb: "Take the snapshot", text: "Clients pause briefly while the bricks are copied.",
+  fields: [field("Name", "snapname", { pattern: "[A-Za-z0-9_\\-]+" }), field("Description", "description", { required: false })],
+  run: (typed) => act("/v1/snapshots", { volname: volume.name, ...typed }),
+});
+
+const plan = (volume, schedule) => ({
+  title: `Schedule snapshots of ${volume.name}`, verb: "Save",
+  text: "Enter how many snapshots of each period to keep. Older scheduled snapshots are deleted. With 0 everywhere, the schedule is removed.",
+  fields: PERIODS.map((p) => field(sentence(`${p} snapshots`), p, { type: "number", min: 0, value: String(schedule?.[p] ?? 0) })),
+  run: (typed) => (PERIODS.some((p) => Number(typed[p]))
+    ? act(schedule_path(volume), Object.fromEntries(PERIODS.map((p) => [p, Number(typed[p])])))
+    : schedule && ask("DELETE", schedule_path(volume))),
+});
+
+const buttons = (volume, s) => h("div", { class: "actions" },
+  s.active
+    ? action("Deactivate", { title: `Deactivate ${s.name}`, verb: "Deactivate", text: "Its data is kept, but its mounts stop working.", run: () => act(path(s, "/deactivate")) })
+    : action("Activate", { title: `Activate ${s.name}`, verb: "Activate", text: "Clients can then mount the snapshot read-only.", run: () => act(path(s, "/activate")) }),
+  may("operator", true) && action("Clone", { title: `Clone ${s.name}`, verb: "Clone", text: "This creates a writable volume with the snapshot's contents.", fields: [field("Name of the new volume", "clonename")],
+    run: async (typed) => { await act(path(s, "/clone"), typed); location.hash = `#/volumes/${part(typed.clonename)}`; } }),
+  may("admin") && h("button", { type: "button", onclick: () => restore(volume, s) }, "Restore"),
+  may("admin") && action("Delete", { title: `Delete ${s.name}`, verb: "Delete", danger: true, confirm: volume.name, text: "The snapshot cannot be brought back. The volume is not changed.", run: () => ask("DELETE", path(s)) }, "danger"));
+
+async function restore(volume, s) {
+  const preview = await get(path(s, "/restore")).then((r) => r.data, () => ({ effects: [] }));
+  const notes = [preview.obstacle, preview["volume-started"] && "Stop the volume first.", ...preview.effects].filter(Boolean);
+  dialog({
+    title: `Restore ${volume.name} to ${s.name}`, verb: "Restore", danger: true, confirm: volume.name,
+    text: "All changes since the snapshot are lost, unless a later snapshot has them.",
+    fields: notes.map((note) => h("p", { class: "advice" }, sentence(note))),
+    run: () => act(path(s, "/restore")),
+  });
+}

@@ -1,0 +1,44 @@
+// The cards of a volume's page that show how to mount it, and that edit its options.
+
+import { ask, get, part } from "./api.js";
+import { h } from "./dom.js";
+import { may } from "./me.js";
+import { act, action, card, command, dialog, field, table, wrapped } from "./parts.js";
+
+const BACKUP_SERVERS = 2;
+
+export function mounting(volume) {
+  const [first, ...others] = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b.host)));
+  const backups = others.filter((host) => !host.includes(":")).slice(0, BACKUP_SERVERS); // The list is separated by colons.
+  const option = backups.length ? ` -o backup-volfile-servers=${backups.join(":")}` : "";
+  return card("Mount", command(`mkdir -p /mnt/${volume.name} && mount -t glusterfs${option} ${first}:/${volume.name} /mnt/${volume.name}`));
+}
+
+export function options(volume) {
+  const path = `/v1/volumes/${part(volume.name)}/options`;
+  const buttons = (key, value) => h("div", { class: "actions" },
+    h("button", { type: "button", "aria-label": `Change ${key}`, onclick: () => edit(volume, path, key, value) }, "Change"),
+    action("Reset", { title: `Reset ${key}`, verb: "Reset", text: "The option returns to its default value.", run: () => ask("DELETE", path, { options: [key] }) }));
+  const rows = Object.entries(volume.options).sort().map(([key, value]) => ({ key, cells: [h("code", {}, wrapped(key)), value, ...(may("operator") ? [buttons(key, value)] : [])] }));
+  return card(["Options", may("operator") && h("button", { type: "button", onclick: () => edit(volume, path) }, "Set an option")],
+    table(["Option", "Value", ...(may("operator") ? [""] : [])], rows, "All options have their default values."));
+}
+
+async function edit(volume, path, key = "", value = "") {
+  const known = await get("/v1/options").then((r) => r.data.filter((o) => o.scope === "volume"), () => []);
+  const help = h("p", { class: "advice" });
+  const explain = (name) => {
+    const option = known.find((o) => o.name === name);
+    help.textContent = option ? [option.help, option.values.length && `Values: ${option.values.join(", ")}.`, option["default-value"] && `Default: ${option["default-value"]}.`].filter(Boolean).join(" ") : "";
+  };
+  explain(key);
+  dialog({
+    title: `Set an option of ${volume.name}`, verb: "Set",
+    fields: [
+      field("Option", "key", { value: key, readonly: Boolean(key), list: "options", oninput: (e) => explain(e.target.value) }),
+      h("datalist", { id: "options" }, known.map((o) => h("option", { value: o.name }))),
+      field("Value", "value", { value, autofocus: Boolean(key) }), help,
+    ],
+    run: (typed) => act(path, { options: { [typed.key.trim()]: typed.value } }),
+  });
+}
