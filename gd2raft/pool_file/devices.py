@@ -37,9 +37,24 @@ def _entries(wanted: Devices) -> list[tuple[str | int, str, DeviceEntry]]:
     return [(path, path, entry) for path, entry in wanted.items()]
 
 
-def _find(view: View, peer: model.Peer, path: str) -> devices.Device | None:
-    path = clean_path(path)
-    return next((each for each in devices.of_peer(view, peer.id) if each.path == path), None)
+class Inventory:
+    """Finds devices by peer and path. It rereads them only after a change, as a pool can have thousands."""
+
+    def __init__(self, view: View) -> None:
+        self._view = view
+        self._revision = -1
+        self._by_peer: dict[str, dict[str, devices.Device]] = {}
+
+    def of_peer(self, peer: model.Peer) -> Mapping[str, devices.Device]:
+        guard = self._view.reader.get(model.DEVICES.rstrip("/"))
+        if (revision := guard.modified if guard else 0) != self._revision:
+            self._revision, self._by_peer = revision, {}
+            for device in devices.all_devices(self._view):
+                self._by_peer.setdefault(device.peer_id, {})[device.path] = device
+        return self._by_peer.get(peer.id, {})
+
+    def find(self, peer: model.Peer, path: str) -> devices.Device | None:
+        return self.of_peer(peer).get(clean_path(path))
 
 
 def tag_pairs(tags: Mapping[str, str]) -> list[str]:
@@ -47,18 +62,18 @@ def tag_pairs(tags: Mapping[str, str]) -> list[str]:
 
 
 def actions(
-    view: View, at: Location, host: str, peer: model.Peer, wanted: Devices
+    known: Inventory, at: Location, host: str, peer: model.Peer, wanted: Devices
 ) -> Iterator[Action]:
     for key, path, entry in _entries(wanted):
         with located(key):
-            missing = _find(view, peer, path) is None
+            missing = known.find(peer, path) is None
             if entry.state == "absent":
                 continue
             with located("size"):
                 size = parse_size(entry.size) if entry.size else 0
             if missing:
                 yield _addition((*at, key), host, peer, path, entry, size)
-            device = _find(view, peer, path)
+            device = known.find(peer, path)
             assert device is not None, "the addition was not simulated"
             _check_fixed(device, entry, size)
             yield from _changes((*at, key), f"{host}:{device.path}", device, entry)
@@ -106,17 +121,17 @@ def _changes(
 
 
 def removals(
-    view: View, at: Location, host: str, peer: model.Peer, wanted: Devices
+    known: Inventory, at: Location, host: str, peer: model.Peer, wanted: Devices
 ) -> Iterator[Action]:
     for key, path, entry in _entries(wanted):
-        if entry.state == "absent" and (device := _find(view, peer, path)):
+        if entry.state == "absent" and (device := known.find(peer, path)):
             name = f"{host}:{device.path}"
             request = DeviceRemove(peer=peer.id, device=device.path)
             what = f"removes device {name}"
             yield Action(request, ("device", "remove", name), (*at, key, "state"), destructive=what)
 
 
-def export(view: View, peer: model.Peer) -> Devices:
+def export(known: Inventory, peer: model.Peer) -> Devices:
     found = {
         device.path: DeviceEntry(
             provisioner=None if device.provisioner == "lvm" else device.provisioner,
@@ -124,6 +139,6 @@ def export(view: View, peer: model.Peer) -> Devices:
             tags=device.tags or None,
             state=None if device.state is devices.State.ONLINE else device.state.value,
         )
-        for device in sorted(devices.of_peer(view, peer.id), key=lambda device: device.path)
+        for device in sorted(known.of_peer(peer).values(), key=lambda device: device.path)
     }
     return found if any(entry != DeviceEntry() for entry in found.values()) else list(found)

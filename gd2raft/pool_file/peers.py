@@ -13,7 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, Location, PoolSection, described, located
 from gd2raft.pool_file import devices
-from gd2raft.pool_file.devices import Devices
+from gd2raft.pool_file.devices import Devices, Inventory
 
 DEFAULT_PORT = ":24008"
 
@@ -44,7 +44,7 @@ def _find(view: View, name: str) -> model.Peer | None:
 
 
 def _actions(view: View, wanted: Peers) -> Iterator[Action]:
-    entries = _entries(wanted)
+    entries, known = _entries(wanted), Inventory(view)
     # Members come first, because the first probe changes the record of the probing peer.
     entries.sort(key=lambda each: not view.find_peers(each[1]))
     seen: dict[str, str] = {}
@@ -59,24 +59,25 @@ def _actions(view: View, wanted: Peers) -> Iterator[Action]:
                 raise Invalid(message, hint="remove one of the two")
             seen[peer.id] = name
             if entry.state == "present":
-                yield from _settings(view, at, name, peer, entry)
+                yield from _settings(known, at, name, peer, entry)
 
 
 def _settings(
-    view: View, at: Location, name: str, peer: model.Peer, entry: PeerEntry
+    known: Inventory, at: Location, name: str, peer: model.Peer, entry: PeerEntry
 ) -> Iterator[Action]:
     if entry.zone and entry.zone != (peer.zone or peer.id):
         arguments = ("peer", "edit", name, "zone", entry.zone)
         yield Action(PeerEdit(peer=peer.id, zone=entry.zone), arguments, (*at, "zone"))
     with located("devices"):
-        yield from devices.actions(view, (*at, "devices"), name, peer, entry.devices or {})
+        yield from devices.actions(known, (*at, "devices"), name, peer, entry.devices or {})
 
 
 def _removals(view: View, wanted: Peers) -> Iterator[Action]:
+    known = Inventory(view)
     for at, name, entry in _entries(wanted):
         if (peer := _find(view, name)) is None:
             continue
-        yield from devices.removals(view, (*at, "devices"), name, peer, entry.devices or {})
+        yield from devices.removals(known, (*at, "devices"), name, peer, entry.devices or {})
         if entry.state == "absent":
             request, what = PeerRemove(peer=peer.id), f"detaches peer {name}"
             yield Action(request, ("peer", "detach", name), (*at, "state"), destructive=what)
@@ -91,10 +92,11 @@ def _name(view: View, peer: model.Peer) -> str:
 
 
 def _export(view: View) -> Peers:
+    known = Inventory(view)
     found = {
         _name(view, peer): PeerEntry(
             zone=peer.zone if peer.zone not in ("", peer.id) else None,
-            devices=devices.export(view, peer) or None,
+            devices=devices.export(known, peer) or None,
         )
         for peer in sorted(view.peers(), key=lambda peer: peer.hostname)
     }

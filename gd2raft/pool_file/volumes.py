@@ -14,7 +14,7 @@ from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
-from gd2raft.commands.volume_tls import VolumeTls
+from gd2raft.commands.volume_tls import VolumeTls, has_own_certificates
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, described, located
@@ -166,7 +166,7 @@ def _counts(volume: model.Volume) -> dict[str, Any]:
 
 
 def _tls(volume: model.Volume, wanted: bool | None) -> Iterator[Action]:
-    if wanted is None or wanted == bool(volume.tls):
+    if wanted is None or wanted == (bool(volume.tls) or has_own_certificates(volume)):
         return
     word: Literal["on", "off"] = "on" if wanted else "off"
     if volume.state is model.VolumeState.STARTED:
