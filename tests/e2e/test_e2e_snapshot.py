@@ -296,7 +296,7 @@ def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
     clear(pool, "saved")
 
 
-def test_a_schedule_reports_a_missed_run_and_catches_up(pool: Pool) -> None:
+def test_a_schedule_catches_up_on_a_missed_run_and_auto_delete_frees_the_oldest(pool: Pool) -> None:
     first = pool[0]
     volume(pool, "timed", (0,)).detach()
     first.must("POST", "/v1/volumes/timed/stop")
@@ -308,4 +308,18 @@ def test_a_schedule_reports_a_missed_run_and_catches_up(pool: Pool) -> None:
     until(lambda: "SNAPSHOT_MISSED" not in findings(first), "the finding has ended")
     assert "timed-auto_GMT-" in first.gd2_done("snapshot", "list").out
     first.gd2_done("snapshot", "schedule", "timed", "off")
+
+    first.gd2_done("snapshot", "config", "timed", "snap-max-hard-limit", "2")
+    first.gd2_done("snapshot", "config", "activate-on-create", "enable", "auto-delete", "enable")
+    for name in ("second", "third"):
+        take(first, name, "timed")
+    assert "Effective snap-max-soft-limit : 1 (90%)" in gluster(
+        first, "snapshot", "config", "timed"
+    )
+    assert first.get("/v1/volumes/timed")["snap-list"] == ["third"] and online(first, "third") == [
+        True
+    ]
+    assert (len(copies_on(first)), len(snapshot_mounts(first))) == (1, 1)
+    for setting in ("activate-on-create", "auto-delete"):
+        gluster(first, "snapshot", "config", setting, "disable")
     clear(pool, "timed")
