@@ -55,6 +55,10 @@ BENCHMARKS = {
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
     ),
+    "georep": (
+        "bench.georep.run",
+        "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",
+    ),
     "gluster": (
         "bench.gluster.run",
         "Compare the output of the `gluster` command on glusterd and on gd2raft.",

@@ -15,6 +15,8 @@ from typing import NamedTuple
 from bench.rig.sides import NotDone
 
 SHOWN_MAX = 20
+SELF_HEAL_DIRECTORY = ".glusterfs-anonymous-inode-"
+"""A replicated volume hides this directory of its own, but gsyncd copies it like any other."""
 
 
 class Entry(NamedTuple):
@@ -31,6 +33,8 @@ def describe(root: Path) -> dict[str, Entry]:
     pending = [root]
     while pending:
         for path in pending.pop().iterdir():
+            if path.name.startswith(SELF_HEAL_DIRECTORY):
+                continue
             name, status = str(path.relative_to(root)), path.lstat()
             owner = (status.st_uid, status.st_gid)
             entries[name] = Entry(stat.filemode(status.st_mode), owner, _content(path, status))

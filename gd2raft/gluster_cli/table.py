@@ -59,11 +59,6 @@ PROCEDURES: Mapping[int | str, Procedure] = {
 }
 
 PLACEHOLDERS: dict[int | str, Procedure] = {
-    22: Procedure(missing.geo_replication),
-    29: Procedure(missing.mount, for_all=True),
-    30: Procedure(missing.mount, for_all=True),
-    37: Procedure(partial(missing.refused, "copying files to all peers is")),
-    38: Procedure(partial(missing.refused, "running commands on all peers is")),
     42: Procedure(partial(missing.refused, "NFS-Ganesha is")),
 }
 """Procedures that only refuse. A feature may replace them."""

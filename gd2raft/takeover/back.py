@@ -26,6 +26,8 @@ from gd2raft.core.glusterd.workdir import LOGDIR
 from gd2raft.core.kv import Items
 from gd2raft.core.pool.server_quorum import asks
 from gd2raft.durable_files import write_durably
+from gd2raft.features.georep import takeover as georep
+from gd2raft.features.georep.commands.going_back import against_going_back
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.gluster.glusterd_files import logs, volume_files
 from gd2raft.peers import identity as identities
@@ -52,10 +54,14 @@ END_S, POLL_S = 30.0, 0.05
 
 
 class Decided(msgspec.Struct, frozen=True):
-    """The saved plan for the undo. `quorum` lists the volumes that use server quorum."""
+    """The saved plan for the undo. `quorum` lists the volumes that use server quorum.
+
+    `markers` has the time of each volume's marker.tstamp.
+    """
 
     files: way_back.Files
     quorum: tuple[str, ...]
+    markers: dict[str, float] = {}
 
 
 def undo(config: Config) -> Journal:
@@ -132,6 +138,7 @@ def _write_directory(state: Path, journal: Journal) -> Journal:
     decided = msgspec.msgpack.decode(kept.read_bytes(), type=Decided)
     journal = journals.save(state, msgspec.structs.replace(journal, quorum=decided.quorum))
     write(Path(journal.workdir), decided.files)
+    georep.set_markers(Path(journal.workdir), decided.markers)
     return journal
 
 
@@ -161,7 +168,9 @@ def _decided(state: Path, journal: Journal) -> Decided:
     stray = [path.parent.name for path in workdir.glob("vols/*/quota.conf")]
     files |= {f"vols/{name}": None for name in stray if view.volume(name) is None}
     files |= quotad_filter.prepare(view, identity.peer_id, state)
-    return Decided(files, tuple(volume.name for volume in view.volumes() if asks(volume)))
+    files |= georep.session_files(view, known)
+    asking = tuple(volume.name for volume in view.volumes() if asks(volume))
+    return Decided(files, asking, georep.marker_times(view, identity.peer_id))
 
 
 def _last_state(state: Path) -> model.View | None:
@@ -186,7 +195,7 @@ def _last_state(state: Path) -> model.View | None:
             "this peer has not yet learned that the cluster is returning to glusterd: start its "
             "daemon, and repeat gd2 takeover undo"
         )
-    obstacles = list(takeover.against_going_back(view))
+    obstacles = [*takeover.against_going_back(view), *against_going_back(view)]
     if view.reader.list(model.TRANSACTIONS):
         obstacles.append("a command is not finished (see `gd2 transaction list`)")
     if obstacles:

@@ -72,7 +72,8 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     peers            the other peers, or None if glusterd is not running
     copies           the volumes as each glusterd describes them
     pool_copies      the volumes as some of the peers that already run gd2raft describe them
-    geo_replication  the names of geo-replication sessions
+    geo_replication  the volumes with a geo-replication session that cannot be imported
+    session_notices  warnings about the other sessions, each with what to do
     rebalancing      the volumes that are being rebalanced
     healing          the volumes with pending heals
     port             the port that glusterd listens on
@@ -88,6 +89,7 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
     copies: Copies = {}
     pool_copies: Copies = {}
     geo_replication: tuple[str, ...] = ()
+    session_notices: tuple[tuple[str, str], ...] = ()
     rebalancing: tuple[str, ...] = ()
     healing: tuple[str, ...] = ()
     port: int = 24007
@@ -132,6 +134,8 @@ def notices(facts: Facts) -> Iterator[Problem]:
             "if `gluster volume status` already shows a Quota Daemon offline, run: gluster "
             f"volume start {facts.quota_at_risk[0]} force",
         )
+    for message, hint in facts.session_notices:
+        yield Problem("geo-replication", message, hint)
     if facts.lost_settings:
         yield Problem(
             "settings",
@@ -347,8 +351,9 @@ def _of_machine(facts: Facts) -> Iterator[Problem]:
     if facts.geo_replication:
         yield Problem(
             "geo-replication",
-            f"geo-replication is not taken over: {', '.join(facts.geo_replication)}",
-            "stop and delete the sessions (gluster volume geo-replication ... delete), or keep glusterd",
+            "the geo-replication sessions of these volumes are stored in a form that gd2raft "
+            f"cannot read: {', '.join(facts.geo_replication)}",
+            "stop and delete the sessions, and create them again with force. They keep their progress",
         )
     if directory.options.get("nfs-ganesha") in ON:
         yield Problem(

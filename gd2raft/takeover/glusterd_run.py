@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import signal
 from pathlib import Path
 
@@ -15,10 +16,11 @@ import xxhash
 
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
 from gd2raft.gluster.glusterd_files import pid_files
-from gd2raft.process import members, procfs
-from gd2raft.process.command_line import BRICK_MUX, GLUSTER_RUN, SELF_HEAL, CommandLine
+from gd2raft.process import members, procfs, programs
+from gd2raft.process.command_line import BRICK_MUX, GLUSTER_RUN, SELF_HEAL, CommandLine, Places
 
 SERVICES = ("shd/", "gluster/", "snapd/", "/snaps/")
+EXIT_S = 5.0
 
 
 def hand_over(workdir: Path, rundir: Path) -> None:
@@ -26,6 +28,7 @@ def hand_over(workdir: Path, rundir: Path) -> None:
     pid_files.remove_pid_links()
     run = os.path.realpath(rundir)
     members.forget_all(run)
+    _stop_programs(run)
     running = dict(procfs.running())
     _give_bricks(workdir, running, run)
     for pid, line in running.items():
@@ -40,6 +43,16 @@ def hand_over(workdir: Path, rundir: Path) -> None:
         elif line.volfile_id.startswith(SERVICES):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
+
+
+def _stop_programs(run: str) -> None:
+    """Stop the features' programs, such as gsyncd, and wait so that glusterd can start its own."""
+    for pid, pidfd, _ in list(programs.find_all(Places(run, "", ""))):
+        with open(pidfd, "rb", buffering=0) as exited:
+            for number in (signal.SIGTERM, signal.SIGKILL):
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(pid, number)
+                select.select([exited], [], [], EXIT_S)
 
 
 def _works_for_us(pid: int, line: CommandLine, run: str) -> bool:

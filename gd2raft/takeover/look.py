@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from gd2raft.config import Config
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.options import is_user_option
+from gd2raft.features.georep import takeover as georep
 from gd2raft.gluster import glusterd_directory
 from gd2raft.peers import identity
 from gd2raft.process import members, procfs
@@ -46,10 +47,8 @@ def facts(config: Config) -> Facts:
         if peers
         else {},
         pool_copies=_copies([p.name for p in peers or () if p.over][:POOL_ASKED]),
-        # Only directories are sessions. The files next to them are keys, which outlive a session.
-        geo_replication=tuple(
-            sorted(p.name for p in workdir.glob("geo-replication/*_*_*") if p.is_dir())
-        ),
+        geo_replication=tuple(georep.unreadable(known)),
+        session_notices=tuple(georep.notices(workdir, known)),
         rebalancing=tuple(filter(stock.rebalances, rebalanced)),
         healing=tuple(v.name for v in known.volumes if any(map(_heals, known.own_bricks(v)))),
         port=settings.port(options),

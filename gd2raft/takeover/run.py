@@ -25,6 +25,7 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.durable_files import write_durably
+from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import takeover as limits
 from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
@@ -186,6 +187,8 @@ def _go_over(config: Config, journal: Journal) -> Journal:
     known = glusterd.read(workdir)
     limits.counted(state, known)
     own = limits.records(known) | rebalances.own_parts(known) | snapshots.own_copies(known)
+    own |= georep.records(workdir, known)
+    georep.prepare(state, workdir, known)
     versions = way_back.versions(known, {})
     if len(model.dump(versions)) <= glusterd_versions.OWN_BYTES_MAX:
         own[glusterd_versions.KEY] = versions

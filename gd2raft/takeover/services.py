@@ -19,9 +19,9 @@ from pathlib import Path
 
 from gd2raft.daemon import process_name
 from gd2raft.durable_files import sync_folder
+from gd2raft.gluster.glusterd_volfile import AWAY as AWAY
+from gd2raft.gluster.glusterd_volfile import VOLFILE as VOLFILE
 
-VOLFILE = "/etc/glusterfs/glusterd.vol"
-AWAY = ".taken-over-by-gd2raft"
 SYSTEMD = Path("/run/systemd/system")
 KEEP_BRICKS = "[Service]\nKillMode=process\n"
 """Debian's unit has KillMode=control-group, so stopping glusterd would stop every brick."""

@@ -18,20 +18,13 @@ from gd2raft.core.addresses import is_any
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.durable_files import write_durably
 from gd2raft.gluster import glusterd_directory
+from gd2raft.gluster.glusterd_volfile import read as read
 from gd2raft.takeover import services
 
 PORT, BIND = "transport.socket.listen-port", "transport.socket.bind-address"
 FAMILY, SOCKET = "transport.address-family", "glusterd-sockfile"
-LOST = ("mountbroker", "rpc-auth", "run-with-valgrind", "transport.socket.ssl")
+LOST = ("mountbroker.", "rpc-auth", "run-with-valgrind", "transport.socket.ssl")
 """Prefixes of options whose loss may matter. The others tune glusterd's threads and timers."""
-
-
-def read(volfile: Path = Path(services.VOLFILE)) -> dict[str, str]:
-    """Return the options in glusterd's volfile, even if the file has been renamed."""
-    found = services.present(volfile)
-    lines = found.read_text(errors="replace").splitlines() if found else []
-    words = [line.partition("#")[0].split(maxsplit=2) for line in lines]
-    return {w[1]: w[2].strip().strip('"') for w in words if len(w) == 3 and w[0] == "option"}
 
 
 def workdir(options: Mapping[str, str]) -> Path:

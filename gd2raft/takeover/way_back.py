@@ -17,6 +17,7 @@ from gd2raft.core.glusterd import glusterd_versions, takeover, workdir
 from gd2raft.core.glusterd.glusterd_versions import Version, Versions, VolumeVersion, newest
 from gd2raft.core.pool.server_quorum import TYPE as QUORUM_TYPE
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
+from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import conf_file as quota_conf
 from gd2raft.features.quota import records as quotas
 from gd2raft.gluster.glusterd_directory import (
@@ -119,7 +120,7 @@ def versions(known: GlusterdDirectory, left: Mapping[str, bytes]) -> Versions:
     for old in known.volumes:
         limited = sorted(quota_conf.parse(left.get(old.name, old.quota)))
         volumes[old.info["volume-id"]] = VolumeVersion(
-            Version(int(old.info["version"]), _digest(essence(volume_of(old)))),
+            Version(int(old.info["version"]), _digest(_stored_essence(old))),
             Version(int(old.quota_sum.get("version", "0")), _digest(limited)),
             {key: old.info[key] for key in OP_VERSIONS if key in old.info},
             _unusual(old),
@@ -218,15 +219,16 @@ def _volume(
     last: VolumeVersion,
     discarded: tuple[str, ...],
 ) -> Files:
-    now = essence(view.as_told(volume))
+    sessions = georep.wanted_entries(view, volume.name)
+    now = essence(view.as_told(volume), sessions)
     number = _number(last.info, now)
-    if old is not None and number == last.info.number and essence(volume_of(old)) == now:
+    if old is not None and number == last.info.number and _stored_essence(old) == now:
         return _renumbered(old, last)
     directory = f"vols/{volume.name}"
     bricks = {_file_of(b): b for b in (_brick(view, volume, brick) for brick in volume.bricks())}
     handed = msgspec.structs.replace(volume, options=takeover.options_for_glusterd(view, volume))
     recorded = {k: v for k, v in {**NEW_VOLUME, **(last.unusual or {})}.items() if v is not None}
-    values = info(handed, old.info if old else recorded, bricks)
+    values = georep.with_entries(info(handed, old.info if old else recorded, bricks), sessions)
     values |= {**last.op_versions, "version": str(number)}
     values = {key: value for key, value in values.items() if not key.startswith(discarded)}
     before = old.bricks if old else {}
@@ -243,9 +245,17 @@ def _volume(
     return found | {f"{directory}/bricks/{name}": None for name in before.keys() - bricks.keys()}
 
 
-def essence(volume: model.Volume) -> model.Volume:
-    """Return the part of a volume that glusterd stores, with server quorum turned off."""
+def _stored_essence(old: GlusterdVolume) -> model.Volume:
+    return essence(volume_of(old), georep.entries(old.info))
+
+
+def essence(volume: model.Volume, sessions: Sequence[str] = ()) -> model.Volume:
+    """Return the part of a volume that glusterd stores, with server quorum turned off.
+
+    glusterd also stores the geo-replication sessions there, so the metadata lists them.
+    """
     return model.Volume(
+        metadata=dict.fromkeys(sessions, ""),
         id=volume.id,
         name=volume.name,
         state=volume.state,

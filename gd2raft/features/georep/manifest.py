@@ -19,8 +19,9 @@ from gd2raft.features.georep import (
     unsent,
     workers,
 )
-from gd2raft.features.georep.commands import amendments, create, invite, lifecycle
+from gd2raft.features.georep.commands import amendments, create, going_back, invite, lifecycle
 from gd2raft.features.georep.commands import failover as failover_commands
+from gd2raft.features.georep.stock import procedure as stock
 
 FEATURE = Feature(
     name="georep",
@@ -33,12 +34,12 @@ FEATURE = Feature(
         *lifecycle.COMMANDS,
         *failover_commands.COMMANDS,
     ),
-    amend=amendments.AMEND,
+    amend={**amendments.AMEND, "takeover-back": going_back.refuse_going_back},
     health=health.CHECKS,
     admission=admission.ADMISSION,
     routes=rest.ROUTES,
     replies=rest.REPLIES,
-    gluster_cli=mountbroker.PROCEDURES,
+    gluster_cli={**mountbroker.PROCEDURES, stock.NUMBER: stock.PROCEDURE},
     queries=(
         accounts.SYNC,
         host_keys.OWN_HOST,

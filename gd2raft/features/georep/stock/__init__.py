@@ -1,0 +1,1 @@
+"""`gluster volume geo-replication ...`, for sessions that use glusterd's keys and directories."""
