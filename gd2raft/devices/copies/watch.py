@@ -1,6 +1,6 @@
 """Looks for thin pools that copies are filling, and for copies on the disks that have no record.
 
-The pools of gd2raft's own devices are checked by devices/lvm_watch.py.
+The pools of bricks on gd2raft's own devices are checked by devices/lvm_watch.py.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import os
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.storage import disk_copies
+from gd2raft.core.storage.devices import Space
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices.copies import backends, thin
 from gd2raft.devices.copies.backend import id_in
@@ -53,7 +54,11 @@ class CopyWatch(Worker):
         for copy in copies:
             if copy.location is not None and copy.location.backend in REMOVAL:
                 self._learn(copy.location)
-        on_lvm = [c.location for c in copies if not c.space and c.location and c.location.group]
+        on_lvm = [
+            copy.location
+            for copy in copies
+            if copy.location and copy.location.backend == "lvm" and not self._has_brick(copy.space)
+        ]
         with contextlib.suppress(ProvisionFailed):
             pools = await thin.filling_pools(on_lvm) if on_lvm else []
             found += [("THIN_POOL_FULL", text) for text in pools]
@@ -65,6 +70,10 @@ class CopyWatch(Worker):
 
     def _copies(self) -> list[DiskCopy]:
         return disk_copies.of_peer(self._membership.view(), self._membership.peer_id)
+
+    def _has_brick(self, key: str) -> bool:
+        space = model.read(self._membership.store, key, Space) if key else None
+        return space is not None and not space.leaving
 
     def _learn(self, location: Location) -> None:
         self._disks[location.backend, location.disk or location.group] = location
