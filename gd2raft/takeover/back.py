@@ -43,6 +43,7 @@ from gd2raft.takeover import (
     quotad_filter,
     services,
     settings,
+    snapshots,
     snapshots_back,
     way_back,
 )
@@ -162,6 +163,7 @@ def _decided(state: Path, journal: Journal) -> Decided:
         else way_back.of_peer(view, glusterd.read(workdir), journal.quotas, identity.peer_id)
     )
     known = glusterd.read(workdir) if journals.load(state) is not None else None
+    snapshots.activate_own(view, identity.peer_id)
     files = snapshots_back.added_to(files, view, known, identity.peer_id)
     # `gluster volume quota list` leaves directories behind, and glusterd does not start if one of
     # them is not a volume.

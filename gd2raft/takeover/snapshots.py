@@ -1,23 +1,24 @@
 """Converts glusterd's snapshots, and the bricks of volumes made from them, into records.
 
 glusterd keeps each copied brick in a thin logical volume that it mounts itself. gd2raft records the
-same logical volumes as disk copies, and mounts them at the same paths. Nothing on the disks changes.
+same logical volumes as disk copies, and mounts them at the same paths.
 """
 
 from __future__ import annotations
 
+import asyncio
 import re
-import subprocess
 import uuid
 from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.devices.run_command import COMMAND_S, system_environment
+from gd2raft.devices.run_command import ProvisionFailed, run
 from gd2raft.features.snapshot import records as stored
 from gd2raft.features.snapshot.records import Limit, Settings, Snapshot
 from gd2raft.gluster.glusterd_directory import (
@@ -26,8 +27,10 @@ from gd2raft.gluster.glusterd_directory import (
     GlusterdVolume,
     Values,
 )
+from gd2raft.takeover.journal import TakeoverRefused
 from gd2raft.takeover.records import listed_bricks, volume_of
 
+LVM_S = 300.0
 IN_USE, NEVER_TAKEN = "2", "-1"
 HARD_LIMIT, SOFT_LIMIT = "snap-max-hard-limit", "snap-max-soft-limit"
 AUTO_DELETE, ACTIVATE = "auto-delete", "snap-activate-on-create"
@@ -205,13 +208,31 @@ def _explained(error: Exception) -> str:
     return f"its files lack {error}" if isinstance(error, KeyError) else str(error)
 
 
+def activate_own(view: model.View, peer_id: str) -> None:
+    """Activate this peer's copies now and at every boot, for an undo. Raises TakeoverRefused.
+
+    glusterd neither mounts nor deletes the logical volume of a snapshot if it is inactive.
+    """
+    locations = filter(None, (copy.location for copy in disk_copies.of_peer(view, peer_id)))
+    names = [f"{each.group}/{each.name}" for each in locations]
+    try:
+        for change in ("--setactivationskip=n", "--activate=y") if names else ():
+            _lvm("lvchange", "--autobackup=n", change, *names)
+    except ProvisionFailed as error:
+        raise TakeoverRefused(
+            f"the logical volumes of this peer's snapshots cannot be activated: {error}. Check "
+            "them with `lvs`, delete the snapshots that are lost, and repeat this command"
+        ) from error
+
+
 def _group_uuids() -> dict[str, str]:
     """Return the UUID of each volume group by name, or nothing if LVM cannot list them."""
-    words = ["lvm", "vgs", "--noheadings", "-o", "vg_name,vg_uuid"]
     try:
-        listed = subprocess.run(
-            words, capture_output=True, text=True, timeout=COMMAND_S, env=system_environment()
-        )
-    except (OSError, subprocess.TimeoutExpired):
+        listed = _lvm("vgs", "--noheadings", "-o", "vg_name,vg_uuid")
+    except ProvisionFailed:
         return {}
-    return {row[0]: row[1] for row in map(str.split, listed.stdout.splitlines()) if len(row) == 2}
+    return {row[0]: row[1] for row in map(str.split, listed.splitlines()) if len(row) == 2}
+
+
+def _lvm(*words: str) -> str:
+    return asyncio.run(run(("lvm", *words), LVM_S, kill=False))

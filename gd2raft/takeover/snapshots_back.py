@@ -24,6 +24,9 @@ from gd2raft.takeover import snapshots, way_back
 from gd2raft.takeover.rebalances import NO_ID
 from gd2raft.takeover.way_back import Files
 
+SNAPD_INFO = {"snapd-port": "0"}
+"""glusterd does not start if a volume with features.uss lacks this file."""
+
 
 def added_to(
     found: Files, view: model.View, known: GlusterdDirectory | None, peer_id: str
@@ -41,6 +44,9 @@ def added_to(
     _limits(edited, view, volumes)
     for volume in volumes:
         _clone(edited, view, volume)
+        is_new = before.get(f"vols/{volume.name}/info", {}).get("volume-id") != volume.id
+        if is_new and "features.uss" in volume.options:
+            edited.update(f"vols/{volume.name}/snapd.info", SNAPD_INFO)
     # glusterd does not start if a snapshot's volume is missing. It fetches both from its peers.
     wanted = [snapshot for volume in volumes for snapshot in stored.of_volume(view, volume.name)]
     ids = {snapshot.id for snapshot in wanted} if reused else set()
@@ -137,6 +143,7 @@ def _new_snapshot(view: model.View, snapshot: Snapshot, peer_id: str) -> Files:
         "info": text_of(
             way_back.info(replace(volume, options=snapshot.source.options), base, bricks)
         ),
+        "snapd.info": text_of(SNAPD_INFO),
         **{f"bricks/{name}": text_of(values) for name, values in bricks.items()},
         **_volfiles(view, snapshot, volume, peer_id),
     }

@@ -134,6 +134,7 @@ def test_snapshots_clones_and_restored_volumes_go_over_and_back(cluster: Cluster
     holds(cluster, "snaps/active/v", "active")
     for peer in cluster.peers:
         power_off(peer)
+        sh(peer, f"vgchange -ay vg-{peer.name}")  # As at boot, this skips volumes that ask for it.
         peer.run(["glusterd"], timeout_s=WAIT_S)
     cluster.until_connected()
     assert gluster("snapshot list", at=1).split() == ["kept", "ours", "active"]
