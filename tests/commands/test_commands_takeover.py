@@ -57,3 +57,11 @@ def test_a_quorum_that_is_lost_on_the_way_back_is_explained_by_the_undo() -> Non
 def test_without_a_takeover_there_is_no_way_back() -> None:
     with pytest.raises(Refused, match="was not taken over from glusterd"):
         Pool().plan("takeover-back", peer="node1")
+
+
+def test_glusterd_does_not_get_a_thin_arbiter_volume_with_three_sets() -> None:
+    pool = going()
+    bricks = [f"node{number % 3 + 1}:/b/{number}" for number in range(6)]
+    pool.volume("v", *bricks, "elsewhere:/ta", replica=2, thin_arbiter=1, force=True)
+    with pytest.raises(Refused, match="thin arbiter and more than two sets"):
+        pool.plan("takeover-back", peer="node1")

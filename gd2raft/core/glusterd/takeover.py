@@ -144,6 +144,12 @@ def against_going_back(view: model.View) -> Iterator[str]:
             )
         if volume.tls:
             yield f"volume {name} uses certificates of the pool (gd2 volume tls {name} off)"
+        # From the third set on, glusterd 10.3 puts the thin arbiter in the place of a brick.
+        if len(volume.subvols) > 2 and volume.subvols[0].thin_arbiter:
+            yield (
+                f"volume {name} has a thin arbiter and more than two sets, which glusterd would "
+                "group wrongly (copy its files to another volume and delete it)"
+            )
 
 
 def _against_copy(copy: disk_copies.DiskCopy) -> str:
