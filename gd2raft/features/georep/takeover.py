@@ -146,7 +146,7 @@ def notices(workdir: Path, known: GlusterdDirectory) -> Iterator[tuple[str, str]
         if configured.get("secondary-access-mount", "").lower() != "true":
             yield (
                 f"if the secondary of session {name} has rsync 3.5 or later, its files have been "
-                "arriving empty. gd2raft prevents that, but does not repair those files by itself",
+                "arriving empty. gd2raft prevents that, but does not repair those files",
                 f"compare some recent files. If they are empty, run `gd2 georep start {name} resync force` "
                 "after the takeover",
             )
