@@ -391,8 +391,8 @@ CODES = (
     Code(
         "BRICK_NOT_MOUNTED",
         Severity.WARNING,
-        "The file system of a brick on a device cannot be mounted, or its mount hangs. The peer's "
-        "other bricks do not wait for it.",
+        "The file system of a brick on a device, of a clone or of an activated snapshot cannot be "
+        "mounted, or its mount hangs. The peer's other bricks do not wait for it.",
         "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
         "mounted. If the disk is lost, run `gd2 device set DEVICE failed`.",
         "ssh {peer} dmesg",
@@ -402,16 +402,17 @@ CODES = (
         Severity.WARNING,
         "A brick's LVM thin pool has used 80 % of its metadata, or 80 % of its data while it also "
         "holds snapshots. `df` does not show this. When the pool is full, the brick's file system "
-        "shuts down.",
-        "Remove snapshots from the pool with `lvremove`, or move the brick to another device with "
-        "replace-brick. In an emergency, enlarge the pool with `lvextend`.",
+        "shuts down. New snapshots and clones are refused.",
+        "Delete snapshots with `gd2 snapshot delete SNAPSHOT`, or your own with `lvremove`. You can "
+        "also enlarge the pool with `lvextend`, or move the brick with replace-brick.",
         "ssh {peer} lvs",
     ),
     Code(
         "SPACE_NOT_FREED",
         Severity.WARNING,
         "A brick that was deleted or moved still occupies its device. Its disk is missing, its "
-        "file system is in use, or its thin pool holds your own LVM snapshots.",
+        "file system is in use, or its thin pool holds your own LVM snapshots. This code also "
+        "reports a snapshot's copy that cannot be deleted, and a copy that belongs to no snapshot.",
         "Remove the cause that the finding names, and the space is freed automatically. If the "
         "disk is lost, run `gd2 device remove DEVICE force`.",
         "gd2 device list",
