@@ -2,19 +2,209 @@
 
 from __future__ import annotations
 
+import json
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
 import pytest
 
-from bench.georep import trees
-from bench.georep.sites import GD2RAFT, sites
+from bench.georep import machine, trees
+from bench.georep.sites import GD2RAFT, Site, sites
+from bench.rig.sides import wait_for
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+long = pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="set GD2_LONG=1")
+
+WAIT_S = 150.0
 
 
-def test_two_commands_set_up_a_copy() -> None:
+def until(what: str, condition: Callable[[], object]) -> None:
+    wait_for(what, lambda: bool(condition()), WAIT_S, every=1.0)
+
+
+def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
+    """Replicate v, which already has files, to w. Return both mounts and the used token."""
+    primary.volume("v")
+    secondary.volume("w")
+    here, there = primary.mount("v"), secondary.mount("w")
+    trees.populate(here / "before")
+    token = secondary.gd2("georep", "invite", "w").stdout.strip()
+    primary.gd2("georep", "create", "v", token)
+    trees.until_equal(here, there)
+    return here, there, token
+
+
+def session(site: Site) -> dict[str, Any]:
+    (found,) = json.loads(site.gd2("--json", "georep", "status").stdout)["sessions"]
+    return dict(found)
+
+
+def states(site: Site) -> list[str]:
+    return [worker["worker_status"] for worker in session(site)["workers"]]
+
+
+def refusal(site: Site, *words: str) -> str:
+    done = site.gd2(*words, check=False)
+    assert done.returncode != 0, done
+    return done.stderr
+
+
+def health(site: Site) -> str:
+    return site.gd2("health", check=False).stdout
+
+
+def gsyncd_pids(site: Site, kind: str, at: int = 0) -> list[int]:
+    found = site.hosts[at].processes().items()
+    return [pid for pid, argv in found if argv[2:3] == [kind] and "gsyncd_shim" in argv[1]]
+
+
+def assert_read_only(mount: Path) -> None:
+    with pytest.raises(OSError, match="Read-only"):
+        (mount / "refused").write_text("x")
+
+
+def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_loss() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        here, there, token = connect(primary, secondary)
+        assert_read_only(there)
+        assert "secondary of peer1::v" in secondary.gd2("georep", "status").stdout
+        assert "works only once" in refusal(primary, "georep", "create", "v", token)
+        assert "read-only" in refusal(secondary, "volume", "set", "w", "features.read-only", "off")
+        primary.gd2("volume", "reset", "v", "force")
+        until("the content check passes", lambda: session(primary)["content_check"] == "passed")
+
+        trees.change(here / "before")
+        for name in ("large", "private"):
+            os.setxattr(here / "before" / name, "user.colour", b"red")
+        primary.gd2("georep", "failover", "v")
+        for name in ("large", "private"):
+            assert os.getxattr(there / "before" / name, "user.colour") == b"red"
+        assert_read_only(here)
+        changed = [line for line in trees.differences(here, there) if "georep-check" not in line]
+        assert changed == []
+
+        (there / "before/large").rename(there / "renamed")
+        (there / "new").write_text("written at the second site")
+        trees.until_equal(there, here)
+        assert (here / "new").read_text() == "written at the second site"
+        until("the lag is exported", lambda: "georep_lag_seconds{" in metrics(secondary))
+
+        secondary.gd2("georep", "stop", "w")
+        assert gsyncd_pids(secondary, "monitor") == []
+        secondary.gd2("georep", "delete", "w")
+        for site in (primary, secondary):
+            until("no account is left", lambda site=site: "gd2geo-" not in passwd(site))  # type: ignore[misc]
+            assert token not in site.gd2("--json", "events").stdout + site.logs()
+
+
+def passwd(site: Site) -> str:
+    return site.run("cat", "/etc/passwd").stdout
+
+
+def metrics(site: Site) -> str:
+    fetch = "import urllib.request as u; print(u.urlopen('http://localhost:24007/metrics').read())"
+    return site.run("/usr/bin/python3", "-c", fetch).stdout
+
+
+@long
+def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        primary.gd2("georep", "pause", "v")
+        (here / "unsent").write_text("only at the first site")
+        (here / "before/private/e").write_text("changed at the first site")
+        until("the lag shows", lambda: session(primary)["lag_seconds"])
+        assert "may lose data" in refusal(secondary, "georep", "failover", "w")
+        assert "may be missing" in secondary.gd2("georep", "failover", "w", "force").stderr
+        trees.change(there / "before")
+        primary.gd2("georep", "resume", "v")
+        until("the old primary knows", lambda: "was promoted" in json.dumps(session(primary)))
+        assert not (there / "unsent").exists()
+
+        assert "'/unsent' was created" in refusal(primary, "georep", "failback", "v")
+        primary.gd2("georep", "failback", "v", "force")
+        assert_read_only(there)
+        assert (here / "before/empty").read_text() == "no longer empty"
+        assert not (here / "before/deleted").exists()
+        (here / "after").write_text("written after the failback")
+        trees.until_equal(here, there)
+        assert (there / "unsent").read_text() == "only at the first site"
+        assert (there / "before/private/e").read_text() == "changed at the first site"
+
+
+@long
+def test_status_and_health_name_each_fault_and_replication_recovers() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        primary.gd2("georep", "config", "v", "lag-limit=5")
+        machine.stop_sshd(secondary.hosts[0])
+        trees.change(here / "before")
+        until("health names the cause", lambda: "no ssh server listens" in health(primary))
+        until("health reports the lag", lambda: "GEOREP_LAG" in health(primary))
+        assert "no ssh server answers" in refusal(secondary, "georep", "invite", "w", "force")
+        machine.start_sshd(secondary.hosts[0])
+        trees.until_equal(here, there)
+        until("health recovers", lambda: "GEOREP" not in health(primary))
+
+        until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)
+        primary.run("kill", "-STOP", *map(str, gsyncd_pids(primary, "worker")))
+        (here / "stalled").write_text("written while the worker was stalled")
+        trees.until_equal(here, there)
+
+        primary.rig.unplug(secondary.hosts[0])
+        until(
+            "the cut link shows", lambda: "cannot reach" in session(primary)["workers"][0]["cause"]
+        )
+
+
+@long
+def test_files_that_arrive_empty_fail_the_start_and_a_resync_repairs_them() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
         trees.populate(primary.mount("v") / "before")
         token = secondary.gd2("georep", "invite", "w").stdout.strip()
-        assert "arrived intact" in primary.gd2("georep", "create", "v", token).stdout
+        primary.gd2("georep", "create", "v", token, "no-start")
+        primary.gd2("georep", "config", "v", "rsync-options=--max-size=1")
+        primary.gd2("georep", "start", "v", "no-wait")
+        until("health reports it", lambda: "arrived empty" in health(primary))
+        assert "would lose data" in refusal(primary, "georep", "failover", "v")
+        primary.gd2("georep", "config", "v", "--reset", "rsync-options")
+        primary.gd2("georep", "start", "v", "resync", "force")
         trees.until_equal(primary.mount("v"), secondary.mount("w"))
+        until("health recovers", lambda: "GEOREP" not in health(primary))
+
+
+@long
+def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_reboot() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(2, 3)) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        until("the roles settle", lambda: states(primary) == ["Active", "Passive"])
+
+        primary.gd2("georep", "pause", "v")
+        trees.change(here / "before")  # Only the changelogs know these deletions and renames.
+        primary.gluster(
+            "volume",
+            "replace-brick",
+            "v",
+            primary.brick("v"),
+            primary.brick("v2"),
+            "commit",
+            "force",
+        )
+        primary.gd2("georep", "resume", "v")
+        trees.until_equal(here, there)
+        until("the new brick takes over", lambda: states(primary) == ["Active", "Passive"])
+
+        used = session(primary)["workers"][0]["remote_peer_hostname"]
+        secondary.power_off([host.name for host in secondary.hosts].index(used))
+        machine.kill(primary.hosts[0], gsyncd_pids(primary, "monitor"))
+        primary.reboot(1)
+        primary.until_connected()
+        added = [primary.brick("v3", at) for at in (0, 1)]
+        primary.gluster("volume", "add-brick", "v", *added, "force")
+        trees.populate(here / "after")
+        trees.until_equal(here, there, 240)
+        until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)

@@ -26,7 +26,7 @@ from gd2raft.gluster.diagnostics.query import QueryFailed
 
 QUERY_S, SHOWN_MAX = 20.0, 10
 REMOVAL_LAG_MAX_S = 30
-INTERNAL_NAMES = {".trashcan", ".glusterfs", ".shard", ".gfid"}
+INTERNAL_NAMES = (".trashcan", ".glusterfs", ".shard", ".gfid")
 
 AnOffer = TypeVar("AnOffer", bound=invite.Offer)
 
@@ -52,7 +52,7 @@ async def _with_entry(
 
 def _first_name(root: Path) -> str:
     with os.scandir(root) as entries:
-        return next((each.name for each in entries if each.name not in INTERNAL_NAMES), "")
+        return next((each.name for each in entries if not each.name.startswith(INTERNAL_NAMES)), "")
 
 
 async def prepare_invite(

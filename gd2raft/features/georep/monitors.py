@@ -151,7 +151,7 @@ class Monitor:
     def command(self, *words: str) -> tuple[str, ...]:
         """Return the command line that runs gsyncd for this session."""
         return (
-            *("env", f"PATH={tools.PATH}", f"GD2_SYNCDAEMON={tools.syncdaemon()}"),
+            *("env", f"PATH={tools.PATH}", "PYTHONUTF8=1", f"GD2_SYNCDAEMON={tools.syncdaemon()}"),
             *(f"GD2_GENERATION={self.generation()}", tools.PYTHON, str(tools.SHIM), *words),
             *(self.volume.name, self.session.secondary, "-c", str(self.conf)),
             *("--local-node-id", self.context.peer_id),

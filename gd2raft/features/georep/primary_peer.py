@@ -127,16 +127,18 @@ async def settle(context: FeatureContext, volume: model.Volume, which: Which) ->
     return {}
 
 
-def metrics(context: FeatureContext) -> Iterator[str]:
+async def metrics(context: FeatureContext) -> Iterator[str]:
     """Render the lag and the state of this peer's workers, as of the last round."""
+    return _metrics(context)
+
+
+def _metrics(context: FeatureContext) -> Iterator[str]:
     latest = context.instance(Workers).latest
     rows = [
         ({"volume": session.volume, "secondary": session.target, "brick": path}, report)
         for session in (records.sessions(context.view()) if latest else ())
         for path, report in latest.get(session.id, {}).items()
     ]
-    if not rows:
-        return
     yield head(LAG, "gauge", "Age of a brick's oldest change that has not reached the secondary.")
     for labels, report in rows:
         if report.lag_s is not None and report.status != "Passive":

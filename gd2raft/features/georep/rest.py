@@ -81,7 +81,7 @@ async def get_config(call: Call) -> Reply:
 )
 async def set_config(call: Call) -> Reply:
     """Change settings of a session. As in GlusterD2, the body maps names to values."""
-    return await _configure(call, options=await _body(call, dict[str, str]))
+    return await _configure(call, options=await plain_body(call, dict[str, str]))
 
 
 @ROUTES.add(
@@ -93,10 +93,10 @@ async def set_config(call: Call) -> Reply:
 )
 async def reset_config(call: Call) -> Reply:
     """Restore settings of a session to their defaults. As in GlusterD2, the body lists their names."""
-    return await _configure(call, reset=await _body(call, list[str]))
+    return await _configure(call, reset=await plain_body(call, list[str]))
 
 
-async def _body(call: Call, type_: type[T]) -> T:
+async def plain_body(call: Call, type_: type[T]) -> T:
     try:
         return msgspec.json.decode(await call.body(), type=type_)
     except (msgspec.MsgspecError, UnicodeError) as error:

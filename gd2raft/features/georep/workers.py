@@ -52,6 +52,7 @@ class Patience:
 
     synced: int
     since: float
+    pid: int = 0
     restarts: int = 0
     nudged: bool = False
 
@@ -126,6 +127,8 @@ class Workers:
             report = reports[brick.path] = self._report(monitor, brick, seen)
             if seen is not None and report.status in ("Active", "Stalled"):
                 await self._check_stall(monitor, brick, seen, report)
+            elif report.status == "Passive":
+                self._patience.pop((monitor.session.id, brick.id), None)
         self.latest[monitor.session.id] = reports
         if any(report.status == "Faulty" for report in reports.values()):
             await self._diagnose(monitor)
@@ -213,6 +216,8 @@ class Workers:
         patience = self._patience.get(key)
         if patience is None or patience.synced != seen.synced or not seen.oldest:
             patience = self._patience[key] = Patience(seen.synced, now)
+        if patience.pid != seen.notes.pid:
+            patience.pid, patience.since = seen.notes.pid, now
         if (
             not seen.oldest
             or report.entry

@@ -17,7 +17,7 @@ from gd2raft.core.amend import Amend, planned_volume, with_planned_options
 from gd2raft.core.plan import Plan, Refused, View
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import common
-from gd2raft.features.georep.records import StandIn
+from gd2raft.features.georep.records import Position, StandIn
 
 
 def refuse_stop(view: View, request: VolumeStop, plan: Plan) -> Plan:
@@ -108,6 +108,31 @@ def _assign_stand_ins(view: View, request: Any, plan: Plan) -> Plan:
     return replace(plan, changes=(*plan.changes, *changes))
 
 
+def follow_restore(view: View, request: Any, plan: Plan) -> Plan:
+    """Account for a volume that goes back in time, which its changelogs cannot describe."""
+    name = plan.result["volume"]
+    if (secondary := records.secondary(view, name)) and secondary.receives:
+        raise Refused(
+            f"volume {name} is a geo-replication secondary, and its primary would never resend "
+            "the changes made since the snapshot",
+            hint=f"run `gd2 georep revoke {name}` first, or clone the snapshot instead",
+            code="geo-replication",
+        )
+    stored = view.reader.get(model.volume_key(name))
+    position = Position(id=f"restore-{stored.modified if stored else 0}")
+    resyncs = (
+        plans.put(view, session.store_key, replace(session, position=position, stand_ins=()))
+        for session in records.sessions(view, name)
+    )
+    volume = lookup.volume(view, name)
+    kept = {
+        option: volume.options[option]
+        for option in _protected(view, volume).keys() & volume.options.keys()
+    }
+    plan = with_planned_options(plan, name, planned_volume(plan, name).options | kept)
+    return replace(plan, changes=(*plan.changes, *resyncs))
+
+
 def _same(old: model.Brick | None, brick: model.Brick) -> bool:
     return old is not None and (old.peer_id, old.path) == (brick.peer_id, brick.path)
 
@@ -117,6 +142,7 @@ AMEND: dict[str, Amend] = {
     "volume-delete": forget_volume,
     "volume-set": protect_options,
     "volume-reset": protect_options,
+    "snapshot-restore": follow_restore,
     "volume-expand": _assign_stand_ins,
     "volume-replace-brick": _assign_stand_ins,
     "volume-reset-brick-commit": _assign_stand_ins,

@@ -168,8 +168,34 @@ def adjust_worker() -> None:
     vars(changelog)["register"] = register_with_notes
     vars(primary)["CHANGELOG_ROLLOVER_TIME"] = wanted["rollover_s"] + 1
     primary.GPrimaryCommon.should_crawl = should_crawl_as_assigned
+    send_directories_by_path(brick)
     apply_position(brick, wanted)
     use_private_directory()
+
+
+def send_directories_by_path(brick: str) -> None:
+    """Give rsync the real path of a directory instead of .gfid/ID.
+
+    rsync 3.5 opens a directory to set its attributes and ACLs, and silently skips them if it cannot.
+    A directory cannot be opened by its gfid.
+    """
+    remote, top = import_module("resource").SSH, os.path.realpath(brick) + "/"
+    rsync = remote.rsync
+
+    def real_path(name: str) -> str:
+        gfid = name.rpartition("/")[2]
+        handle = f"{top}.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+        with contextlib.suppress(OSError, UnicodeError):
+            if os.readlink(handle).startswith("../../") and os.lstat(handle).st_nlink == 1:
+                path = os.path.realpath(handle)
+                if path.startswith(top) and os.path.isdir(path):
+                    return path.removeprefix(top).encode().decode()
+        return name
+
+    def rsync_by_path(self: object, files: list[str], *more: object, **named: object) -> object:
+        return rsync(self, list(map(real_path, files)), *more, **named)
+
+    remote.rsync = rsync_by_path
 
 
 def use_private_directory() -> None:

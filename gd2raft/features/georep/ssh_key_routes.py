@@ -1,0 +1,102 @@
+"""GlusterD2's routes for exchanging ssh keys, for sessions that do not use a token.
+
+They run GlusterFS's own helpers, as `gsec_create` and `push-pem` do, so the session logs in as root.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from gd2raft.commands import lookup
+from gd2raft.core import model
+from gd2raft.core.plan import Failed, NotFound, View
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep.commands import common
+from gd2raft.features.georep.monitors import DIRECTORY, GLUSTERD_SESSIONS
+from gd2raft.features.georep.rest import plain_body
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.process import installed
+from gd2raft.rest.backend import Answered
+from gd2raft.rest.call import Call
+from gd2raft.rest.peer_queries import query_peers
+from gd2raft.rest.reply import Reply
+from gd2raft.rest.routes import Routes
+
+RUN_HELPER, STORE_FILE = "helper-run", "helper-store-file"
+"""The queries behind `gluster system:: execute` and `copy file`."""
+HELPER_S = 60.0
+ROUTES = Routes(errors=(400, 404, 500), role="admin")
+
+
+class GeorepSshKey(msgspec.Struct, frozen=True):
+    """The public keys with which one peer of the primary logs in."""
+
+    gsyncd: str
+    tar: str = ""
+    peerid: str = ""
+
+
+async def _read_keys(context: FeatureContext, volume: model.Volume, _: object) -> GeorepSshKey:
+    def read(name: str) -> str:
+        return (GLUSTERD_SESSIONS / f"{name}.pem.pub").read_text().strip()
+
+    try:
+        keys = [await asyncio.to_thread(read, name) for name in ("secret", "tar_ssh")]
+    except FileNotFoundError:
+        keys = ["", ""]
+    except OSError as error:
+        raise QueryFailed(f"cannot read {error.filename}: {error.strerror}") from error
+    return GeorepSshKey(keys[0], keys[1], context.peer_id)
+
+
+def _volume(call: Call) -> model.Volume:
+    return lookup.volume(View(call.view().reader), call.fields["volume"])
+
+
+async def _on_peers(call: Call, query: str, **arguments: Any) -> Mapping[str, Answered]:
+    answers = await query_peers(call, _volume(call), query, arguments, HELPER_S)
+    for peer, answer in answers.items():
+        if answer.error:
+            what = f"peer {call.view().host(peer)}: {answer.error}"
+            raise Failed(what, hint="fix the cause, and repeat the request")
+    return answers
+
+
+@ROUTES.add("GET /v1/ssh-key/{volume}", "georep-ssh-key-get", list[GeorepSshKey])
+async def get_keys(call: Call) -> Reply:
+    """List the public ssh keys of a volume's peers, for a session without a token."""
+    keys = [
+        answer.read(GeorepSshKey) for answer in (await _on_peers(call, READ_KEYS.name)).values()
+    ]
+    if not all(key.gsyncd for key in keys):
+        hint = f"send POST /v1/ssh-key/{_volume(call).name}/generate"
+        raise NotFound("not all peers of the volume have ssh keys yet", hint=hint)
+    return Reply(body=keys)
+
+
+@ROUTES.add("POST /v1/ssh-key/{volume}/generate", "georep-ssh-key-generate", list[GeorepSshKey])
+async def generate_keys(call: Call) -> Reply:
+    """Create ssh keys on those peers of a primary volume that have none, and list all of them."""
+    await _on_peers(call, RUN_HELPER, helper="gsec_create")
+    return await get_keys(call)
+
+
+@ROUTES.add("POST /v1/ssh-key/{volume}/push", "georep-ssh-key-push")
+async def push_keys(call: Call) -> Reply:
+    """Let the listed `gsyncd` keys run gsyncd as root on the peers of a secondary volume."""
+    keys = [" ".join(key.gsyncd.split()[:2]) for key in await plain_body(call, list[GeorepSshKey])]
+    for key in keys:
+        common.check_text(common.SSH_KEY, key, "public key")
+    lines = "".join(f'command="{installed.libexec()}/gsyncd" {key}\n' for key in keys)
+    name = f"{DIRECTORY}/{_volume(call).name}_pushed_secret.pem.pub"
+    content = msgspec.to_builtins(lines.encode())
+    await _on_peers(call, STORE_FILE, name=name, content=content, mode=0o600)
+    await _on_peers(call, RUN_HELPER, helper="add_secret_pub", arguments=["root", name])
+    return Reply(body=None)
+
+
+READ_KEYS = Query("georep-ssh-keys", _read_keys)

@@ -1,0 +1,115 @@
+"""The plans of geo-replication, and what it adds to other commands."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from pool_kit import Pool
+
+from gd2raft.core import model
+from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.features.georep import records
+
+FAR = "77777777-1111-4111-8111-111111111111"
+HOST = {"name": "far1", "peer_id": FAR, "keys": ["ssh-ed25519 " + "A" * 68]}
+ENROLLED = {"volume": "w", "volume_id": FAR, "user": "geo", "port": 22, "hosts": [HOST]}
+ONLY: dict[str, Any] = {"volume": "v1", "secondary": "-"}
+
+
+@pytest.fixture
+def pool() -> Pool:
+    made = Pool()
+    made.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    made.do("volume-create", name="v1", bricks=["node1:/b", "node2:/b"], replica=2, force=True)
+    made.do("volume-start", volume="v1")
+    return made
+
+
+def accept(pool: Pool, **more: Any) -> None:
+    pool.do("georep-accept", volume="v1", token="", key="k", enrolled=ENROLLED, **more)
+
+
+def session(pool: Pool) -> records.Session:
+    (found,) = records.sessions(pool.view())
+    return found
+
+
+def volume(pool: Pool) -> model.Volume:
+    found = pool.view().volume("v1")
+    assert found is not None
+    return found
+
+
+def test_a_session_enables_short_changelogs_and_a_reset_keeps_them(pool: Pool) -> None:
+    accept(pool)
+    pool.do("volume-reset", volume="v1", all=True, force=True)
+    assert all(records.is_on(volume(pool), name) for name in records.JOURNAL_OPTIONS)
+    assert records.rollover_s(volume(pool)) == 3
+
+
+@pytest.mark.parametrize(
+    ("command", "fields", "reason"),
+    [
+        ("volume-set", {"options": {"changelog.changelog": "disable"}}, "would miss changes"),
+        ("volume-set", {"options": {"changelog.rollover-time": "1"}}, "that short"),
+        ("volume-reset", {"options": [records.INDEXING], "force": True}, "would miss changes"),
+        ("volume-stop", {}, "is being replicated"),
+        ("georep-delete", ONLY, "it is started"),
+        ("georep-resume", ONLY, "it is started"),
+        ("georep-config", {**ONLY, "options": {"sync-job": "1"}}, "no setting"),
+        ("georep-config", {**ONLY, "options": {"sync_jobs": "0"}}, "not a valid value"),
+        ("georep-config", {**ONLY, "options": {"rsync-options": "a\nb = c"}}, "not a valid"),
+        ("georep-config", {**ONLY, "options": {"secondary-access-mount": "off"}}, "empty files"),
+        ("georep-config", {**ONLY, "options": {"ssh-options": "-v"}}, "pinned keys"),
+    ],
+)
+def test_what_would_break_a_running_session_is_refused(
+    pool: Pool, command: str, fields: dict[str, Any], reason: str
+) -> None:
+    accept(pool)
+    with pytest.raises(Refused, match=reason):
+        pool.plan(command, **{"volume": "v1", **fields})
+
+
+@pytest.mark.parametrize("host", ["-oProxyCommand=x", "a b", "a\nb", "a,b", "fe80::1", ""])
+def test_a_host_that_gsyncd_would_misread_is_refused(pool: Pool, host: str) -> None:
+    hosts = [{"host": host}]
+    with pytest.raises(Refused, match=r"host name|IPv6"):
+        pool.plan("georep-create", volume="v1", secondary=FAR, remotevol="w", remotehosts=hosts)
+
+
+def test_only_reset_sync_time_makes_the_next_session_copy_everything(pool: Pool) -> None:
+    for reset in (True, False):
+        accept(pool, start=False)
+        pool.do("georep-delete", **ONLY, reset_sync_time=reset)
+        accept(pool, start=False)
+        assert (session(pool).position is not None) == reset
+        pool.do("georep-delete", **ONLY)
+
+
+def test_an_older_brick_stands_in_for_a_replaced_one(pool: Pool) -> None:
+    accept(pool)
+    source = {"src_peerid": "node1", "src_brickpath": "/b"}
+    pool.do("volume-replace-brick", volume="v1", **source, dst_peerid="node3", dst_brickpath="/b")
+    new, older = volume(pool).bricks()
+    assert session(pool).stand_ins == (records.StandIn(new=new.id, older=older.id),)
+
+
+def test_cancelling_a_failover_makes_the_primary_writable_again(pool: Pool) -> None:
+    accept(pool)
+    pool.do("georep-failover", volume="v1", entry=HOST)
+    assert records.is_on(volume(pool), records.READ_ONLY)
+    with pytest.raises(Refused, match="in progress"):
+        pool.plan("georep-stop", **ONLY)
+    pool.do("georep-failover-cancel", volume="v1")
+    assert not records.is_on(volume(pool), records.READ_ONLY)
+    assert (session(pool).state, records.secondaries(pool.view())) == ("Started", [])
+
+
+def test_deleting_the_volume_leaves_no_record(pool: Pool) -> None:
+    accept(pool)
+    pool.do("volume-stop", volume="v1", force=True)
+    pool.do("volume-delete", volume="v1")
+    assert pool.list(records.PREFIX) == []
