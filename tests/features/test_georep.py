@@ -47,7 +47,7 @@ def test_a_token_pins_the_host_key_and_a_damaged_one_is_not_repeated() -> None:
     text = keys.token_text(INVITED, INVITATION)
     assert keys.parse_token(text).entry == INVITATION.entry
     for damaged in (text[:-20], text[1:], "", keys.TOKEN_PREFIX + "ä"):
-        with pytest.raises(Refused, match="^that is not a complete geo-replication token$"):
+        with pytest.raises(Refused, match=r"^that is not a complete geo-replication token$"):
             keys.parse_token(damaged)
 
 
