@@ -16,6 +16,7 @@ from gd2raft.features.georep import (
     promotion,
     records,
     rest,
+    ssh_key_routes,
     unsent,
     workers,
 )
@@ -37,7 +38,7 @@ FEATURE = Feature(
     amend={**amendments.AMEND, "takeover-back": going_back.refuse_going_back},
     health=health.CHECKS,
     admission=admission.ADMISSION,
-    routes=rest.ROUTES,
+    routes=(*rest.ROUTES, *ssh_key_routes.ROUTES),
     replies=rest.REPLIES,
     gluster_cli={**mountbroker.PROCEDURES, stock.NUMBER: stock.PROCEDURE},
     queries=(
@@ -46,9 +47,11 @@ FEATURE = Feature(
         primary_peer.READY,
         primary_peer.SETTLE,
         promotion.JOURNALS,
+        ssh_key_routes.READ_KEYS,
         unsent.QUERY,
         workers.STATUS,
     ),
+    metrics=(primary_peer.metrics,),
     services=(monitors.SERVICE,),
     controllers=(
         accounts.CONTROLLER,
