@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
@@ -26,6 +27,11 @@ SMALL_POOL_PEERS, SMALL_POOL_VOLUMES = 16, 100
 RETRY_S = 60.0
 SETTLE_S = 2.0
 """The longest time for which the answer to a `gluster` command waits for the files."""
+
+PAUSE_FACTOR, PAUSE_MAX_S = 20, 5.0
+"""An update of the pid files visits every process. While hundreds of bricks start, each update is
+followed by a pause of this multiple of its processor time, so that it does not delay them.
+"""
 
 log = structlog.get_logger("glusterd-files")
 
@@ -50,6 +56,8 @@ class GlusterdFiles:
         self._is_small_pool = True
         self._has_hook_directories = False
         self._processes_changed = True
+        self._paused_until = 0.0
+        self._is_paused = False
         self._all_changed = True
         self._changed: set[str] = set()
         self._postponed: set[str] = set()
@@ -118,7 +126,7 @@ class GlusterdFiles:
         """Record a `gluster` command, and let a script find the files that the command changed."""
         if changes:
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.shield(self._update()), SETTLE_S)
+                await asyncio.wait_for(asyncio.shield(self._update(at_once=True)), SETTLE_S)
         if command and (directory := self._logdir()) is not None:
             line = logs.history_line(datetime.datetime.now(datetime.UTC), command, failure)
             with contextlib.suppress(TimeoutError):
@@ -131,10 +139,14 @@ class GlusterdFiles:
         self._changed |= self._postponed
         self._postponed = set()
         await self._update()
+        if self._processes_changed and self._is_paused:
+            return max(0.001, self._paused_until - time.monotonic())
         return RETRY_S if self._postponed or self._all_changed or self._processes_changed else None
 
-    async def _update(self) -> None:
+    async def _update(self, *, at_once: bool = False) -> None:
         async with self._updating:
+            if at_once:
+                self._paused_until = 0.0
             await self._update_processes()
             if (workdir := self.workdir()) is None:
                 self._all_changed = False
@@ -151,8 +163,10 @@ class GlusterdFiles:
             await self._attempt("service volfiles", self._update_services(workdir))
 
     async def _update_processes(self) -> None:
-        if not self._processes_changed:
+        self._is_paused = time.monotonic() < self._paused_until
+        if not self._processes_changed or self._is_paused:
             return
+        began = time.process_time()
         self._processes_changed, config, done = False, self._config, True
         if (run := self._rundir()) is not None:
             links = pid_files.links(self._context, run)
@@ -161,6 +175,8 @@ class GlusterdFiles:
             linking = asyncio.to_thread(logs.link, Path(config.logdir), config.logfile, logdir)
             done &= await self._attempt("log links", linking)
         self._processes_changed |= not done
+        pause_s = min(PAUSE_MAX_S, PAUSE_FACTOR * (time.process_time() - began))
+        self._paused_until = time.monotonic() + pause_s
 
     async def _update_all(self, workdir: Path) -> None:
         view = self._context.view()
