@@ -13,14 +13,14 @@ from gd2cli.problems import Problem, clean
 from gd2cli.progress import progress
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
-from gd2cli.words import Grammar, Parsed, Word, WordError
+from gd2cli.words import Grammar, Parsed, Word
 
 if TYPE_CHECKING:
     from gd2cli.client import Answer
     from gd2cli.session import Session
 
 GEOREP, ONLY = "geo-replication", "-"
-POLL_S, CHECK_WAIT_S, SWITCH_WAIT_S = 0.3, 60.0, 600.0
+POLL_S, RETRY_WAIT_S, CHECK_WAIT_S, SWITCH_WAIT_S = 0.3, 30.0, 60.0, 600.0
 
 
 def _session_path(words: Parsed) -> tuple[str, ...]:
@@ -77,9 +77,10 @@ def start(session: Session, words: Parsed) -> None:
     _report_start(session, words, session.write("POST", *_session_path(words), "start", body=body))
 
 
-def _is_decided(info: dict[str, Any]) -> bool:
-    faulty = any(problem["code"] == "GEOREP_FAULTY" for problem in info["problems"])
-    return info["content_check"] != "pending" or faulty
+def _is_decided(info: dict[str, Any], waited_s: float) -> bool:
+    """Return whether the check has ended or cannot end. A worker that fails once gets a retry."""
+    faulty = all(worker["worker_status"] == "Faulty" for worker in info["workers"])
+    return info["content_check"] != "pending" or (faulty and waited_s > RETRY_WAIT_S)
 
 
 def _report_start(session: Session, words: Parsed, answer: Answer) -> None:
@@ -88,15 +89,8 @@ def _report_start(session: Session, words: Parsed, answer: Answer) -> None:
     if answer.data["monitor_status"] == "Started" and not words.flag("no-wait"):
         path = (GEOREP, volume, answer.data["remote_volume_id"])
         began = time.monotonic()
-        # A worker that fails once is restarted after ten seconds, and its cause takes time to find.
         answer = _poll(
-            session,
-            path,
-            lambda info: (
-                info["content_check"] != "pending"
-                or (_is_decided(info) and time.monotonic() > began + 20)
-            ),
-            CHECK_WAIT_S,
+            session, path, lambda info: _is_decided(info, time.monotonic() - began), CHECK_WAIT_S
         )
     info = answer.data
     problems = [each for each in info["problems"] if each["code"] != "GEOREP_LAG"]
@@ -147,8 +141,6 @@ def unsent(session: Session, words: Parsed) -> None:
 
 def config(session: Session, words: Parsed) -> None:
     path = (GEOREP, words.name(0), words.text("secondary") or ONLY)
-    if malformed := [each for each in words.rest if "=" not in each]:
-        raise WordError(f"{malformed[0]!r} has no value", "write NAME=VALUE, or --reset NAME")
     options = dict(each.split("=", 1) for each in words.rest)
     reset = list(filter(None, words.text("reset").split(",")))
     if not options and not reset:
@@ -300,6 +292,7 @@ COMMANDS = {
             "VOLUME [NAME=VALUE]... [--reset NAMES] [--secondary SECONDARY]",
             names=("VOLUME",),
             rest="NAME=VALUE",
+            rest_check=lambda text: "" if "=" in text else f"{text!r} is not NAME=VALUE",
             words=(
                 Word(
                     "reset", "text", flag_only=True, help="Restore these comma-separated settings."

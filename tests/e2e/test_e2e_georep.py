@@ -208,3 +208,44 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         trees.populate(here / "after")
         trees.until_equal(here, there, 240)
         until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)
+
+
+REST = """
+import sys, urllib.request as u
+method, path, body, token = sys.argv[1:]
+headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+request = u.Request(f"https://localhost:24007/v1/{path}", body.encode(), headers, method=method)
+print(u.urlopen(request, context=u.ssl._create_unverified_context()).read().decode() or "null")
+"""
+
+
+def rest_client(site: Site) -> Callable[..., Any]:
+    site.gd2("user", "add", "robot", "role", "admin")
+    token = site.gd2("token", "create", "robot").stdout.strip()
+
+    def send(method: str, path: str, body: object = None) -> Any:
+        text = "" if body is None else json.dumps(body)
+        return json.loads(
+            site.run("/usr/bin/python3", "-c", REST, method, path, text, token).stdout
+        )
+
+    return send
+
+
+@long
+def test_the_routes_of_glusterd2_set_up_a_session() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        primary.volume("v")
+        secondary.volume("w")
+        near, far = rest_client(primary), rest_client(secondary)
+        far("POST", "ssh-key/w/push", near("POST", "ssh-key/v/generate"))
+        path = f"geo-replication/{near('GET', 'volumes/v')['id']}/{far('GET', 'volumes/w')['id']}"
+        hosts = [{"peerid": far("GET", "peers")[0]["id"], "host": secondary.hosts[0].name}]
+        near("POST", path, {"mastervol": "v", "remotevol": "w", "remotehosts": hosts})
+        options = near("POST", f"{path}/config", {"sync-jobs": "2"})
+        assert [each["name"] for each in options if each["modified"]] == ["sync-jobs"]
+        assert not any(each["modified"] for each in near("DELETE", f"{path}/config", ["sync-jobs"]))
+        assert near("POST", f"{path}/start")["monitor_status"] == "Started"
+        trees.populate(primary.mount("v") / "files")
+        trees.until_equal(primary.mount("v"), secondary.mount("w"))
+        until("the content check passes", lambda: near("GET", path)["content_check"] == "passed")

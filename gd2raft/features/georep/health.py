@@ -17,7 +17,7 @@ OBSERVED = (
         Severity.WARNING,
         "A geo-replication worker cannot send changes to the secondary. The changes are kept on "
         "the brick and are sent when the worker recovers.",
-        "Fix the cause that `gd2 georep status` shows for the brick. The worker restarts by itself.",
+        "Fix the cause that `gd2 georep status` shows for the brick. The worker restarts automatically.",
         STATUS,
     ),
     Code(

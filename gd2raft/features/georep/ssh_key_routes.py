@@ -13,13 +13,15 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.plan import Failed, NotFound, View
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import tools
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.monitors import DIRECTORY, GLUSTERD_SESSIONS
 from gd2raft.features.georep.rest import plain_body
+from gd2raft.features.georep.stock.create import ROOT_GATE
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
-from gd2raft.process import installed
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import query_peers
@@ -91,10 +93,14 @@ async def push_keys(call: Call) -> Reply:
     keys = [" ".join(key.gsyncd.split()[:2]) for key in await plain_body(call, list[GeorepSshKey])]
     for key in keys:
         common.check_text(common.SSH_KEY, key, "public key")
-    lines = "".join(f'command="{installed.libexec()}/gsyncd" {key}\n' for key in keys)
+    gate = f"{DIRECTORY}/gd2raft_{ROOT_GATE.name}"
+    lines = "".join(f'command="{tools.PYTHON} {WORKDIR}/{gate}" {key}\n' for key in keys)
     name = f"{DIRECTORY}/{_volume(call).name}_pushed_secret.pem.pub"
-    content = msgspec.to_builtins(lines.encode())
-    await _on_peers(call, STORE_FILE, name=name, content=content, mode=0o600)
+    files = {gate: await asyncio.to_thread(ROOT_GATE.read_bytes), name: lines.encode()}
+    for path, content in files.items():
+        await _on_peers(
+            call, STORE_FILE, name=path, content=msgspec.to_builtins(content), mode=0o600
+        )
     await _on_peers(call, RUN_HELPER, helper="add_secret_pub", arguments=["root", name])
     return Reply(body=None)
 

@@ -142,6 +142,11 @@ class Notes(logging.Handler):
         if "moving on" in text:
             with session_file("skipped", self.brick).open("a") as file:
                 file.write(f"{int(record.created)}\n")
+        if text.startswith(
+            "command returned error"
+        ):  # The whole command line would hide the cause.
+            program, code = text.partition("cmd=")[2].split(" ")[0], text.rpartition("error=")[2]
+            text = f"{program} exited with code {code.rstrip('}]')}"
         error = record.exc_info[1] if record.exc_info else None
         self.update(error=(f"{type(error).__name__}: {error}" if error else text)[:500])
 
