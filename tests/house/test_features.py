@@ -37,7 +37,7 @@ def files_naming(pattern: str) -> list[str]:
     ]
 
 
-@pytest.mark.parametrize(("pattern", "most"), [("quota(?!ble)", 15), ("bitrot|scrub|bitd", 7)])
+@pytest.mark.parametrize(("pattern", "most"), [("quota(?!ble)", 16), ("bitrot|scrub|bitd", 7)])
 def test_only_tables_and_released_fields_name_a_feature(pattern: str, most: int) -> None:
     found = files_naming(pattern)
     assert 0 < len(found) <= most, found

@@ -42,6 +42,8 @@ def test_every_part_of_a_feature_works(
         pool.form()
         pool.made("v1", peers=(0,))
         the_command_replies_in_its_own_shape(pool)
+        assert 'gd2_label_info{text="archive",volume="v1"} 1.0' in pool[0].text("/metrics")
+        assert "label: archive" in pool[0].gd2_done("spec").out
         a_client_on_another_machine_mounts_by_label(pool)
         an_export_without_secrets_omits_the_passphrase(*pool.peers)
         the_program_is_supervised(pool[0])

@@ -64,6 +64,8 @@ RECORDS: dict[str, type[model.Record]] = {
 GUARD = b"1"
 SOFT = {"online", "pid"}
 """Fields that tell of the moment."""
+CORRECTED = {"cluster.granular-entry-heal"}
+"""Options whose default earlier releases reported wrongly. Their set values must stay."""
 
 
 def opened(release: Release, folder: Path) -> Iterator[tuple[identity.Identity, Salvaged]]:
@@ -145,8 +147,11 @@ def differences(release: Release, log: Salvaged) -> Iterator[str]:
 def lacks(before: Any, now: Any, where: str) -> Iterator[str]:
     """What was answered before and isn't now; fields may have come."""
     if isinstance(before, dict) and isinstance(now, dict):
+        wrong = set()
+        if before.get("name") in CORRECTED and "default-value" in before:
+            wrong = {"default-value"} if before.get("modified") else {"default-value", "value"}
         for name, value in before.items():
-            if name not in SOFT:
+            if name not in SOFT | wrong:
                 yield from lacks(value, now.get(name, "(nothing)"), f"{where} {name}")
     elif isinstance(before, list) and isinstance(now, list) and len(before) == len(now):
         for place, (one, other) in enumerate(zip(before, now, strict=True)):

@@ -1,6 +1,6 @@
 """Lists what volume labels add to the daemon."""
 
-from gd2_label import api, background, command, records, step
+from gd2_label import api, background, command, operating, records, step
 from gd2raft.extension.feature import Feature
 
 FEATURE = Feature(
@@ -9,6 +9,7 @@ FEATURE = Feature(
     commands=[command.COMMAND],
     amend={"volume-delete": command.delete_label},
     health=[records.UNLABELLED],
+    pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
     routes=api.ROUTES,
     replies={"label": api.REPLY},
@@ -18,4 +19,5 @@ FEATURE = Feature(
     services=[background.WATCHER],
     volfiles=[background.BY_LABEL],
     controllers=[background.LABEL_NEW_BRICKS],
+    metrics=[operating.collect],
 )
