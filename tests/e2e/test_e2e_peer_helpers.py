@@ -1,14 +1,15 @@
-"""`gluster system:: execute` and `copy file`, and the stock glusterfind that depends on them."""
+"""`gluster system:: execute`, `copy file` and `mount`, and the stock glusterfind that uses them."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from kit.waiting import until
 
-from bench.georep.sites import GD2RAFT, Site, sites
+from bench.georep.sites import GD2RAFT, Done, Site, sites
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -71,3 +72,39 @@ def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
     site.run("glusterfind", "post", "backup", "v")
     site.run("glusterfind", "delete", "backup", "v")
     assert "No sessions" in site.run("glusterfind", "list").stdout
+
+
+def test_the_mountbroker_gives_a_user_only_the_granted_volume(site: Site) -> None:
+    site.gluster("volume", "create", "copy", site.brick("copy"), "force")
+    site.gluster("volume", "start", "copy")
+    site.run("useradd", "--user-group", "geo")
+    helper = ("system::", "execute", "mountbroker.py")
+    site.gluster(*helper, "node-setup", "/var/mountbroker-root", "geo")
+    site.gluster(*helper, "node-add", "copy", "geo")
+
+    def run_as(user: str, *command: str, at: int = 0) -> Done:
+        return site.run("runuser", "-u", user, "--", *command, at=at, check=False)
+
+    def broker(user: str, *words: str, at: int = 0) -> Done:
+        server = f"--remote-host={site.hosts[0].name if at else 'localhost'}"
+        return run_as(
+            user, "/usr/sbin/gluster", "--log-file=/dev/null", server, "system::", *words, at=at
+        )
+
+    mount = "mount geo user-map-root=geo aux-gfid-mount acl volfile-server=localhost client-pid=-1"
+    wanted = [*mount.split(), "volfile-id=copy"]
+    assert "not permitted" in broker("geo", *mount.split(), "volfile-id=other").stderr
+    assert "not permitted" in broker("geo", *wanted, "log-level=INFO", "pid-file=/run/x").stderr
+    assert "Permission denied" in broker("nobody", *wanted).stderr
+    assert "Permission denied" in broker("root", *wanted, at=1).stderr
+
+    path = broker("geo", *wanted).stdout.strip()
+    assert run_as("geo", "touch", f"{path}/file").returncode == 0
+    assert site.hosts[0].path("/var/bricks/copy/file").stat().st_uid == 0
+    assert "Permission denied" in run_as("nobody", "ls", f"{path}/").stderr
+    mounts = Path(f"/proc/{site.hosts[0].pid}/mounts")
+    (line,) = (line for line in mounts.read_text().splitlines() if "mountbroker" in line)
+    assert "nosuid,nodev" in line
+    assert broker("nobody", "umount", path, "lazy").returncode == 1
+    assert broker("geo", "umount", path, "lazy").returncode == 0
+    assert "mountbroker" not in mounts.read_text()
