@@ -240,11 +240,17 @@ def read_file(path: Path) -> tuple[dict[str, Any], list[str]]:
     try:
         data = tomllib.loads(decoded(path.read_bytes()).replace(HARD_SPACE, " "))
     except OSError as error:
-        raise ConfigError(f"configuration file {path} cannot be read: {error.strerror}") from error
+        raise ConfigError(
+            f"configuration file {path} cannot be read: {error.strerror}; check the path and its "
+            "permissions"
+        ) from error
     except NotText as error:
         raise ConfigError(f"configuration file {path} {error}") from error
     except tomllib.TOMLDecodeError as error:
-        raise ConfigError(f"configuration file {path} is not valid TOML: {error}") from error
+        raise ConfigError(
+            f"configuration file {path} is not valid TOML: {error}; correct that line, and start "
+            "the daemon again"
+        ) from error
     if "join-needs-token" in data:  # A security setting must not be disabled by a spelling variant.
         data["joinneedstoken"] = data.pop("join-needs-token")
     warnings = []

@@ -71,7 +71,11 @@ def serve(config: Config, warnings: list[str], on_ready: Callable[[], None] = la
     try:
         event_loop.run(Daemon(config, on_ready).run())
     except CantStart as error:
-        log.error("the daemon is exiting with an error", why=str(error))
+        log.error(
+            "the daemon is exiting with an error; fix the cause in the `why` field, and start it "
+            "again",
+            why=str(error),
+        )
         print(f"gd2raft: {error}", file=sys.stderr)
         return 1
     return 0

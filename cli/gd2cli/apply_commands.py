@@ -47,7 +47,10 @@ def diff(session: Session, words: Parsed) -> None:
 
 def apply(session: Session, words: Parsed) -> None:
     if words.text("file") == "-" and not session.settings.script:
-        raise WordError("the file is read from standard input, so gd2 cannot ask", "add -y")
+        raise WordError(
+            "there is no way to ask for confirmation, because the pool file is read from standard input",
+            "add -y",
+        )
     source = _read(words)
     plan = _plan(session, source)
     _check_id(plan, words.text("plan") or plan["id"])

@@ -31,6 +31,6 @@ def hoist(line: Sequence[str], takes_value: Mapping[str, bool]) -> list[str]:
             if takes_value[name] and not equals:
                 value = next(tokens, None)
                 if value is None:
-                    raise WordError(f"{token} needs a value after it")
+                    raise WordError(f"the option {token} needs a value after it")
                 first.append(value)
     return first + rest

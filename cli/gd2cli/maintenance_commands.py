@@ -94,7 +94,10 @@ def _enter(session: Session, peer: str, words: Parsed) -> Answer:
         if answer.data["state"] == "active":
             return answer
         if answer.data["state"] != "entering":
-            raise Problem(f"someone else has ended the maintenance of peer {peer}")
+            raise Problem(
+                f"someone else has ended the maintenance of peer {peer}; see `gd2 events` for who "
+                "did, and do not stop the peer until it is in maintenance again"
+            )
     raise Problem(
         f"peer {peer} is in maintenance, but cannot be stopped yet: {_pending(answer)}",
         hint=f"watch `gd2 peer maintenance {peer} status`, or give up with `gd2 peer maintenance "
@@ -130,7 +133,10 @@ def _exit(session: Session, peer: str, words: Parsed) -> Answer:
         if not wait_s or (state == "none" and not pending):
             return answer
         if state in ("entering", "active"):
-            raise Problem(f"someone else has put peer {peer} into maintenance again")
+            raise Problem(
+                f"someone else has put peer {peer} into maintenance again; ask them before you "
+                "end it (`gd2 events` shows who it was)"
+            )
         if all(item["waiting-helps"] for item in pending):
             hopeful_at = time.monotonic()
         elif time.monotonic() - hopeful_at > STUCK_S:

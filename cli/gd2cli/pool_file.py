@@ -57,10 +57,14 @@ class PoolFile:
             ) as file:
                 data = file.read(BYTES_MAX + 1)
         except OSError as error:
-            raise Problem(f"cannot read {self.name}: {error.strerror}") from None
+            raise Problem(
+                f"cannot read {self.name}: {error.strerror}; check the path and its permissions"
+            ) from None
         if len(data) > BYTES_MAX:
             hint = "split it into several files, and apply them one after the other"
-            raise Problem(f"{self.name} is larger than 1 MiB", hint=hint)
+            raise Problem(
+                f"{self.name} is larger than 1 MiB, which is the limit for a pool file", hint=hint
+            )
         return data
 
     def _decode(self, data: bytes) -> str:
@@ -128,12 +132,18 @@ class PoolFile:
         """Return the key and value nodes of a mapping, including those that `<<` merges into it."""
         self._values += 1
         if not isinstance(node, yaml.MappingNode) or depth > DEPTH_MAX or self._values > VALUES_MAX:
-            raise self._invalid(at, "<< must refer to another mapping", SYNTAX_HINT)
+            raise self._invalid(
+                at,
+                "the YAML merge key << must be followed by a mapping, such as *defaults",
+                SYNTAX_HINT,
+            )
         merged: dict[str, tuple[yaml.Node, yaml.Node]] = {}
         own: dict[str, tuple[yaml.Node, yaml.Node]] = {}
         for key, value in node.value:
             if not isinstance(key, yaml.ScalarNode):
-                raise self._invalid(at, "a key must be a single value", SYNTAX_HINT)
+                raise self._invalid(
+                    at, "a YAML key must be a single value, not a list or a mapping", SYNTAX_HINT
+                )
             if key.tag == MERGE:
                 for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
                     merged = self._pairs(source, at, depth + 1) | merged

@@ -138,7 +138,11 @@ def recover(session: Session, words: Parsed) -> None:
     online = words.flag("online")
     if bool(ARGUMENTS[work]) != bool(argument):
         needed = ARGUMENTS[work]
-        raise WordError(f"{work} needs a {needed}" if needed else f"{work} takes no FILE")
+        raise WordError(
+            f"`cluster recover {work}` needs a {needed} after it"
+            if needed
+            else f"`cluster recover {work}` takes no further argument"
+        )
     if work == "keep":
         online_recovery.keep(session, argument)
         return

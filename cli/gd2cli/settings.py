@@ -83,7 +83,9 @@ def read_endpoints(text: str, tried: tuple[str, ...] = ("http",)) -> tuple[Endpo
     if not parts:
         raise BadEndpoint("no endpoint is given; name a peer with --endpoints or GD2_ENDPOINTS")
     if len(parts) > ENDPOINTS_MAX:
-        raise BadEndpoint(f"too many endpoints: {len(parts)}, and the limit is {ENDPOINTS_MAX}")
+        raise BadEndpoint(
+            f"too many endpoints: {len(parts)}, and the limit is {ENDPOINTS_MAX}; name fewer peers"
+        )
     first = [parse_endpoint(p, tried[0]) for p in parts]
     every = dict.fromkeys(parse_endpoint(p, scheme) for scheme in tried for p in parts)
     return tuple(endpoint._replace(fallback=endpoint not in first) for endpoint in every)

@@ -88,7 +88,12 @@ def support_bundle(session: Session, words: Parsed) -> None:
         raise WordError(f"the pool has {len(peers)} peers; name those whose logs you need")
     data, missing = _collect(session, top, everyone, peers)
     save_new(path, data)
-    session.warn(tuple(f"not collected: {what}" for what in missing))
+    session.warn(
+        tuple(
+            f"the archive is incomplete, because this could not be collected: {what}"
+            for what in missing
+        )
+    )
     session.show_data(
         {"file": path, "bytes": len(data), "missing": missing},
         lambda _: (

@@ -165,7 +165,10 @@ def certificate(session: Session, words: Parsed) -> None:
             with open(os.open(directory / file, flags, 0o600), "w") as out:
                 out.write(made[part])
     except OSError as error:
-        raise Problem(f"cannot write {error.filename}: {error.strerror}") from None
+        raise Problem(
+            f"cannot write {error.filename}: {error.strerror}; choose a directory that is "
+            "writable and has free space"
+        ) from None
     session.show_data(
         {"name": name, "folder": str(directory)},
         lambda _: (

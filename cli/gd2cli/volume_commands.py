@@ -105,7 +105,10 @@ def status(session: Session, words: Parsed) -> None:
         raise WordError("name one volume and at most one of its bricks")
     if wanted:
         if len(wanted) + words.flag("detail") > 1:
-            raise WordError("name one of detail, " + ", ".join(STATUS_WORDS))
+            raise WordError(
+                "only one kind of status can be shown at a time; choose one of detail, "
+                + ", ".join(STATUS_WORDS)
+            )
         from gd2cli.inspect_commands import status_of, status_of_all
 
         if words.name(0) in ALL_VOLUMES:

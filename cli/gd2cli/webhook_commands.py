@@ -46,7 +46,10 @@ def read_certificates(file: str) -> str:
         with open(file, encoding="utf-8-sig", errors="replace") as stream:
             text = stream.read(CA_CHARS_MAX)
     except OSError as error:
-        raise WordError(f"cannot read {file}: {error.strerror}") from None
+        raise WordError(
+            f"cannot read the certificate file {file}: {error.strerror}; check the path and its "
+            "permissions"
+        ) from None
     if "BEGIN CERTIFICATE" not in text or "PRIVATE KEY" in text:
         raise WordError(f"{file} must contain certificates in PEM format, and no private key")
     return text

@@ -131,7 +131,9 @@ def parse_endpoint(text: str, scheme: str = "http") -> Endpoint:
         parts = urlsplit(given)
         host, port = parts.hostname or "", parts.port
     except ValueError as error:
-        raise BadEndpoint(f"endpoint {text!r}: {error}") from None
+        raise BadEndpoint(
+            f"endpoint {text!r} is not valid ({error}); write it as HOST or https://HOST:PORT"
+        ) from None
     if parts.scheme not in SCHEMES or not host or port == 0:
         raise BadEndpoint(f"endpoint {text!r} is not http://HOST:PORT or https://HOST:PORT")
     if (
@@ -194,7 +196,9 @@ def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
 def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPConnection:
     left_s = deadline - time.monotonic()
     if left_s <= 0:
-        raise NotSent("there was no time left to try it")
+        raise NotSent(
+            "this endpoint was not tried, because the time limit (--timeout) had already passed"
+        )
     connection = _connection(endpoint, tls, min(CONNECT_S, left_s))
     try:
         connection.connect()
@@ -270,25 +274,36 @@ def _converse(
         answer = connection.getresponse()
         # Our daemons never respond like this, but http.client reports truncated headers this way.
         if answer.length is None and not answer.chunked:
-            raise Lost("the connection broke off in the headers of the answer")
+            raise Lost("the connection was lost before the whole answer had arrived")
         if (answer.length or 0) > ANSWER_BYTES_MAX:
-            raise Lost(f"the answer has {answer.length} bytes, and the limit is {ANSWER_BYTES_MAX}")
+            raise Lost(
+                f"the answer has {answer.length} bytes, but this client accepts at most "
+                f"{ANSWER_BYTES_MAX}; request less at once, such as a single volume"
+            )
         body = answer.read(ANSWER_BYTES_MAX + 1)
         # read(n) does not raise an error if the connection breaks off.
         if answer.length and len(body) <= ANSWER_BYTES_MAX:
-            raise Lost("the connection broke off in the middle of the answer")
+            raise Lost("the connection was lost before the whole answer had arrived")
     except http.client.RemoteDisconnected:
         raise _lost(CLOSED, deadline) from None
     except http.client.BadStatusLine as error:
         line = str(error.args[0])
         if not line.startswith("HTTP/"[: len(line)]):
-            raise NotSent("the server at that address does not speak HTTP") from None
-        raise _lost("the connection broke off in the answer's first line", deadline) from None
+            raise NotSent(
+                "the server at that address does not speak HTTP, so it is not the REST API of "
+                "gd2raft (port 24007 by default)"
+            ) from None
+        raise _lost(
+            "the connection was lost before the whole answer had arrived", deadline
+        ) from None
     except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
         # http.client raises AttributeError when the watchdog closes its socket.
         raise _lost(reason_of(error), deadline) from None
     if len(body) > ANSWER_BYTES_MAX:
-        raise Lost(f"the answer has more than {ANSWER_BYTES_MAX} bytes")
+        raise Lost(
+            f"the answer has more than {ANSWER_BYTES_MAX} bytes, which is the most that this "
+            "client accepts; request less at once, such as a single volume"
+        )
     return RawAnswer(answer.status, answer.headers, body)
 
 

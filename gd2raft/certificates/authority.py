@@ -145,7 +145,9 @@ def load_key(text: str) -> ec.EllipticCurvePrivateKey:
     """Load a private key from PEM. Raise ValueError unless it is a valid elliptic curve key."""
     key = serialization.load_pem_private_key(text.encode(), None)
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise ValueError("the key is not an elliptic curve key")
+        raise ValueError(
+            "the stored private key is not an elliptic curve key, so gd2raft did not create it"
+        )
     return key
 
 

@@ -94,7 +94,9 @@ class ServiceTls:
                 await self.renew()
             except (CannotIssue, OSError, ValueError) as error:
                 log.error(
-                    "no certificate for clients: port 24007 may be without TLS", why=str(error)
+                    "cannot issue this peer's certificate, so HTTPS on the client port may not "
+                    "work; the daemon retries automatically, and the `why` field has the cause",
+                    why=str(error),
                 )
                 pause_s = RETRY_S
             await wait_event(self._wake, pause_s)
@@ -135,7 +137,9 @@ class ServiceTls:
                 write_durably(copy, authority, 0o644)
         except OSError as error:
             log.warning(
-                "cannot publish ca.pem, so users other than root need --cacert",
+                "cannot copy the pool's CA certificate (ca.pem) to where all users can read it, "
+                "so users other than root must give gd2 --cacert; check the directory in the "
+                "`file` field",
                 file=str(copy),
                 why=str(error),
             )

@@ -19,7 +19,9 @@ class ClusterSet(Request, frozen=True, kw_only=True):
 
 def plan_set(view: View, request: ClusterSet, ids: Ids) -> Plan:
     if not request.options:
-        raise Refused("no options were specified", code="bad-option")
+        raise Refused(
+            "no options were specified; give at least one option and its value", code="bad-option"
+        )
     stored = dict(view.global_options())
     names: list[str] = []
     with refusals.of_options(refusals.OPTIONS_HELP):

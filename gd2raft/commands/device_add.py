@@ -58,7 +58,8 @@ def plan_add(view: View, request: DeviceAdd, ids: Ids) -> Plan:
     check_apart(view, peer, path, mine)
     if len(mine) >= DEVICES_MAX:
         raise Refused(
-            f"peer {peer.hostname} already has {len(mine)} devices, and the limit is {DEVICES_MAX}",
+            f"peer {peer.hostname} already has {len(mine)} devices, and the limit is "
+            f"{DEVICES_MAX}; remove a device first, or add this one to another peer",
             code="too-many",
         )
     refusals.check_online(view, peer.id, f"peer {peer.hostname} ({peer.id})")

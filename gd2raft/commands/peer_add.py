@@ -64,7 +64,8 @@ def check_addresses(addresses: Sequence[str]) -> None:
         )
     if len(addresses) > ADDRESSES_MAX:
         raise Refused(
-            f"too many addresses: {len(addresses)}, and the limit is {ADDRESSES_MAX}",
+            f"too many addresses: {len(addresses)}, and the limit is {ADDRESSES_MAX}; give fewer "
+            "addresses for the peer",
             code="too-many-addresses",
         )
 
@@ -154,7 +155,9 @@ def check_found(
             )
     if len(peers) >= PEERS_MAX:
         raise Refused(
-            f"the pool already has the maximum of {PEERS_MAX} peers", code="too-many-peers"
+            f"the pool already has the maximum of {PEERS_MAX} peers; detach a peer before you add "
+            "another",
+            code="too-many-peers",
         )
     for host in (found.hostname, model.host_of(found.client_address)):
         check_host(host)

@@ -85,7 +85,8 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
             check_found(view, peers, found)
             if (other := at.setdefault(found.address, found.id)) != found.id:
                 raise Refused(
-                    f"two daemons ({other}, {found.id}) answered at {found.address}",
+                    f"two different daemons ({other}, {found.id}) answered at {found.address}; "
+                    "give each peer an address that leads only to its own machine",
                     code="address-taken",
                 )
         except Refused as error:
@@ -95,7 +96,9 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
         raise all_of(problems, len(request.peers))
     if len(peers) + len(joining) > PEERS_MAX:
         raise Refused(
-            f"adding these peers would exceed the limit of {PEERS_MAX} peers", code="too-many-peers"
+            f"adding these peers would exceed the limit of {PEERS_MAX} peers in a pool; add fewer "
+            "peers",
+            code="too-many-peers",
         )
     joined = plan_join(
         view,

@@ -70,7 +70,11 @@ def without(volume: Volume, leaving: list[Brick], replica: int) -> tuple[Subvolu
             code="last-bricks",
         )
     if volume.subvols[0].thin_arbiter is not None:
-        raise Refused("bricks of a thin-arbiter volume cannot be removed", code="bad-layout")
+        raise Refused(
+            "bricks of a thin-arbiter volume cannot be removed; to shrink it, create a smaller "
+            "volume and copy the files there",
+            code="bad-layout",
+        )
     ids = {b.id for b in leaving}
     if reduces(volume, replica):
         return _smaller_sets(volume, ids, replica)

@@ -171,7 +171,9 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     wanted = 3 if request.arbiter else request.replica
     if volume.kind == "disperse":
         raise Refused(
-            f"volume {volume.name} is dispersed, so it has no replica count", code="bad-layout"
+            f"volume {volume.name} is dispersed, so it has no replica count; omit the replica "
+            "count, and add whole disperse sets",
+            code="bad-layout",
         )
     if request.arbiter:
         check_arbiter(volume, request, now)

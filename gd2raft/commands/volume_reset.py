@@ -91,7 +91,11 @@ def named(view: View, volume: model.Volume, name: str, request: VolumeReset) -> 
     if not is_set and not request.if_set:
         raise not_set(volume, option.name)
     if option.never_reset:
-        raise Refused(f"option {option.name} cannot be reset", code="never-reset")
+        raise Refused(
+            f"option {option.name} cannot be reset; change it with the command `{option.set_by}` "
+            "instead",
+            code="never-reset",
+        )
     if is_set and options.reset_keeps(option, request.force):
         raise Refused(
             f"option {option.name} is protected", hint="reset it with force", code="needs-force"

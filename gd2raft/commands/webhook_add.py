@@ -66,10 +66,14 @@ def check_ca(text: str) -> None:
     hint = "give the certificate of the receiver or of its CA in PEM format, or omit ca"
     if len(text) > CA_CHARS_MAX or "PRIVATE KEY" in text:
         why = "contains a private key" if "PRIVATE KEY" in text else f"exceeds {CA_CHARS_MAX} bytes"
-        raise Refused(f"ca {why}", hint=hint, code="bad-ca")
+        raise Refused(f"the webhook's certificate file (ca) {why}", hint=hint, code="bad-ca")
     blocks = CERTIFICATE.findall(text)
     if not text.isascii() or not blocks or not all(map(_is_whole, blocks)):
-        raise Refused("ca is not a complete PEM certificate", hint=hint, code="bad-ca")
+        raise Refused(
+            "the webhook's certificate file (ca) is not a complete PEM certificate",
+            hint=hint,
+            code="bad-ca",
+        )
 
 
 def _is_whole(block: str) -> bool:
@@ -90,7 +94,8 @@ def plan_add(view: View, request: WebhookAdd, ids: Ids) -> Plan:
         )
     if len(view.glance.reader.list(WEBHOOKS)) >= WEBHOOKS_MAX:
         raise Refused(
-            f"the pool already has the maximum of {WEBHOOKS_MAX} webhooks", code="too-many"
+            f"the pool already has the maximum of {WEBHOOKS_MAX} webhooks; remove a webhook first",
+            code="too-many",
         )
     return Plan(changes=(plan.put(view, key, request.webhook()),))
 

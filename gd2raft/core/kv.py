@@ -125,28 +125,28 @@ def check_limits(commit: Commit) -> None:
     if items > COMMIT_ITEMS_MAX:
         raise TooLarge(
             f"the change is too large to store: its commit has {items} items, but the limit is "
-            f"{COMMIT_ITEMS_MAX}"
+            f"{COMMIT_ITEMS_MAX}; split the request into smaller ones"
         )
     size = 0
     for put in commit.put:
         if len(put.value) > VALUE_BYTES_MAX:
             raise TooLarge(
-                f"the value of {put.key!r} has {len(put.value)} bytes, but the limit is "
-                f"{VALUE_BYTES_MAX}"
+                f"the change is too large to store: the record {put.key!r} has {len(put.value)} "
+                f"bytes, but the limit is {VALUE_BYTES_MAX}; use fewer or shorter values"
             )
         size += len(put.value)
     for key in (*[p.key for p in commit.put], *commit.delete, *[e.key for e in commit.expect]):
         length = len(key.encode())
         if not 0 < length <= KEY_BYTES_MAX:
             raise TooLarge(
-                f"cannot store a record: a key has {length} bytes, but must have 1 to "
-                f"{KEY_BYTES_MAX}"
+                f"cannot store a record, because its name has {length} bytes and must have 1 to "
+                f"{KEY_BYTES_MAX}; use a shorter name or path"
             )
         size += length
     if size > COMMIT_BYTES_MAX:
         raise TooLarge(
             f"the change is too large to store: the commit has {size} bytes, but the limit is "
-            f"{COMMIT_BYTES_MAX}"
+            f"{COMMIT_BYTES_MAX}; split the request into smaller ones"
         )
     changed = [p.key for p in commit.put] + list(commit.delete)
     if len(set(changed)) != len(changed):

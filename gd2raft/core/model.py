@@ -162,7 +162,8 @@ def load(key: str, value: bytes, type_: type[R]) -> R:
         return msgspec.json.decode(value, type=type_)
     except msgspec.MsgspecError as error:
         raise BadRecord(
-            f"the stored record {key!r} is not a valid {type_.__name__}: {error}"
+            f"the stored record {key!r} is not a valid {type_.__name__}: {error}; check that all "
+            "peers run the same gd2raft version, and report a bug if they do"
         ) from error
 
 

@@ -187,7 +187,11 @@ class Daemon:
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
-            log.error("a background task of the daemon failed", exc_info=error)
+            log.error(
+                "a background task of the daemon failed, so the daemon stops; start it again, "
+                "and report the traceback as a bug unless it shows a problem of this machine",
+                exc_info=error,
+            )
             self.stop(f"a background task of the daemon failed: {error}")
 
 

@@ -102,7 +102,9 @@ class DaemonStepContext:
                 yield root
         except MountFailed as error:
             raise StepFailed(
-                str(error), hint=error.hint or f"gd2 volume status {volume}"
+                str(error),
+                hint=error.hint
+                or f"check that the volume's bricks are online: gd2 volume status {volume}",
             ) from error
 
     def running_bricks(self) -> list[RunningBrick]:

@@ -211,7 +211,11 @@ class VolumeQueries:
     ) -> methods.VolumeAnswer:
         query = self._queries.get(request.ask)
         if query is not None and query.members_only and not self._pool.is_member(connection):
-            raise RpcRefusal(errors.NO_MEMBER, f"only members of the pool may run {request.ask}")
+            raise RpcRefusal(
+                errors.NO_MEMBER,
+                f"the query {request.ask} was refused, because the peer that sent it is not a "
+                "member of the pool; check `gd2 peer list`",
+            )
         arguments = msgspec.json.decode(request.arguments, type=dict[str, Any])
         answered = await self.answer(request.volume, request.ask, arguments)
         return methods.VolumeAnswer(msgspec.json.encode(answered.value), cut(answered.error))

@@ -129,7 +129,10 @@ def _opened(mount: str) -> int:
     try:
         descriptor = os.open(mount, os.O_RDONLY | os.O_DIRECTORY)
     except OSError as error:
-        raise ProvisionFailed(f"{mount} can't be opened: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"the brick's mount point {mount} can't be opened: {error.strerror}",
+            hint="check that its disk is mounted, and see dmesg for errors of the disk",
+        ) from error
     with contextlib.suppress(OSError):
         if (
             is_mounted(mount)
@@ -155,7 +158,9 @@ async def _flush(descriptor: int, mount: str) -> None:
             )
             if await process.wait():
                 raise ProvisionFailed(
-                    f"sync -f of {mount} failed with exit status {process.returncode}"
+                    f"pending writes to {mount} could not be flushed to disk: sync -f of it "
+                    f"failed with exit status {process.returncode}",
+                    hint="check dmesg for errors of the disk",
                 )
     except TimeoutError:
         raise ProvisionFailed(
@@ -163,4 +168,7 @@ async def _flush(descriptor: int, mount: str) -> None:
             hint="try again when the disk is less busy",
         ) from None
     except OSError as error:
-        raise ProvisionFailed(f"{mount} can't be flushed to its disk: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"{mount} can't be flushed to its disk: {error.strerror}",
+            hint="check dmesg for errors of the disk",
+        ) from error

@@ -293,7 +293,10 @@ def settle(draft: str, path: str) -> None:
         os.replace(draft, path)
         sync_folder(Path(path).parent)
     except OSError as error:
-        raise ProvisionFailed(f"{path} can't be created: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"{path} can't be created: {error.strerror}",
+            hint="check that the disk is not full or read-only",
+        ) from error
 
 
 def remove(path: str) -> None:
@@ -310,4 +313,7 @@ def remove(path: str) -> None:
             if error.errno in NOT_THERE:
                 continue
             kind = DeviceAway if error.errno in AWAY else ProvisionFailed
-            raise kind(f"{name} can't be removed: {error.strerror}") from error
+            raise kind(
+                f"the brick's image file {name} can't be removed: {error.strerror}",
+                hint="check that the device's disk is mounted and writable",
+            ) from error

@@ -87,7 +87,11 @@ class Lvm:
         volumes = await lvm_report.volumes([part.device])
         # LVM also lists nothing for a missing disk, and that disk may have returned since.
         if not volumes and (await _present(part.device, part.device_path))[0].lv_count:
-            raise DeviceAway(f"the disk of device {part.device_path} was missing a moment ago")
+            raise DeviceAway(
+                f"the disk of device {part.device_path} was missing a moment ago, so the brick's "
+                "logical volume could not be removed yet",
+                hint="check dmesg if the disk keeps disappearing",
+            )
         for name in (command_lines.thin_volume(part), command_lines.thin_pool(part)):
             if dependents := [volume.lv_name for volume in volumes if volume.depends_on(name)]:
                 raise _in_use(part, name, dependents)
@@ -136,7 +140,10 @@ def check_size(path: str) -> None:
         with open(path, "rb", buffering=0) as disk:
             size = disk.seek(0, os.SEEK_END)
     except OSError as error:
-        raise ProvisionFailed(f"disk {path} can't be read: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"disk {path} can't be read: {error.strerror}",
+            hint="check that the disk is connected, and see dmesg for its errors",
+        ) from error
     if size < SIZE_MIN:
         raise ProvisionFailed(
             f"{path} can't be a device: it has {shown(size)}, at least {shown(SIZE_MIN)} are needed",

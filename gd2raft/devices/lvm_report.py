@@ -80,4 +80,7 @@ def parse(report: str, section: str, kind: type[Row]) -> list[Row]:
         known = [{column: value for column, value in row.items() if value} for row in rows]
         return [msgspec.convert(row, kind, strict=False) for row in known]
     except (msgspec.MsgspecError, LookupError, TypeError, AttributeError) as error:
-        raise ProvisionFailed(f"the output of LVM can't be parsed: {report[:200]}") from error
+        raise ProvisionFailed(
+            f"the output of LVM can't be parsed: {report[:200]}",
+            hint="check that `lvs --reportformat json` works on that peer",
+        ) from error

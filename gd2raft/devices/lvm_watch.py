@@ -95,7 +95,12 @@ class LvmWatch:
             await run(command_lines.trim(mount), TRIM_S)
             log.info("a brick was trimmed", volume=brick.volume, mount=mount)
         except ProvisionFailed as error:
-            log.warning("a brick can't be trimmed", mount=mount, cause=str(error))
+            log.warning(
+                "cannot return a brick's unused space to its LVM thin pool; the daemon tries "
+                "again later. If this repeats, run fstrim on the mount point to see why",
+                mount=mount,
+                cause=str(error),
+            )
         self._trimmed_at[brick.path] = loop_time()
         return True
 

@@ -246,7 +246,9 @@ class Storage:
                 if devices.find(self._membership.view(), part.device) is not None:
                     raise
                 log.warning(
-                    "a partly created brick remains on a lost device that has left the pool",
+                    "a partly created brick could not be removed, because its disk is missing "
+                    "and its device has left the pool; if the disk returns, wipe it before you "
+                    "use it again",
                     device=part.device_path,
                 )
 
@@ -324,7 +326,12 @@ class Storage:
             hint = f" ({error.hint})" if error.hint else ""
             problem = f"a former brick of volume {space.volume}: {error}{hint}"
             if self._unfreed.get(key) != problem:
-                log.warning("cannot free the space of a brick yet", path=space.path, cause=problem)
+                log.warning(
+                    "cannot free the space of a removed brick yet; fix the cause shown, and the "
+                    "daemon retries automatically",
+                    path=space.path,
+                    cause=problem,
+                )
             self._unfreed[key] = problem
             return problem
         self._unfreed.pop(key, None)
@@ -345,7 +352,9 @@ class Storage:
                     log.info("a device can't be checked now", device=device.path, cause=str(error))
                 except Exception:
                     log.exception(
-                        "checking a device raised an error, trying again", device=device.path
+                        "internal error while checking a device; the daemon retries "
+                        "automatically; please report this bug",
+                        device=device.path,
                     )
 
     async def _look(self, device: Device) -> None:
@@ -367,7 +376,8 @@ class Storage:
             make_commit(store, (Expect(key, item.modified),), (changed,)), timeout_s=COMMIT_S
         )
         log.warning(
-            "the available space of a device differs from its record",
+            "the available space of a device has changed; if `short` is above 0, that many bytes "
+            "are missing, and `gd2 health` explains what to do",
             device=device.path,
             short=short,
             size=device.size,

@@ -88,7 +88,8 @@ class Mounter:
         except ProvisionFailed as error:
             if self._pending[brick.path].error != str(error):
                 log.warning(
-                    "a brick can't be mounted; trying again",
+                    "a brick's file system can't be mounted, so the brick stays offline; fix the "
+                    "cause shown, and the daemon retries automatically",
                     mount=brick.storage.mount,
                     cause=str(error),
                     hint=error.hint,

@@ -16,7 +16,10 @@ async def mount(words: Words, directory: str) -> None:
     try:
         os.makedirs(directory, mode=0o755, exist_ok=True)
     except OSError as error:
-        raise ProvisionFailed(f"{directory} can't be created: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"the brick's mount point {directory} can't be created: {error.strerror}",
+            hint="check that the disk that holds it is not full or read-only",
+        ) from error
     await run(words)
 
 

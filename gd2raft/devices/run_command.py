@@ -42,7 +42,11 @@ class TimedOut(ProvisionFailed):
     """The command did not finish in time, which usually means that a disk hangs."""
 
     def __init__(self, message: str) -> None:
-        super().__init__(message, hint="check dmesg for errors of the disk")
+        super().__init__(
+            message,
+            hint="the disk may be hung or failing; check dmesg on that peer, and try again when "
+            "the disk responds",
+        )
 
 
 class DeviceAway(ProvisionFailed):
@@ -66,7 +70,10 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
     timeout or when the caller is cancelled, unless `kill` is False.
     """
     if (earlier := _blocked.get(tuple(words))) is not None and earlier.returncode is None:
-        raise TimedOut(f"{shown(words)} is still waiting for its disk (pid {earlier.pid})")
+        raise TimedOut(
+            f"{shown(words)} was not run again, because its previous run (pid {earlier.pid}) is "
+            "still waiting for its disk"
+        )
     _blocked.pop(tuple(words), None)
     pipe = asyncio.subprocess.PIPE
     try:
@@ -84,7 +91,10 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
             f"{words[0]} is not installed", hint=f"apt-get install {package}" if package else ""
         ) from None
     except OSError as error:
-        raise ProvisionFailed(f"{words[0]} can't be started: {error.strerror}") from error
+        raise ProvisionFailed(
+            f"{words[0]} can't be started: {error.strerror}",
+            hint="check that the program is executable and that the peer has free memory",
+        ) from error
     try:
         async with asyncio.timeout(timeout_s):
             out, err = await process.communicate()

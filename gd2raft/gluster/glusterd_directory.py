@@ -111,7 +111,10 @@ def read(workdir: Path) -> GlusterdDirectory:
             f"{error.filename} is missing: has glusterd ever run on this machine?"
         ) from error
     except (OSError, ValueError) as error:
-        raise DirectoryError(f"glusterd's directory {workdir} can't be read: {error}") from error
+        raise DirectoryError(
+            f"glusterd's directory {workdir} can't be read: {error}; check its files and their "
+            "permissions, and run the command as root"
+        ) from error
 
 
 def _volume(directory: Path) -> GlusterdVolume:

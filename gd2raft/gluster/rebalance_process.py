@@ -80,7 +80,11 @@ async def command(socket: str, volume: str, what: str) -> Mapping[str, str]:
         raise BrickOpFailed(
             socket,
             BrickOp.XLATOR_DEFRAG,
-            reply.error or f"the rebalance process returned error number {reply.op_errno}",
+            reply.error
+            or (
+                f"the rebalance process returned error number {reply.op_errno}; see the volume's "
+                "rebalance log"
+            ),
         )
     return reply.output
 

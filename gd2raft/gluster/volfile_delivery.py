@@ -37,7 +37,9 @@ async def answer(
     try:
         await context.store.wait_revision(wanted.revision, timeout_s=CATCH_UP_S)
     except TimeoutError:
-        raise QueryFailed("the peer has not received the change yet") from None
+        raise QueryFailed(
+            "the peer has not received the change yet, and will apply it as soon as it does"
+        ) from None
     await gluster.notify(volume.name)
     if (server := gluster.server) is None:
         return Delivered()

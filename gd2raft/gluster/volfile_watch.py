@@ -62,7 +62,9 @@ class VolfileWatch:
             return made
         volume = self._membership.view().volume(name)
         if volume is None:
-            raise RpcRefusal(NOT_FOUND, f"there is no volume {name}")
+            raise RpcRefusal(
+                NOT_FOUND, f"there is no volume {name}; `gd2 volume list` shows the volumes"
+            )
         if volume.state is model.VolumeState.CREATED:
             raise RpcRefusal(
                 NOT_STARTED,
@@ -73,7 +75,7 @@ class VolfileWatch:
             raise RpcRefusal(
                 errors.TOO_LARGE,
                 f"the volfile of {name} has {len(text)} bytes, but the limit is "
-                f"{PAYLOAD_BYTES_MAX}",
+                f"{PAYLOAD_BYTES_MAX}; fetch it through the GlusterFS client port instead",
             )
         if len(self._made) >= MADE_MAX:
             self._made.clear()

@@ -22,7 +22,7 @@ OF_PATH = {
     f"storage backend. Or use {OVERRIDE}",
     r"brick path (?P<path>\S+) is not a directory": "The provided path {path} which is already "
     "present, is not a directory",
-    r"brick path (?P<path>\S+): its parent folder": "Failed to create brick directory for brick "
+    r"brick path (?P<path>\S+): its parent (?:directory|folder)": "Failed to create brick directory for brick "
     "{host}:{path}. Reason : No such file or directory ",
     r"^brick path (?P<path>\S+) is already part of a volume": "{path} is already part of a volume",
     r"^parent directory (?P<path>\S+) is already part": "parent directory {path} is already part "

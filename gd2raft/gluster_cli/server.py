@@ -67,7 +67,13 @@ class GlusterCli:
         if procedure == EXECUTE:
             command = self._procedures.get(values.get("command", ""), command)
         if command is None:
-            said = Answer(values, -1, NOT_SUPPORTED, f"gd2raft has no procedure {procedure}")
+            said = Answer(
+                values,
+                -1,
+                NOT_SUPPORTED,
+                f"gd2raft does not support this `gluster` command (procedure {procedure}); see "
+                "`gd2 --help` for an equivalent",
+            )
         elif command.changes:
             said = await self._unheard.once(
                 caller,
@@ -113,7 +119,7 @@ class GlusterCli:
             )
         except Exception as error:
             log.error(
-                "internal error in a `gluster` command",
+                "internal error in a `gluster` command; please report this bug with the traceback",
                 command=values.get("cmd-str"),
                 exc_info=error,
             )
@@ -122,7 +128,7 @@ class GlusterCli:
             return answer
         for warning in call.warnings:  # For most commands, only the log and XML can show it.
             log.warning(
-                "a `gluster` command succeeded with a warning",
+                "a `gluster` command succeeded with a warning; see the `warning` field",
                 command=values.get("cmd-str"),
                 warning=warning,
             )

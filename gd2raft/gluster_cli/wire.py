@@ -44,7 +44,7 @@ def decode(procedure: int, args: bytes) -> dict[str, str]:
     try:
         "".join((*found, *found.values())).encode()
     except UnicodeEncodeError:
-        raise XdrError("a string is not valid UTF-8") from None
+        raise XdrError("the `gluster` command has an argument that is not valid UTF-8") from None
     return found
 
 

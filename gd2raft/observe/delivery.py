@@ -108,7 +108,11 @@ async def back_off(webhook: Webhook, error: NotTaken, pause_s: float) -> float:
     """Log the failure, sleep, and return the pause for the next failure."""
     url = webhooks.without_secrets(webhook.url)
     log.warning(
-        "delivery to a webhook failed, trying again", url=url, why=str(error), again_s=pause_s
+        "delivery to a webhook failed, trying again; if this repeats, check the receiver with "
+        "`gd2 webhook test URL`",
+        url=url,
+        why=str(error),
+        again_s=pause_s,
     )
     await asyncio.sleep(pause_s)
     return min(2 * pause_s, RETRY_S_MAX)
@@ -166,7 +170,13 @@ class _Receiver(Worker):
 
     def _skip(self, listed: Listed, error: Rejected) -> None:
         url = webhooks.without_secrets(self._webhook.url)
-        log.warning("a webhook rejected an event", url=url, name=listed.event.name, why=str(error))
+        log.warning(
+            "a webhook rejected an event, which will not be sent again; see the receiver's log "
+            "for the reason",
+            url=url,
+            name=listed.event.name,
+            why=str(error),
+        )
         self.reached = webhooks.without(self.reached, [listed])
         self._note_failure(error)
 

@@ -289,7 +289,8 @@ class Continuity(Worker):
         except msgspec.DecodeError as error:
             raise RpcRefusal(
                 "bad-history",
-                f"this peer cannot read its history of configuration changes: {error}",
+                f"this peer cannot read its history of configuration changes: {error}; check that "
+                "all peers run the same gd2raft version",
             ) from error
         other = Other(asker, member.address_of(asker) or query.address)
         if trusted:
@@ -368,7 +369,8 @@ class Continuity(Worker):
         finally:
             self._resume_if_safe()
         log.warning(
-            "replacing this peer's state with that of another peer",
+            "replacing this peer's copy of the pool's configuration with that of another peer; "
+            "no action is needed",
             peer=other.id,
             why="an administrator chose it" if discard else "this peer's history is out of date",
             index=self._store.last_applied[0],
@@ -387,7 +389,10 @@ class Continuity(Worker):
         last = theirs.timelines[-1] if theirs.timelines else timelines.Timeline(0, 0)
         same = not timelines.contradict(meta.timelines, theirs.index, last.term, last.mark)
         if meta.pool != self._store.pool or meta.index < theirs.index or not same:
-            raise StorageError("the other peer's history changed while its state was being copied")
+            raise StorageError(
+                "the other peer's history of configuration changes changed while this peer was "
+                "copying its state, so the copy was discarded"
+            )
 
     async def keep(self, kept: Other) -> None:
         """Continue with the history of `kept`, as an administrator chose. Raises RpcRefusal."""

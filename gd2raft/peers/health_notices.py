@@ -160,7 +160,10 @@ class HealthNotices:
             return
         if self._other_services.get(peer_id) != told:
             log.warning(
-                "another service answers at the address of an offline peer", peer=peer_id, what=told
+                "another service answers at the address of an offline peer; `gd2 health` "
+                "explains what to do",
+                peer=peer_id,
+                what=told,
             )
         self._other_services[peer_id] = told
 

@@ -54,7 +54,8 @@ class PeerState:
             data += chunk
             if len(data) > size_max:
                 raise BadMessage(
-                    f"the other peer's state is larger than the limit of {size_max} bytes"
+                    "cannot copy the pool's configuration from the other peer, because it is "
+                    f"larger than the limit of {size_max} bytes; please report this bug"
                 )
         self.data, self.secret = bytes(data), meta.decode(errors="replace")
 

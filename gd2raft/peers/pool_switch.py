@@ -397,7 +397,8 @@ class PoolSwitch:
 
     def _detached(self, why: str, note: str = "") -> None:
         log.warning(
-            "this peer is no longer in its pool and is forming a single-peer pool",
+            "this peer is no longer in its pool and is forming a single-peer pool; to add it "
+            "back, probe it from a peer of that pool",
             pool=self.pool.pool_id,
             why=why,
         )

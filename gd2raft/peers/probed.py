@@ -135,7 +135,8 @@ class Probed:
                     directory = self._config.localstatedir
                     raise RpcRefusal("refuses", f"{refusal}; its state directory is {directory}")
                 log.warning(
-                    "this peer is taking a new id because another peer has the same id",
+                    "this peer is taking a new id because another peer has the same id, probably "
+                    "because the machine was cloned; no action is needed",
                     was=identity.peer_id,
                 )
                 await self._switch.leave()

@@ -69,7 +69,8 @@ class RecoveryListener:
         except msgspec.DecodeError as error:
             raise RpcRefusal(
                 "bad-history",
-                f"this peer cannot read its history of configuration changes: {error}",
+                f"this peer cannot read its history of configuration changes: {error}; check that "
+                "all peers run the same gd2raft version",
             ) from error
         self._invitation = news
         if await continuity.yield_to(Other(news.by, news.address), theirs, news.pool_id):
@@ -135,6 +136,10 @@ class RecoveryListener:
             identities.archive_log(self._state, old.pool_id, [])
             await self._switch.begin_switch(joined, news.secret.decode())
         except (OSError, IdentityError) as error:
-            raise Failed(f"this peer cannot join the recovered pool: {error}") from error
+            raise Failed(
+                f"this peer cannot join the recovered pool: {error}",
+                hint="check the disk of the state directory (localstatedir), and repeat the "
+                "command",
+            ) from error
         with contextlib.suppress(OSError):
             (self._state / TOLD).unlink()

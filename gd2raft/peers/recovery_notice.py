@@ -106,7 +106,8 @@ class RecoveryNotifier:
                 if news.detached:
                     self._dismissed.add(peer_id)
                 log.warning(
-                    "notified a peer of the old pool that the pool was recovered",
+                    "notified a peer of the old pool that the pool was recovered; that peer now "
+                    "rejoins, or leaves if it was detached",
                     peer=peer_id,
                     pool=former.pool_id,
                 )

@@ -68,7 +68,11 @@ class SecretChange:
         try:
             pool.save_secret()
         except IdentityError as error:
-            log.error("cannot save the pool's new secret, trying again", why=str(error))
+            log.error(
+                "cannot save the pool's new secret, trying again; check the state disk "
+                "(localstatedir)",
+                why=str(error),
+            )
             self._spawn(self._save_later(new))
         self._changed()
         await asyncio.sleep(OLD_TAKEN_S)

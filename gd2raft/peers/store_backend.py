@@ -112,7 +112,7 @@ def settings(config: Config) -> Settings:
             [text.strip() for text in config.etcdendpoints.split(",") if text.strip()]
         )
     except BadEndpoint as error:
-        raise StoreError(f"etcdendpoints: {error}") from error
+        raise StoreError(f"the setting etcdendpoints is not valid: {error}") from error
     return Settings(endpoints=found, prefix=config.etcdprefix)
 
 
@@ -131,7 +131,8 @@ def tls(config: Config) -> ssl.SSLContext | None:
             name for name in (config.etcdcafile, config.etcdcertfile, config.etcdkeyfile) if name
         )
         raise StoreError(
-            f"cannot load the certificates for etcd ({names}): {error.strerror or error}"
+            f"cannot load the certificates for etcd ({names}): {error.strerror or error}; check "
+            "etcdcafile, etcdcertfile and etcdkeyfile in the configuration"
         ) from error
     return context
 

@@ -96,7 +96,10 @@ class Document:
     def _of_volume(self, view: View, name: str, entry: volumes.VolumeEntry) -> Iterator[Action]:
         def current() -> model.Volume:
             if (volume := view.volume(name)) is None:
-                raise Invalid(f"volume {name} does not exist")
+                raise Invalid(
+                    f"volume {name} does not exist",
+                    hint="another request may have deleted it; apply the file again",
+                )
             return volume
 
         yield from volumes.creation(view, name, entry)

@@ -68,7 +68,8 @@ class Resources:
         except TimeoutError:
             future.add_done_callback(lambda done: _drop(done, abandon))
             raise TimeoutError(
-                f"starting the process did not finish within {self.timing.spawn_s:g} s"
+                f"starting the process did not finish within {self.timing.spawn_s:g} s; a disk of "
+                "this peer may be hung"
             ) from None
         except asyncio.CancelledError:
             future.add_done_callback(_drop)
@@ -100,7 +101,8 @@ class Resources:
                 await self.terminate(handle.line.socket, handle.line.brick_name, timeout_s)
         except Exception as error:  # Whatever the callback raises, SIGTERM comes next.
             self.log.warning(
-                "the request to terminate a brick failed, sending SIGTERM",
+                "a brick did not accept the request to shut down, so it is stopped with SIGTERM "
+                "instead; no action is needed",
                 key=key,
                 cause=str(error),
             )

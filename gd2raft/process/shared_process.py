@@ -214,12 +214,18 @@ class SharedProcess:
                 attached = await self._attacher.attach(line, others)
         except TimeoutError:
             await self._kill(f"it did not answer the request to attach {line.key}")
-            raise TimeoutError(f"the shared process {self.pid} hung while attaching it") from None
+            raise TimeoutError(
+                f"the shared process {self.pid} hung while this brick or service was being added "
+                "to it, and was killed; the daemon retries automatically"
+            ) from None
         except FileNotFoundError:  # Its socket was deleted, but its members keep working.
             self._closed = True
             return False
         if self.handle.ended:
-            raise ProcessLookupError(f"the shared process {self.pid} exited while attaching it")
+            raise ProcessLookupError(
+                f"the shared process {self.pid} exited while this brick or service was being "
+                "added to it; the daemon retries automatically"
+            )
         return attached
 
     def add(self, key: str, note: Note) -> Member:
@@ -327,7 +333,8 @@ class SharedProcess:
 
     async def _kill(self, why: str) -> None:
         self._resources.log.error(
-            "killing a shared process; everything that it served is restarted",
+            "killing a shared process, which serves several bricks or volumes, because it does "
+            "not respond; everything that it served is restarted automatically",
             pid=self.pid,
             cause=why,
         )

@@ -239,7 +239,7 @@ class Follower(Worker):
             if state.depth > DEPTH_MAX and not connection.closed:
                 log.warning(
                     "the peers that relay the log to this peer form a cycle; connecting to a "
-                    "different peer",
+                    "different peer automatically, so no action is needed",
                     upstream=self.upstream,
                 )
                 self._spawn_close(connection, "the chain of upstream peers forms a cycle")

@@ -49,8 +49,8 @@ class SnapshotServer:
         if chunks is None or number != request.number:
             raise RpcRefusal(
                 "out-of-order",
-                f"the peer requested chunk {request.number} of the log snapshot, but the "
-                f"next chunk is {number}",
+                f"the peer requested chunk {request.number} of the log snapshot, but the next "
+                f"chunk is {number}; the transfer must start again",
             )
         data = await anext(chunks, b"")
         self._open[connection] = (number + 1, b"", chunks)

@@ -177,7 +177,10 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
     except jwt.ExpiredSignatureError:
         raise refusal("the token has expired", f"create a new token; {_clocks()}") from None
     except jwt.ImmatureSignatureError:
-        raise refusal("the token is from the future", _clocks()) from None
+        raise refusal(
+            "the token is from the future: its time of issue is later than this peer's clock",
+            _clocks(),
+        ) from None
     except jwt.InvalidSignatureError:
         raise refusal(
             "the token's signature is wrong",

@@ -40,7 +40,9 @@ def decode_object(body: bytes) -> dict[str, Any]:
         value = msgspec.json.decode(body)  # msgspec is strict and reports the byte offset.
         value = json.loads(body, object_pairs_hook=_pairs, parse_int=_integer, parse_float=_number)
     except msgspec.ValidationError:
-        raise BadBody("unable to parse the request: a number is too large") from None
+        raise BadBody(
+            "unable to parse the request: a number is too large", hint="send a smaller number"
+        ) from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise BadBody(
             f"unable to parse the request: {error}",
@@ -48,7 +50,10 @@ def decode_object(body: bytes) -> dict[str, Any]:
             fields={"position": _position(error)},
         ) from None
     except RecursionError:
-        raise BadBody("unable to parse the request: it is nested too deeply") from None
+        raise BadBody(
+            "unable to parse the request: it is nested too deeply",
+            hint="send only the fields that /openapi.json describes for this route",
+        ) from None
     except ValueError as error:
         raise BadBody(f"unable to parse the request: {error}") from None
     if not isinstance(value, dict):
@@ -74,7 +79,10 @@ def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:
             fields={"field": field or message.partition("`")[2].rstrip("`")},
         ) from None
     except RecursionError:
-        raise BadBody("unable to use the request: it is nested too deeply") from None
+        raise BadBody(
+            "unable to use the request: it is nested too deeply",
+            hint="send only the fields that /openapi.json describes for this route",
+        ) from None
 
 
 _type_info: Callable[[Any], inspect.Type] = functools.cache(inspect.type_info)

@@ -152,7 +152,10 @@ class Call:
                     f"unknown query parameter {name[:100]!r}", hint=hint, code="unknown-parameter"
                 )
             if name in self.query:
-                raise Refused(f"query parameter {name!r} is given twice", code="bad-parameter")
+                raise Refused(
+                    f"query parameter {name!r} is given twice; send it only once",
+                    code="bad-parameter",
+                )
             self.query[name] = value
 
     @staticmethod

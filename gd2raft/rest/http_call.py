@@ -64,10 +64,15 @@ class HttpCall(Call):
                 self._body = await self._read(limit)
                 return self._body
         except TimeoutError:
-            raise TooSlow(f"the body did not arrive within {self.limits.body_s:g} s") from None
+            raise TooSlow(
+                f"the body did not arrive within {self.limits.body_s:g} s",
+                hint="check the network, and send the request again",
+            ) from None
         except web.RequestPayloadError:
             raise Refused(
-                "the body is truncated or incorrectly encoded", code="bad-request"
+                "the body is truncated or incorrectly encoded",
+                hint="check its Content-Length or chunked encoding, and send the request again",
+                code="bad-request",
             ) from None
 
     async def _read(self, limit: int) -> bytes:
@@ -102,7 +107,10 @@ class HttpCall(Call):
 
 def _check_size(size: int, limit: int) -> None:
     if size > limit:
-        raise TooBig(f"the body is too large: the limit is {limit} bytes")
+        raise TooBig(
+            f"the body is too large: the limit is {limit} bytes",
+            hint="split the request into smaller ones",
+        )
 
 
 def _sender(request: web.BaseRequest) -> Sender:

@@ -163,9 +163,18 @@ class Refusal(asyncio.Protocol):
 
 def _as_error(status: int, exc: BaseException | None) -> CommandError:
     if isinstance(exc, LineTooLong):
-        return Refused("the request line or a header is too long", code="too-large", http=431)
+        return Refused(
+            "the request line or a header is too long",
+            hint="shorten the URL, or send fewer cookies and shorter headers",
+            code="too-large",
+            http=431,
+        )
     if isinstance(exc, HttpProcessingError) or status == 400:
-        return Refused("this is not a valid HTTP request", code="bad-http")
+        return Refused(
+            "this is not a valid HTTP request",
+            hint="send it with an HTTP/1.1 client, such as curl or gd2",
+            code="bad-http",
+        )
     return Internal(f"internal error while handling the request: {type(exc).__name__}")
 
 

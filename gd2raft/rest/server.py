@@ -231,7 +231,8 @@ class RestServer:
             raise
         except Exception as error:
             self.log.error(
-                "internal error while answering a request",
+                "internal error while answering a request; please report this bug with the "
+                "traceback",
                 request_id=call.request_id,
                 path=call.raw_path,
                 exc_info=error,

@@ -29,7 +29,7 @@ class _NoTags(Mapping[int, Callable[..., Any]]):
 
     def __getitem__(self, tag: int) -> Callable[..., Any]:
         def refuse(*_: Any) -> Any:
-            raise ValueError(f"CBOR tag {tag} is not allowed")
+            raise ValueError(f"it contains CBOR tag {tag}, which the peer protocol does not allow")
 
         return refuse
 
@@ -82,9 +82,15 @@ def loads(data: bytes, *, depth_max: int) -> Any:
         MemoryError,
     ) as error:
         cause = error.__cause__ or error
-        raise FrameError(f"the peer message is not valid CBOR for this protocol: {cause}") from None
+        raise FrameError(
+            "a message from the other peer cannot be decoded (it is not valid CBOR for this "
+            f"protocol): {cause}"
+        ) from None
     if (rest := len(data) - stream.tell()) != 0:
-        raise FrameError(f"the peer message is malformed: {rest} bytes follow the CBOR item")
+        raise FrameError(
+            f"a message from the other peer is malformed: {rest} bytes follow the CBOR item that "
+            "should end it"
+        )
     return value
 
 

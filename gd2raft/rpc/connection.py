@@ -133,7 +133,8 @@ class Connection(asyncio.BufferedProtocol):
             if not timeout.expired():
                 raise
             raise RpcTimeout(
-                f"{method.name} on {self.describe()}: no answer within {timeout_s:g} s"
+                f"{method.name} on {self.describe()}: no answer within {timeout_s:g} s; check "
+                "that peer's daemon and the network"
             ) from None
         finally:
             self._waiting.pop(call_id, None)

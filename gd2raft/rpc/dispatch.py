@@ -278,7 +278,9 @@ class IncomingCalls:
             self._answer(frame.call_id, method, reply)
         except TimeoutError as error:
             late = RpcRefusal(
-                errors.DEADLINE, f"{method.name} did not finish within {deadline_s:g} s"
+                errors.DEADLINE,
+                f"{method.name} did not finish within {deadline_s:g} s; that peer may be "
+                "overloaded, or its disk may be slow",
             )
             self._send_error(frame.call_id, method.name, late if timeout.expired() else error)
         except Exception as error:
@@ -323,7 +325,10 @@ class IncomingCalls:
                 method=name,
                 error=str(error),
             )
-            return RpcRefusal(errors.TOO_LARGE, f"the reply of {name} is too large: {error}")
+            return RpcRefusal(
+                errors.TOO_LARGE,
+                f"the reply of {name} is too large: {error}; please report this bug",
+            )
         explain = self._endpoint.explain
         if explain is not None and (known := explain(error)) is not None:
             return known
@@ -354,7 +359,8 @@ class IncomingCalls:
         elif not self._complained:  # Log only once, so that the other end cannot flood the log.
             self._complained = True
             log.warning(
-                "rpc notification refused: this peer ignored a one-way message from another peer",
+                "rpc notification refused: this peer ignored a one-way message from another "
+                "peer; if this repeats, check that both peers run the same gd2raft version",
                 method=name,
                 peer=peer,
                 error=str(error),

@@ -173,7 +173,7 @@ def _dialer_steps(
         raise HelloRefused(
             hello.H_WRONG_KEY,
             "the other peer could not prove that it holds the key: another daemon answers at "
-            "this address",
+            "this address; check the addresses in `gd2 peer list`",
         )
     frame = yield from _frame(wire.encode(wire.Hello(own, dialled)), limits)
     if isinstance(frame, wire.Refused):
@@ -209,7 +209,8 @@ def _check_answer(theirs: bytes, mode: int, key_id: bytes) -> None:
     if their_mode != mode or their_key_id != key_id:
         raise HelloRefused(
             hello.H_NOT_GD2R,
-            "the other peer answered the handshake with a different mode or key than requested",
+            "the other peer answered the handshake with a different mode or key than requested; "
+            "check that the address is the peer port of a gd2raft daemon of the same version",
         )
 
 
@@ -249,7 +250,9 @@ def _listener_steps(
     if not hmac.compare_digest(proof, prove(key, b"dialer", theirs, mine, link.binding)):
         raise HelloRefused(
             hello.H_WRONG_KEY,
-            "the connecting peer holds a different key: its pool key or join secret does not match",
+            "the connecting peer holds a different key: its pool key or join secret does not "
+            "match; check that it belongs to this pool, or that joinsecretfile has the same "
+            "content on both peers",
             bytes([_WRONG_KEY]) + bytes(PROOF_BYTES),
         )
     proof = prove(key, b"listener", theirs, mine, link.binding)
@@ -284,7 +287,7 @@ def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[
         raise HelloRefused(
             hello.H_VERSION,
             f"the connecting peer speaks version {version}, mode {mode} of the peer protocol, "
-            "which this daemon does not accept",
+            "which this daemon does not accept; run the same gd2raft version on both peers",
             preface(_VERSION_DIFFERS),
         )
     if mode == MODE_JOIN and key_id == hello.NO_KEY_ID:
@@ -294,14 +297,18 @@ def _listener_answer(policy: HelloPolicy, theirs: bytes, nonce: bytes) -> tuple[
         if secret is None:
             raise HelloRefused(
                 hello.H_OTHER_POOL,
-                "the connecting peer's token belongs to another pool",
+                "the connecting peer's token belongs to another pool; create a join token for it "
+                "with `gd2 peer invite` on this pool",
                 preface(_OTHER_POOL),
             )
         return True, hello.join_key(secret), preface(OK)
     key = policy.key_for(key_id)
     if key is None:
         raise HelloRefused(
-            hello.H_OTHER_POOL, "the connecting peer belongs to another pool", preface(_OTHER_POOL)
+            hello.H_OTHER_POOL,
+            "the connecting peer belongs to another pool; if this machine was reinstalled, run "
+            "`gd2 health` in that pool for the next step",
+            preface(_OTHER_POOL),
         )
     return False, key, preface(OK)
 
@@ -312,7 +319,7 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
         raise HelloRefused(
             hello.H_BAD_HELLO,
             f"the other peer's handshake message has {length} bytes, but it must have 1 to "
-            f"{limits.hello_bytes_max}",
+            f"{limits.hello_bytes_max}; check that both peers run the same gd2raft version",
         )
     payload = yield b"", length
     try:
@@ -320,7 +327,8 @@ def _frame(send: bytes, limits: RpcLimits) -> Generator[tuple[bytes, int], bytes
     except FrameError as error:
         raise HelloRefused(
             hello.H_BAD_HELLO,
-            f"the other peer's handshake message cannot be read: {error}",
+            f"the other peer's handshake message cannot be read: {error}; check that both peers "
+            "run the same gd2raft version",
             _refused(hello.H_BAD_HELLO, str(error)),
         ) from None
 
@@ -329,8 +337,8 @@ def _expect_hello(frame: wire.Frame) -> wire.Hello:
     if not isinstance(frame, wire.Hello):
         raise HelloRefused(
             hello.H_BAD_HELLO,
-            "protocol error: expected a hello message from the other peer, but received "
-            f"a {type(frame).__name__} frame",
+            "protocol error: expected a hello message from the other peer, but received a "
+            f"{type(frame).__name__} frame; check that both peers run the same gd2raft version",
         )
     return frame
 

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 
 VERSION_TAG = 0xA0
 PUBLIC_KEY_FIELD = 5  # Its position in a tbsCertificate, after the version (RFC 5280, 4.1).
+UNUSABLE = "the TLS certificate of a peer cannot be used"
+CHECK_PORT = "check that the program at the other end is a gd2raft daemon"
 
 
 @dataclass(frozen=True)
@@ -75,7 +77,7 @@ def key_digest(certificate: bytes) -> str:
     if fields and fields[0][0] == VERSION_TAG:
         del fields[0]
     if len(fields) <= PUBLIC_KEY_FIELD:
-        raise ValueError("the certificate has no public key")
+        raise ValueError(f"{UNUSABLE}: it has no public key; {CHECK_PORT}")
     return hashlib.sha256(fields[PUBLIC_KEY_FIELD]).hexdigest()
 
 
@@ -83,7 +85,7 @@ def _first(data: bytes) -> bytes:
     """Return the content of the first DER value in `data`."""
     for _, content in _elements(data):
         return content
-    raise ValueError("the certificate is malformed: a DER value is empty")
+    raise ValueError(f"{UNUSABLE}: it is malformed (an empty DER value); {CHECK_PORT}")
 
 
 def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -91,15 +93,18 @@ def _elements(data: bytes) -> Iterator[tuple[bytes, bytes]]:
     at = 0
     while at < len(data):
         if at + 2 > len(data):
-            raise ValueError("the certificate is malformed: a DER value is cut off")
+            raise ValueError(f"{UNUSABLE}: it is malformed (a DER value is cut off); {CHECK_PORT}")
         size, begin = data[at + 1], at + 2
         if size & 0x80:
             digits = size & 0x7F
             if not 0 < digits <= 4:
-                raise ValueError("the certificate is malformed: a DER value has no definite length")
+                raise ValueError(
+                    f"{UNUSABLE}: it is malformed (a DER value has no definite length); "
+                    f"{CHECK_PORT}"
+                )
             size, begin = int.from_bytes(data[begin : begin + digits], "big"), begin + digits
         end = begin + size
         if end > len(data):
-            raise ValueError("the certificate is malformed: a DER value is cut off")
+            raise ValueError(f"{UNUSABLE}: it is malformed (a DER value is cut off); {CHECK_PORT}")
         yield data[at:end], data[begin:end]
         at = end

@@ -143,13 +143,13 @@ class ConnectionPool:
             if not timeout.expired():
                 raise
             raise DialFailed(
-                f"peer RPC at {address}: no connection within {timeout_s:g} s: "
-                f"{method.name} was not sent"
+                f"peer RPC at {address}: no connection within {timeout_s:g} s: {method.name} was "
+                "not sent; check that peer's daemon and the network"
             ) from None
         if (left_s := deadline - loop.time()) <= 0:
             raise RpcTimeout(
                 f"{method.name} on {connection.describe()}: no time left after connecting, so the "
-                "request was not sent"
+                "request was not sent; try again"
             )
         try:
             return await connection.call(method, request, timeout_s=left_s)

@@ -132,8 +132,8 @@ def encode(frame: Frame, frame_bytes_max: int = _DEFAULT.frame_bytes_max) -> byt
     payload = cbor.dumps(msgspec.to_builtins(frame, builtin_types=cbor.SUPPORTED))
     if len(payload) > frame_bytes_max:
         raise FrameTooLarge(
-            f"a {type(frame).__name__} of {len(payload)} bytes does not fit into a frame "
-            f"of {frame_bytes_max} bytes"
+            f"a message to another peer is too large to send: a {type(frame).__name__} of "
+            f"{len(payload)} bytes does not fit into a frame of {frame_bytes_max} bytes"
         )
     return LENGTH.pack(len(payload)) + payload
 
@@ -232,8 +232,8 @@ class Decoder:
         (length,) = LENGTH.unpack_from(source, start)
         if not 0 < length <= self._frame_bytes_max:
             raise FrameError(
-                f"the frame header announces {length} bytes, "
-                f"but a frame must have 1 to {self._frame_bytes_max}"
+                "a message from the other peer has an invalid size: the frame header announces "
+                f"{length} bytes, but a frame must have 1 to {self._frame_bytes_max}"
             )
         end = start + LENGTH.size + length
         return end if end <= len(source) else None

@@ -93,7 +93,8 @@ def _check(arguments: CheckBrick, advice: str) -> None:
         )
     if found is None:
         raise StepFailed(
-            f"brick {path} has no mark of volume {arguments.volume} ({brick_paths.VOLUME_ID})",
+            f"brick {path} has no mark of volume {arguments.volume}: its directory lacks the "
+            f"extended attribute {brick_paths.VOLUME_ID}",
             hint=f"{MOUNTED} {advice}",
         )
     with brick_paths.explained(path):

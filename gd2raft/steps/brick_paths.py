@@ -32,15 +32,18 @@ name.
 def explain(path: str, error: OSError) -> StepFailed:
     """Convert an OSError on a brick path into a message for an administrator."""
     what = {
-        errno.EROFS: "is on a read-only file system",
-        errno.ENOSPC: "is on a full file system",
+        errno.EROFS: "is on a read-only file system; remount it read-write, or use another path",
+        errno.ENOSPC: "is on a full file system; free some space, or use another path",
         errno.EDQUOT: "is over its quota",
-        errno.EACCES: "cannot be accessed by the daemon",
-        errno.EPERM: "cannot be changed by the daemon",
-        errno.ENAMETOOLONG: "is too long for this file system",
-        errno.ENOTDIR: "has a parent that is not a directory",
+        errno.EACCES: (
+            "cannot be accessed by the daemon; check its permissions, and that the daemon runs as "
+            "root"
+        ),
+        errno.EPERM: "cannot be changed by the daemon; check its permissions, and that the daemon runs as root",
+        errno.ENAMETOOLONG: "is too long for this file system; use a shorter path",
+        errno.ENOTDIR: "has a parent that is not a directory; correct the path",
         errno.EIO: "has an input/output error; check the disk",
-        errno.ESTALE: "is on a stale mount",
+        errno.ESTALE: "is on a stale mount; mount that file system again",
     }.get(error.errno or 0, f"cannot be used: {error.strerror}")
     return StepFailed(f"brick path {path} {what}")
 
@@ -202,7 +205,7 @@ def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool
         above = os.stat(parent)
     except FileNotFoundError:
         raise StepFailed(
-            f"brick path {path}: its parent folder {parent} does not exist",
+            f"brick path {path}: its parent directory {parent} does not exist",
             hint=f"create it with: mkdir -p {shlex.quote(parent)}",
         ) from None
     except OSError as error:
@@ -326,7 +329,8 @@ def check_there(path: str, mount: str) -> None:
     if (now := mount_of(path)) != mount:
         raise DiskAway(
             f"brick path {path} was on the file system mounted at {mount}, which is no longer "
-            f"mounted; the path is now on {now}"
+            f"mounted; the path is now on {now}",
+            hint="mount that file system again",
         )
     try:
         os.stat(path)

@@ -61,7 +61,8 @@ async def call(
         return _checked(name, facts)
     except StepFailed as error:
         log.error(
-            "cannot store the result of a transaction's step",
+            "cannot store the result of a transaction's step; please report this bug in gd2raft "
+            "or in the extension that provides the step",
             step=name,
             transaction=context.transaction,
             why=str(error),
@@ -72,7 +73,8 @@ async def call(
 
 def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:
     log.error(
-        "a step raised an unexpected error",
+        "a step raised an unexpected error; please report the traceback as a bug in gd2raft or "
+        "in the extension that provides the step",
         step=name,
         transaction=context.transaction,
         exc_info=error,

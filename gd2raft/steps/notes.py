@@ -39,7 +39,8 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
             create_durably(path_of(context, what), msgspec.json.encode(note))
     except OSError as error:
         raise StepFailed(
-            f"cannot write the undo note to {context.localstatedir / FOLDER}: {error.strerror}",
+            f"cannot record how to undo this command, because {context.localstatedir / FOLDER} "
+            f"cannot be written: {error.strerror}",
             hint="free space on that disk, or mount it writable",
         ) from error
 

@@ -110,7 +110,8 @@ def _unmark(arguments: MarkReplica, volume_id: bytes) -> None:
     if volume_id_of(arguments.path) != volume_id:
         raise DiskAway(
             f"brick path {arguments.path} does not contain a brick of volume {arguments.volume}; "
-            "its disk is unmounted or has failed"
+            "its disk is unmounted or has failed",
+            hint="mount the disk, or check dmesg for its errors",
         )
     with explained(arguments.path):
         pending_marks.unmark(arguments.path, arguments.clients)

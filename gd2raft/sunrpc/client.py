@@ -33,7 +33,7 @@ async def call(
     if reply.xid != _XID or reply.stat != AcceptStat.SUCCESS:
         raise XdrError(
             f"the request was refused by the RPC layer of the GlusterFS process (xid {reply.xid}, "
-            f"status {reply.stat})"
+            f"status {reply.stat}); see its log"
         )
     return reply.results
 

@@ -100,12 +100,15 @@ class Connection:
                 return await self._reader.read(_CHUNK_BYTES)
         except TimeoutError as error:
             raise ConnectionClosedError(
-                f"a record was not complete after {self._limits.record_s:g} s"
+                "the other end began a message, but it was not complete after "
+                f"{self._limits.record_s:g} s"
             ) from error
 
     def _check_whole(self) -> None:
         if self._assembler.partial:
-            raise ConnectionClosedError("the stream ended inside a record")
+            raise ConnectionClosedError(
+                "the other end closed the connection in the middle of a message"
+            )
 
     def send(self, record: bytes) -> None:
         """Queue a record for sending.
@@ -117,7 +120,8 @@ class Connection:
         pending = self._writer.transport.get_write_buffer_size()
         if pending > self._limits.pending_bytes_max:
             raise ConnectionClosedError(
-                f"{pending} bytes unread by the other end, at most {self._limits.pending_bytes_max} allowed"
+                f"the other end is not reading its replies: {pending} bytes are unread, and the "
+                f"limit is {self._limits.pending_bytes_max}"
             )
         self._writer.write(frame(record))
 
@@ -134,7 +138,9 @@ class Connection:
             async with asyncio.timeout(self._limits.drain_s):
                 await self._writer.drain()
         except TimeoutError as error:
-            raise ConnectionClosedError(f"replies unread for {self._limits.drain_s:g} s") from error
+            raise ConnectionClosedError(
+                f"the other end has left its replies unread for {self._limits.drain_s:g} s"
+            ) from error
 
     def gone(self) -> bool:
         """Return whether the client has closed the connection and no longer waits for a reply."""

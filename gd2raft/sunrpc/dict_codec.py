@@ -42,7 +42,8 @@ def decode_dict(data: bytes, entries_max: int = ENTRIES_MAX) -> dict[str, bytes]
     count = reader.u32()
     if count > entries_max:
         raise XdrError(
-            f"a GlusterFS RPC dictionary has {count} entries, at most {entries_max} allowed"
+            f"a GlusterFS RPC message is malformed: a dictionary has {count} entries, at most "
+            f"{entries_max} allowed"
         )
     return dict(_entry(reader) for _ in range(count))
 
@@ -56,12 +57,15 @@ def _entry(reader: Reader) -> tuple[str, bytes]:
     key_size, value_size = reader.u32(), reader.u32()
     if key_size > KEY_BYTES_MAX:
         raise XdrError(
-            f"a GlusterFS RPC dictionary has a key of {key_size} bytes, at most "
-            f"{KEY_BYTES_MAX} allowed"
+            f"a GlusterFS RPC message is malformed: a dictionary has a key of {key_size} bytes, "
+            f"at most {KEY_BYTES_MAX} allowed"
         )
     key, nul = reader.take(key_size), reader.take(1)
     if nul != b"\0":
-        raise XdrError("a GlusterFS RPC dictionary has a key without its closing NUL byte")
+        raise XdrError(
+            "a GlusterFS RPC message is malformed: a dictionary has a key without its closing "
+            "NUL byte"
+        )
     return key.decode("utf-8", "surrogateescape"), reader.take(value_size)
 
 

@@ -120,7 +120,7 @@ def decode_reply(record: bytes) -> Reply:
     if kind != REPLY:
         raise XdrError("a call came where a GlusterFS RPC reply was expected")
     if denied:
-        raise XdrError("the GlusterFS process denied the RPC call")
+        raise XdrError("the GlusterFS process denied the RPC call; see its log")
     reader.u32()
     reader.opaque(CREDENTIAL_BYTES_MAX)
     stat = reader.u32()

@@ -26,7 +26,10 @@ def frame(record: bytes) -> bytes:
     '8000000461626364'
     """
     if len(record) >= _LAST:
-        raise ValueError(f"a record of {len(record)} bytes does not fit into one fragment")
+        raise ValueError(
+            f"a GlusterFS RPC message of {len(record)} bytes is too large to send, because it "
+            "does not fit into one fragment"
+        )
     return _MARK.pack(_LAST | len(record)) + record
 
 
@@ -70,7 +73,10 @@ class RecordAssembler:
             if last:
                 return self._finish()
             if len(self._fragments) >= self._fragments_max:
-                raise RecordError(f"more than {self._fragments_max} fragments in one record")
+                raise RecordError(
+                    "a GlusterFS RPC message is malformed: it has more than "
+                    f"{self._fragments_max} fragments"
+                )
         return None
 
     def _pop_fragment(self) -> tuple[bool, bytes] | None:
@@ -88,10 +94,14 @@ class RecordAssembler:
     def _check(self, size: int, *, last: bool) -> None:
         if self._size + size > self._bytes_max:
             raise RecordError(
-                f"a record of {self._size + size} bytes or more, at most {self._bytes_max} allowed"
+                f"a GlusterFS RPC message is too large: it has {self._size + size} bytes or more, "
+                f"at most {self._bytes_max} allowed"
             )
         if size == 0 and not last:
-            raise RecordError("an empty fragment that is not the last of its record")
+            raise RecordError(
+                "a GlusterFS RPC message is malformed: it has an empty fragment that is not the "
+                "last"
+            )
 
     def _finish(self) -> bytes:
         record = self._fragments[0] if len(self._fragments) == 1 else b"".join(self._fragments)

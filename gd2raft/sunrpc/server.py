@@ -114,7 +114,9 @@ class SunRpcServer:
             await self._converse(connection)
         except (RecordError, XdrError, ConnectionClosedError) as error:
             self._log.warning(
-                "GlusterFS RPC connection closed after an error",
+                "GlusterFS RPC connection closed after an error; GlusterFS clients reconnect "
+                "automatically. If this repeats, check the program at the other end and the "
+                "network",
                 cause=str(error),
                 **connection.log_fields,
             )
@@ -162,7 +164,8 @@ class SunRpcServer:
         if now - self._refusal_logged_at > _REFUSAL_LOG_S:
             self._refusal_logged_at = now
             self._log.warning(
-                "too many GlusterFS connections, new ones are refused",
+                "too many GlusterFS connections, new ones are refused; check which machines "
+                "connect to the client port, and spread the mounts over more peers",
                 connections_max=self._limits.connections_max,
             )
         return False
@@ -240,7 +243,9 @@ class SunRpcServer:
                     self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
         except ConnectionClosedError as error:
             self._log.warning(
-                "GlusterFS RPC connection closed after an error",
+                "GlusterFS RPC connection closed after an error; GlusterFS clients reconnect "
+                "automatically. If this repeats, check the program at the other end and the "
+                "network",
                 cause=str(error),
                 **connection.log_fields,
             )
@@ -249,7 +254,8 @@ class SunRpcServer:
         except Exception as error:
             # A failure to generate one volfile must not affect the other clients.
             self._log.error(
-                "notifying a client of a changed volfile raised an error",
+                "internal error while notifying a client of a changed volfile, so that client "
+                "keeps its old configuration; please report this bug",
                 cause=repr(error),
                 exc_info=True,
                 connection=connection.info.id,

@@ -94,7 +94,8 @@ class Driver:
             self.driven.discard(identity)
         if instruction.outcome == "stuck":
             log.error(
-                "a failed command could not be undone",
+                "a failed command could not be undone and still holds its locks; `gd2 "
+                "transaction show` with this id explains what to do",
                 transaction=identity,
                 problems=[describe(p) for p in instruction.problems],
             )

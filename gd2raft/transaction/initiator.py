@@ -192,7 +192,10 @@ class Initiator:
                 await asyncio.wait([answer], timeout=LEADER_CHECK_S)
                 other = self._store.status().leader
                 if other and other != leader and not answer.done():
-                    raise ConnectionError(f"{leader} is no longer the leader, {other} is")
+                    raise ConnectionError(
+                        f"the leader changed from peer {leader} to peer {other} while the command "
+                        "ran"
+                    )
             return answer.result()
         finally:
             answer.cancel()

@@ -343,7 +343,8 @@ class LeaderEngine:
             finish = await self._driver.drive(machine, machine.resume(revision))
         except CommandError as error:
             log.warning(
-                "can't resume an interrupted transaction, trying again",
+                "can't resume an interrupted transaction, trying again; if this repeats, run "
+                "`gd2 health`",
                 transaction=record.id,
                 why=str(error),
             )

@@ -55,8 +55,8 @@ def unavailable(error: StoreError) -> Unavailable:
     if isinstance(error, NoQuorum | NoLeader):
         return Unavailable(str(error), hint=REGAIN_QUORUM)
     hint = (
-        "try again, on another peer if this peer's daemon stops; if the store is etcd, fix its "
-        "fault first"
+        "try again, or send the command to another peer; if the pool is stored in etcd, check "
+        "etcd's health first"
     )
     return Unavailable(str(error), hint=hint)
 

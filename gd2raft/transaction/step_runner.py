@@ -117,7 +117,9 @@ class StepRunner:
             why = "; its disk is full or read-only" if store.status().disk_full else ""
             return self._not_now(
                 call,
-                f"this peer's state is too old: revision {store.revision}, {call.revision} is needed{why}",
+                f"this peer's state is too old for the command: it has revision {store.revision} "
+                f"of the configuration, but {call.revision} is needed{why}; try again, and run "
+                "`gd2 health` if the problem persists",
             )
         if (refusal := self._fenced_off(call)) is not None:
             return self._problem(call, refusal)

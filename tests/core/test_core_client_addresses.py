@@ -202,7 +202,7 @@ def test_a_directory_has_clients_of_its_own() -> None:
         ("fd000::*", "not an address"),
         ("fd00::1*:*", "not an address"),
         ("fd00::/17", "multiple of 16"),
-        ("fd00::/64,fd00:0:0:1::/64", "cannot distinguish from"),
+        ("fd00::/64,fd00:0:0:1::/64", "cannot match without also matching"),
         ("10.0.0.1,/a(10.0.0.2)", "for the whole volume"),
         ("/a(fd00::/64)", "for /a"),
         ("all", "'all', which GlusterFS treats as a host name"),

@@ -169,7 +169,9 @@ def test_what_is_stuck_or_left_to_undo_says_since_when() -> None:
     view = pool(**{f"{model.TRANSACTIONS}t": stuck, f"{model.leftovers_prefix('p2')}u": left})
     found = findings(view, WELL)
     assert [(f.code, f.since) for f in found] == [("TRANSACTION_STUCK", 7.0), ("UNDO_LEFT", 9.0)]
-    assert found[1].what == "volume-create on peer node2"
+    assert (
+        found[1].what == "peer node2 still has to undo its part of the failed command volume-create"
+    )
 
 
 def test_devices_that_should_have_no_bricks_and_have_some_are_found() -> None:

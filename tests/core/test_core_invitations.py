@@ -16,10 +16,10 @@ FRESH = Invitation(secret="5e" * 20, until=1000.0)
 @pytest.mark.parametrize(
     ("invitation", "now", "said"),
     [
-        (None, 0.0, "this pool does not recognize the token"),
+        (None, 0.0, "this pool does not recognize the join token"),
         (Invitation(secret="5e", until=1000.0, used_by="node9"), 0.0, "node9 joined with it"),
-        (FRESH, 1001.0, "the token has expired"),
-        (FRESH, 1600.0, "the token expired 10 minutes ago"),
+        (FRESH, 1001.0, "the join token has expired"),
+        (FRESH, 1600.0, "the join token expired 10 minutes ago"),
     ],
 )
 def test_each_way_of_being_no_good_has_its_message(

@@ -177,7 +177,7 @@ def test_a_path_that_can_not_be_a_brick_is_refused_even_with_force(
     refused(pool, place(pool, file), 500, str(file), "is not a directory")
     refused(pool, place(pool, link), 500, str(link), "symbolic link")
     refused(pool, place(pool, file / "below"), 500, str(file))
-    refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent folder", "mkdir -p")
+    refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent directory", "mkdir -p")
     refused(pool, place(pool, peer.state), 500, "daemon's own directory")
     refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own directory")
     refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own directory")

@@ -171,7 +171,7 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
     assert (
         heard(files, first, "a-guest", bytes.fromhex((first.state / "auth").read_text())) == "yes"
     )
-    assert "the token was revoked when" in gone.gd2(*token).err
+    assert "the join token was revoked" in gone.gd2(*token).err
 
     once = (second.state / ca).read_text()
     first.gd2_done("cluster", "rekey")

@@ -190,7 +190,11 @@ def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
         (40, {"volname": "v1", "barrier": "maybe"}, "Failed to reconfigure barrier."),
         (2, {"hostname": "node9", "flags": "0"}, "node9 is not part of cluster"),
         (SNAPSHOT, {"type": "4", "snapname": "s9"}, "Snapshot (s9) does not exist"),
-        (99, {}, "gd2raft has no procedure 99"),
+        (
+            99,
+            {},
+            "gd2raft does not support this `gluster` command (procedure 99); see `gd2 --help` for an equivalent",
+        ),
     ],
 )
 def test_refusals_are_in_glusterds_words(

@@ -109,7 +109,10 @@ def test_a_c_client_is_told_why_there_is_no_volfile(alone: Pool, client: Client)
     assert client.run("never").stderr.startswith(
         "volume.volfile: not-started: volume never was never started"
     )
-    assert client.run("nothing").stderr == "volume.volfile: not-found: there is no volume nothing\n"
+    assert (
+        client.run("nothing").stderr
+        == "volume.volfile: not-found: there is no volume nothing; `gd2 volume list` shows the volumes\n"
+    )
     assert client.run("x" * 256).stderr.startswith("volume.volfile: too-large: ")
 
 

@@ -238,7 +238,7 @@ def test_a_crash_in_the_middle_of_an_undo_is_finished_by_the_next(
 
 def test_a_state_folder_that_cant_be_written_is_named(place: Place) -> None:
     (place.context.localstatedir / notes.FOLDER).write_text("a file")
-    assert "cannot write the undo note to" in place.refused().args[0] and not place.brick.exists()
+    assert "cannot record how to undo" in place.refused().args[0] and not place.brick.exists()
 
 
 # ---- brick.check

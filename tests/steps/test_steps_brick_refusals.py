@@ -41,7 +41,7 @@ def test_a_missing_folder_is_refused_without_the_word_to_make_it(place: Place) -
 def test_a_missing_parent_is_refused_even_with_force(place: Place) -> None:
     error = place.refused(place.bricks / "no/b1", force=True)
     assert (
-        f"its parent folder {place.bricks}/no does not exist" in str(error)
+        f"its parent directory {place.bricks}/no does not exist" in str(error)
         and "mkdir" in error.hint
     )
 

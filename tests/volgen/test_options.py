@@ -429,7 +429,7 @@ def test_an_option_that_another_overrules_is_not_set_beside_it_whatever_its_valu
         check_together(TABLE, both, ["performance.read-after-open"])
     with pytest.raises(
         OptionRefused,
-        match=r"root-squash can't be on while performance\.read-after-open is set.*reset that first",
+        match=r"root-squash can't be on while performance\.read-after-open is set.*reset .* first",
     ):
         check_together(TABLE, both, ["server.root-squash"])
     check_together(TABLE, both | {"server.root-squash": "off"}, list(both))

@@ -66,13 +66,21 @@ def _read(sources: Sequence[Path]) -> list[Description]:
     for source in sources:
         try:
             if source.stat().st_size > DESCRIPTION_BYTES_MAX:
-                raise DescriptionError(f"{source}: larger than {DESCRIPTION_BYTES_MAX} bytes")
+                raise DescriptionError(
+                    f"{source}: larger than {DESCRIPTION_BYTES_MAX} bytes, which is the limit for "
+                    "a volume description; check that this is the right file"
+                )
             data = source.read_bytes()
         except OSError as error:
-            raise DescriptionError(f"{source}: {error.strerror}") from None
+            raise DescriptionError(
+                f"cannot read {source}: {error.strerror}; check the path and its permissions"
+            ) from None
         descriptions.append(decode(data, str(source)))
         if descriptions[-1].name in {other.name for other in descriptions[:-1]}:
-            raise DescriptionError(f"{source}: volume {descriptions[-1].name} is described twice")
+            raise DescriptionError(
+                f"{source}: volume {descriptions[-1].name} is described twice; give each volume "
+                "only once"
+            )
     if len({description.peer for description in descriptions}) > 1:
         raise DescriptionError(
             "the descriptions are for different peers; render them one peer at a time"

@@ -290,7 +290,7 @@ def _of_transactions(view: model.View) -> Iterator[Finding]:
             left[where] = min(left.get(where, leftover.since), leftover.since)
     for (peer_id, command), since in sorted(left.items()):
         name = view.host(peer_id)
-        what = f"{command} on peer {name}"
+        what = f"peer {name} still has to undo its part of the failed command {command}"
         yield Finding("UNDO_LEFT", what, About.PEER, name, peer_id, since=since)
 
 

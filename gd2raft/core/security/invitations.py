@@ -72,7 +72,7 @@ def token_of(word: str) -> Token:
         return msgspec.msgpack.decode(pasted.decoded(word), type=Token)
     except (pasted.CutOff, msgspec.MsgspecError) as error:
         raise Refused(
-            f"the token is invalid or incomplete: {error}",
+            f"the join token is invalid or incomplete: {error}",
             hint="copy the whole token that `gd2 peer invite` printed",
             code="bad-token",
         ) from None
@@ -94,26 +94,28 @@ def find(view: model.View, invitation_id: str) -> Invitation | None:
 def check(invitation: Invitation | None, now: float) -> Invitation:
     """Return the invitation if it can still be used. Otherwise raise Refused or Conflict."""
     if invitation is None:
-        raise Refused("this pool does not recognize the token", hint=HINT, code="unknown-token")
+        raise Refused(
+            "this pool does not recognize the join token", hint=HINT, code="unknown-token"
+        )
     if invitation.used_by:
         raise Conflict(
-            f"the token has already been used: {invitation.used_by} joined with it",
+            f"the join token has already been used: {invitation.used_by} joined with it",
             hint=f"each token is for one machine; {HINT}",
             code="token-used",
         )
     if invitation.withdrawn:
         raise Refused(
-            "the token was revoked when the pool's secret changed, "
-            "because a detached peer knows it",
+            "the join token was revoked, because a peer that could know it has since been "
+            "detached and the pool's secret has changed",
             hint=HINT,
             code="token-ended",
         )
     if now > invitation.until:
         minutes = (now - invitation.until) / 60
         raise Refused(
-            f"the token expired {minutes:.0f} minutes ago"
+            f"the join token expired {minutes:.0f} minutes ago"
             if minutes >= 1
-            else "the token has expired",
+            else "the join token has expired",
             hint=f"{HINT}. If this token is new, the peers' clocks differ, so correct the clocks "
             "first",
             code="token-ended",

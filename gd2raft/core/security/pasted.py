@@ -33,7 +33,7 @@ def decoded(word: str) -> bytes:
     except (binascii.Error, ValueError) as error:
         raise CutOff(str(error)) from None
     if len(data) <= SUM_BYTES or _sum(data[:-SUM_BYTES]) != data[-SUM_BYTES:]:
-        raise CutOff("its checksum is wrong")
+        raise CutOff("some of its characters are missing or wrong")
     return data[:-SUM_BYTES]
 
 

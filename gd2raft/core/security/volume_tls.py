@@ -54,7 +54,9 @@ def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str])
         else:
             continue
         raise Refused(
-            f"option {name} can't change: volume {volume.name} {why}", hint=way, code="bad-option"
+            f"option {name} cannot be changed, because volume {volume.name} {why}",
+            hint=way,
+            code="bad-option",
         )
     now = {name: _said(running(volume), name) for name in OPTIONS} if started else {}
     kept = {name: value for name, value in now.items() if value != _said(wanted, name)}

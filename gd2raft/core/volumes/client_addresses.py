@@ -75,8 +75,8 @@ def check(value: str, rejects: bool = False) -> None:
     _, exceptions = _written(value)
     if rejects and exceptions:
         raise AddressRefused(
-            "has a network that GlusterFS cannot distinguish from its neighbours: reject a larger "
-            "network or single addresses"
+            "has a network that GlusterFS's address patterns cannot match without also matching "
+            "nearby networks: reject a larger network or single addresses"
         )
 
 
@@ -181,7 +181,7 @@ def _written(value: str) -> tuple[str, tuple[str, ...]]:
     """Return the list for GlusterFS, and patterns for the clients that it would wrongly admit."""
     parts = [part for part in re.split(r",(?![^(]*\))", value) if part]
     if not parts:
-        raise AddressRefused("has no address")
+        raise AddressRefused("has no address: give at least one address, network or host name")
     if "(" in value or value.startswith("/"):
         return ",".join(map(_of_directory, parts)), ()
     text, exceptions = _addresses(parts, ",")
@@ -198,11 +198,13 @@ def _of_directory(part: str) -> str:
         )
     text, exceptions = _addresses([a for a in re.split(r"[|,]", match[2]) if a], "|")
     if not text:
-        raise AddressRefused(f"has no address for {match[1]}")
+        raise AddressRefused(
+            f"has no address for {match[1]}: put at least one address between the parentheses"
+        )
     if exceptions:
         raise AddressRefused(
-            f"has a network for {match[1]} that GlusterFS cannot distinguish from its neighbours: "
-            "use a larger network or single addresses"
+            f"has a network for {match[1]} that GlusterFS's address patterns cannot match without "
+            "also matching nearby networks: use a larger network or single addresses"
         )
     directory = "/" + "/".join(filter(None, match[1].split("/")))
     return f"{directory}({text})"
@@ -233,8 +235,8 @@ def _check_exceptions(reading: _Reading, others: list[_Reading]) -> None:
             other.network.overlaps(reading.around) and not other.network.subnet_of(reading.network)
         ):
             raise AddressRefused(
-                f"has {reading.network}, which GlusterFS cannot distinguish from its neighbour "
-                f"{other.network}: use a larger network or single addresses"
+                f"has {reading.network}, which GlusterFS's address patterns cannot match without "
+                f"also matching {other.network}: use a larger network or single addresses"
             )
 
 
@@ -313,8 +315,8 @@ def _network_v6(network: IPv6Network) -> _Reading:
         return parts[0]
     if any(part.exceptions for part in parts):
         raise AddressRefused(
-            f"has {network}, which GlusterFS cannot distinguish from its neighbours: use a prefix "
-            "length that is a multiple of 16"
+            f"has {network}, which GlusterFS's address patterns cannot match without also "
+            "matching nearby networks: use a prefix length that is a multiple of 16"
         )
     return _Reading(tuple(p for part in parts for p in part.patterns), network)
 
@@ -353,4 +355,6 @@ def _pattern_v6(entry: str) -> _Reading:
             return _Reading((entry.lower(),))
         return _network_v6(IPv6Network((IPv6Address(":".join(groups) + "::"), 16 * len(groups))))
     except ValueError:
-        raise AddressRefused(f"has {entry!r}, which is not a valid address pattern") from None
+        raise AddressRefused(
+            f"has {entry!r}, which is not a valid address pattern: write one such as 10.0.*"
+        ) from None

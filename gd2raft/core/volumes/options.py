@@ -160,7 +160,8 @@ def check_op_version(option: Option, op_version: int) -> None:
     """Raise OptionRefused if the option needs a higher op-version than the pool has."""
     if option.op_version > op_version:
         raise OptionRefused(
-            f"option {option.name} needs op-version {option.op_version}, the pool has {op_version}"
+            f"option {option.name} needs op-version {option.op_version}, but the pool is at "
+            f"{op_version}: upgrade GlusterFS on all peers, then raise cluster.op-version"
         )
 
 
@@ -193,8 +194,8 @@ def check_together(table: OptionTable, options: Mapping[str, str], changed: Iter
         ]
         if idle and is_on(table, options, name):
             raise OptionRefused(
-                f"option {name} can't be on while {idle[0]} is set, which it overrules: "
-                "reset that first"
+                f"option {name} can't be on while {idle[0]} is set, because that option would "
+                f"then have no effect: reset {idle[0]} first"
             )
 
 
@@ -303,14 +304,18 @@ def _check_scope(option: Option, volume_type: VolumeType | None) -> None:
 
 def _check_text(option: Option, value: str) -> None:
     if not value.strip():
-        raise OptionRefused(f"option {option.name}: the value is empty")
+        raise OptionRefused(
+            f"option {option.name}: the value is empty; give a value, or reset the option to "
+            "restore its default"
+        )
     if len(value.encode()) > VALUE_BYTES_MAX:
         raise OptionRefused(
-            f"option {option.name}: the value has more than {VALUE_BYTES_MAX} bytes"
+            f"option {option.name}: the value has more than {VALUE_BYTES_MAX} bytes; use a "
+            "shorter value"
         )
     if any(ord(char) < 32 or ord(char) == 127 for char in value):
         raise OptionRefused(
-            f"option {option.name}: the value has line breaks or control characters"
+            f"option {option.name}: the value has line breaks or control characters; remove them"
         )
     if not goes_into_volfiles(option.name):
         return

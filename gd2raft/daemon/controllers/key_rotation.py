@@ -61,7 +61,10 @@ async def _rotate(context: FeatureContext, name: str) -> bool:
             await context.run_command("volume-rekey", VolumeRekey(volume=name), REKEY_S)
     except CommandError as error:
         log.warning(
-            "cannot rotate the password of a volume, will retry", volume=name, why=error.message
+            "cannot rotate the internal password of a volume yet; the daemon retries "
+            "automatically, and the `why` field shows what prevents it",
+            volume=name,
+            why=error.message,
         )
         return False
     return True
@@ -76,7 +79,11 @@ def certificate_renewal(files: VolumeTls) -> Controller:
             if authority is not None and files.has(authority.name):
                 await files.ready(authority.name)
         except (CannotIssue, OSError) as error:
-            log.error("cannot reissue the certificates of volumes, will retry", why=str(error))
+            log.error(
+                "cannot reissue this peer's TLS certificates for volumes; the daemon retries "
+                "automatically, and the `why` field has the cause",
+                why=str(error),
+            )
             return RETRY_S
         return None
 

@@ -144,7 +144,10 @@ class RestoredBricks:
             return False
         pages = await read(after=self._compared.get(brick.id, "/"))
         if any(page.blank for page in pages.values()):
-            raise QueryFailed("a brick of the set is empty or is not mounted")
+            raise QueryFailed(
+                "the copies cannot be compared, because a brick of the replica set is empty or "
+                "its disk is not mounted"
+            )
         found = await brick_compare.difference_in(read, pages)
         others = {id: suspect for id, suspect in before.bricks.items() if id != brick.id}
         if found is not None:
@@ -176,7 +179,9 @@ class RestoredBricks:
         if any(b.type is model.BrickType.BRICK for b in trusted):
             return trusted
         if usable != others:
-            raise QueryFailed("the other bricks of the set are offline")
+            raise QueryFailed(
+                "the copies cannot be compared until another brick of the replica set is online"
+            )
         return others
 
     async def _read(

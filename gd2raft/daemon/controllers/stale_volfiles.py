@@ -95,7 +95,8 @@ class StaleVolfiles:
         if name not in self._logged:
             self._logged.add(name)
             log.warning(
-                "cannot store volume change: state disk is full, so clients must use another volfile server",
+                "cannot store volume change: state disk is full, so clients must use another "
+                "volfile server; free some space on the disk of localstatedir",
                 volume=name,
             )
         return True

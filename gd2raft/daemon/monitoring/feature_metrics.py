@@ -48,7 +48,12 @@ class FeatureMetrics:
             return "".join(await collector(self._context))
         except Exception as error:  # One feature must not cost the operator all other metrics.
             name = collector.__module__
-            structlog.get_logger("metrics").error("cannot collect metrics", of=name, exc_info=error)
+            structlog.get_logger("metrics").error(
+                "cannot collect the metrics of one feature, so they are missing from /metrics; "
+                "please report this bug",
+                of=name,
+                exc_info=error,
+            )
             return ""
         finally:
             self._due[collector] = began + min(REUSE_S_MAX, (loop_time() - began) / SHARE_MAX)

@@ -89,7 +89,7 @@ def can_exchange(site: Site, copy: Location) -> bool:
 
 async def _locate(mount: Mount, inside: str) -> Location:
     if mount.fstype == "zfs":
-        raise Unsuitable("it is on ZFS, which gd2raft does not support for this", hint=HINT)
+        raise Unsuitable("it is on ZFS, where gd2raft cannot make snapshots", hint=HINT)
     if mount.fstype == "btrfs":
         return await BTRFS.locate(mount, inside)
     if found := await IMAGES.locate(mount, inside) or await THIN.locate(mount, inside):

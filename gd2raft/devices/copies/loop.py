@@ -98,7 +98,10 @@ class Images:
         try:
             found = await asyncio.to_thread(os.stat, location.name)
         except OSError as error:
-            raise ProvisionFailed(f"{location.name} cannot be read: {error.strerror}") from error
+            raise ProvisionFailed(
+                f"the brick's image file {location.name} cannot be read: {error.strerror}",
+                hint="check that the device's disk is mounted",
+            ) from error
         percent = 100 * found.st_blocks * loop_device.BLOCK / found.st_size
         return Usage(location.name, directory, found.st_size, min(100.0, percent))
 

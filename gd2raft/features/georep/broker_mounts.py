@@ -64,7 +64,10 @@ async def mount(place: MountPlace, root: Path, user: pwd.struct_passwd, volume: 
     except (OSError, run_command.ProvisionFailed) as error:
         await unmount(made, "--lazy")
         why = log_errors.errors_since(log_file, offset) or error
-        raise MountFailed(f"cannot mount volume {volume}: {why}") from error
+        raise MountFailed(
+            f"cannot mount volume {volume}: {why}; check that its bricks are online with `gd2 "
+            f"volume status {volume}`"
+        ) from error
     os.chown(private, user.pw_uid, 0)  # Until now, the user could not tamper with the mount point.
     return made.link
 

@@ -107,7 +107,10 @@ def _user_name(uid: int) -> str:
 
 
 def _refusal(number: int, why: str) -> Refusal:
-    log.warning("refused a request to the geo-replication mountbroker", why=why)
+    log.warning(
+        "refused a request to the geo-replication mountbroker; the `why` field has the reason",
+        why=why,
+    )
     return Refusal(why, number)
 
 

@@ -225,7 +225,8 @@ async def _until_brick_knows(root: Path, *, on: bool) -> None:
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         raise OSError(
-            f"the brick has not switched quota {'on' if on else 'off'} within {MOUNT_S:g} s"
+            f"the brick has not switched quota {'on' if on else 'off'} within {MOUNT_S:g} s; "
+            "check the brick with `gd2 volume status`"
         ) from None
 
 

@@ -61,7 +61,8 @@ async def _set_back(context: StepContext, arguments: SetLimit, before: Before) -
     except (OSError, StepFailed) as error:
         why = error.strerror if isinstance(error, OSError) else error
         raise DiskAway(
-            f"the previous quota limit of {arguments.path} could not be restored: {why}"
+            f"the previous quota limit of {arguments.path} could not be restored: {why}; check "
+            "that the volume's bricks are online"
         ) from error
 
 

@@ -55,7 +55,10 @@ class SharedMount:
                         await asyncio.to_thread(_remove_from_fstab)
                     NOTE.unlink()
             except (OSError, run_command.ProvisionFailed) as error:
-                raise MountFailed(f"cannot mount or unmount {MOUNT_POINT}: {error}") from error
+                raise MountFailed(
+                    f"cannot mount or unmount {MOUNT_POINT}: {error}; fix that, and the daemon "
+                    "retries automatically"
+                ) from error
 
     async def _keep_mounted(self, volume: model.Volume) -> None:
         noted = NOTE.read_text() if NOTE.exists() else ""

@@ -154,7 +154,10 @@ async def _of_copy(copy: DiskCopy, facts: BrickFacts) -> BrickReport:
     try:
         location = backends.location_of(copy)
         if not await backends.of(location).exists(location):
-            raise DeviceAway(f"its copy {location.name} is no longer on the disk")
+            raise DeviceAway(
+                f"its copy {location.name} is no longer on the disk; restore the disk, or delete "
+                "the snapshot"
+            )
         usage = await backends.usage(copy)
     except ProvisionFailed as error:
         return BrickReport(

@@ -53,7 +53,10 @@ async def read(wanted: Wanted) -> Listing:
         async with asyncio.timeout(DISK_S):
             return await asyncio.to_thread(_chosen if wanted.paths else _page, wanted)
     except OSError as error:
-        raise QueryFailed(f"{wanted.brick}: {error.strerror or 'no response'}") from error
+        raise QueryFailed(
+            f"cannot list the files of brick {wanted.brick}: {error.strerror or 'no response'}; "
+            "check its disk"
+        ) from error
 
 
 async def mark(marking: Marking) -> dict[str, str]:
@@ -61,7 +64,9 @@ async def mark(marking: Marking) -> dict[str, str]:
     try:
         await asyncio.to_thread(change, marking.brick, marking.clients)
     except OSError as error:
-        raise QueryFailed(f"{marking.brick}: {error.strerror}") from error
+        raise QueryFailed(
+            f"cannot mark brick {marking.brick} for self-heal: {error.strerror}; check its disk"
+        ) from error
     return {}
 
 

@@ -49,7 +49,9 @@ async def info(
     )
     if not bricks and not late:
         raise QueryFailed(
-            f"glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}"
+            "GlusterFS's program glfsheal, which lists the files that need healing, failed "
+            f"(glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}); see its "
+            f"log in {LOG_DIRECTORY}"
         )
     return {"bricks": bricks, "late": late}
 
@@ -90,7 +92,10 @@ async def run(graph: str, volume: model.Volume, words: list[str]) -> tuple[int |
     """Run glfsheal and return its exit code (None on timeout) and output. Raises QueryFailed."""
     program = next((found for place in PLACES for found in sorted(glob(place))), None)
     if program is None:
-        raise QueryFailed("glfsheal is not installed on this peer (Debian: glusterfs-server)")
+        raise QueryFailed(
+            "GlusterFS's program glfsheal is not installed on this peer; install it (Debian: "
+            "glusterfs-server)"
+        )
     if not can_log(f"{LOG_DIRECTORY}/glfsheal-{volume.name}.log"):
         raise QueryFailed(
             f"glfsheal cannot run because it cannot write its log in {LOG_DIRECTORY}", MEND_DISK

@@ -138,7 +138,8 @@ class Queue(Worker):
                 ended = msgspec.structs.replace(operation, outcome=Outcome.DONE, location=location)
             except (Unavailable, OutcomeUnknown) as error:
                 self._log.warning(
-                    "a heketi operation is waiting for the pool to become available",
+                    "a heketi operation is waiting for the pool to become available; it "
+                    "continues automatically, and `gd2 health` shows what the pool lacks",
                     operation=operation.id,
                     kind=operation.kind,
                     cause=error.message,
@@ -150,7 +151,8 @@ class Queue(Worker):
                 )
             except Exception as error:
                 self._log.error(
-                    "internal error in a heketi operation",
+                    "internal error in a heketi operation; please report this bug with the "
+                    "traceback",
                     operation=operation.id,
                     kind=operation.kind,
                     exc_info=error,
@@ -171,7 +173,8 @@ class Queue(Worker):
                 await self._api.keep(key, ended, item.modified)
         except CommandError as error:
             self._log.warning(
-                "the outcome of a heketi operation can't be stored yet",
+                "the outcome of a heketi operation can't be stored yet; the daemon retries "
+                "automatically",
                 operation=ended.id,
                 cause=error.message,
             )
@@ -185,7 +188,11 @@ class Queue(Worker):
             try:
                 await self._look()
             except CommandError as error:
-                self._log.warning("pending heketi operations can't be resumed", cause=error.message)
+                self._log.warning(
+                    "pending heketi operations can't be resumed yet; the daemon retries "
+                    "automatically",
+                    cause=error.message,
+                )
 
     async def _look(self) -> None:
         """Resume the operations that no peer is running, and delete long-finished ones."""
@@ -215,7 +222,7 @@ class Queue(Worker):
         mine = msgspec.structs.replace(operation, driver=self._api.peer_id)
         await self._change(operation, mine)
         self._log.warning(
-            "taking over a heketi operation of an offline peer",
+            "taking over a heketi operation of an offline peer; no action is needed",
             operation=operation.id,
             kind=operation.kind,
         )

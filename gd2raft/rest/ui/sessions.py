@@ -148,7 +148,9 @@ def authenticate(call: Call) -> bool:
     sessions = (_session(call, token) for token in tokens[:COOKIES_MAX])
     if (session := next(filter(None, sessions), None)) is None:
         raise auth.Unauthorized(
-            "the session is over", hint=HINT, fields={"reason": "the session is over"}
+            "the session is over, because it has expired or the user's secret has changed",
+            hint=HINT,
+            fields={"reason": "the session is over"},
         )
     if call.method not in ("GET", "HEAD"):
         check_same_origin(headers)
@@ -183,7 +185,8 @@ def check_same_origin(headers: Mapping[str, str]) -> None:
         ours = origin is None or origin.partition("://")[2] in filter(None, hosts)
     if not ours:
         raise auth.Unauthorized(
-            "requests from another site's pages are not allowed",
+            "this request came from another site's page, and only the dashboard itself may use "
+            "its login",
             hint=HINT,
             code="other-site",
             http=403,

@@ -299,7 +299,12 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
     """Build the response to a command that created a user's secret."""
     name = str(done.result.get("user", ""))
     if (user := users.find(view, name)) is None:
-        raise NotFound(f"user {name} no longer exists", code="gone-since", http=410)
+        raise NotFound(
+            f"the command succeeded, but user {name} no longer exists; another request has since "
+            "removed the user",
+            code="gone-since",
+            http=410,
+        )
     secret = call.new_secret if user.public_key else secret_of(call.api.secret(), user).decode()
     account = account_of(call.api, name)
     if account is None or not account.has_secret(secret):

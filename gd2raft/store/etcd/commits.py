@@ -133,8 +133,8 @@ class Commits:
                 await self._wait(result.revision)
         except TimeoutError:
             raise OutcomeUnknown(
-                f"the change was committed at revision {result.revision}, "
-                "but that revision has not reached this peer in time"
+                f"the change was committed at revision {result.revision}, but that revision has "
+                "not reached this peer in time; the change is saved, so do not repeat it"
             ) from None
         return result
 
@@ -165,7 +165,8 @@ class Commits:
                 return self._session
         except TimeoutError as error:
             raise NoLeader(
-                "no session could be opened in etcd in time", "nothing was changed"
+                "etcd did not answer in time when this peer opened a session to submit the change",
+                "nothing was changed",
             ) from error
 
     async def _open_new(self, deadline: float) -> Session:
@@ -184,7 +185,8 @@ class Commits:
                 self.check_quorum()
                 await asyncio.sleep(RETRY_S)
         raise NoLeader(
-            f"no session could be opened in etcd in time ({last})", "nothing was changed"
+            f"this peer could not open a session in etcd to submit the change in time ({last})",
+            "nothing was changed",
         )
 
     def check_quorum(self) -> None:
@@ -299,7 +301,10 @@ class _Attempts:
             sealed = await self._deliver(commits.seal(self._session, self._sequence))
             found = None if sealed.succeeded else first(sealed.responses[0])
             if not sealed.succeeded and found is None:
-                raise OutcomeUnknown(f"{self._unknown}; its session has since been discarded")
+                raise OutcomeUnknown(
+                    f"{self._unknown}; its session has since been discarded, so etcd can no "
+                    "longer tell whether the change was applied"
+                )
             if found is not None and found.value != SEALED:
                 return Result("done", found.create_revision)
         return result
@@ -337,7 +342,10 @@ class _Attempts:
             return Result("done", happened.create_revision)
         if mark is None or mark.value >= number(self._sequence):
             if self._unknown:
-                raise OutcomeUnknown(f"{self._unknown}; its session has since been discarded")
+                raise OutcomeUnknown(
+                    f"{self._unknown}; its session has since been discarded, so etcd can no "
+                    "longer tell whether the change was applied"
+                )
             return None
         pairs = zip(self._commit.expect, expected, strict=True)
         moved = tuple(
@@ -391,4 +399,4 @@ def refused(error: Rejected) -> Exception:
             "its --quota-backend-bytes. Then run `etcdctl alarm disarm`. To prevent this, start "
             "etcd with --auto-compaction-retention=1h"
         )
-    return StoreError(f"etcd refused the commit: {error.text}")
+    return StoreError(f"etcd refused the commit: {error.text}; see etcd's log")

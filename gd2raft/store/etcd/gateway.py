@@ -116,7 +116,10 @@ class Gateway:
                 f"no answer from etcd {self._name(sent[-1])} within {timeout_s:.1f} s"
             ) from None
         except msgspec.MsgspecError as error:
-            raise Lost(f"cannot decode etcd's answer: {error}") from error
+            raise Lost(
+                f"cannot decode etcd's answer: {error}; check that etcdendpoints names only etcd "
+                "servers"
+            ) from error
 
     def demote(self, number: int) -> None:
         """Record a failure of this endpoint, and prefer the one that failed longest ago."""
@@ -143,7 +146,10 @@ class Gateway:
             async for part in response.content.iter_any():
                 answer += part
                 if len(answer) > ANSWER_BYTES_MAX:
-                    raise Lost(f"the answer of etcd {self._name(number)} is too large")
+                    raise Lost(
+                        f"the answer of etcd {self._name(number)} is too large for gd2raft to "
+                        "read; check that no other program stores keys under etcdprefix"
+                    )
         if response.status != 200:
             raise error_of(bytes(answer), response.status)
         return bytes(answer)
@@ -207,11 +213,17 @@ class Gateway:
                     async with asyncio.timeout(silence_s):
                         line = await response.content.readline(max_line_length=ANSWER_BYTES_MAX)
                     if not line:
-                        raise Lost(f"etcd {self._name(number)} ended the watch")
+                        raise Lost(
+                            f"etcd {self._name(number)} ended the watch, which sends this peer "
+                            "the pool's changes; the daemon reconnects automatically"
+                        )
                     yield watch_part(line)
             except (TimeoutError, msgspec.MsgspecError) as error:
                 reason = str(error) or "no data received"
-                raise Lost(f"the watch on etcd {self._name(number)} failed: {reason}") from error
+                raise Lost(
+                    f"the watch on etcd {self._name(number)} failed: {reason}; the daemon "
+                    "reconnects automatically"
+                ) from error
 
     async def close(self) -> None:
         session, self._session = self._session, None
@@ -246,7 +258,9 @@ def _reason(error: Exception) -> str:
 def watch_part(line: bytes) -> WatchPart:
     found = decode(line, WatchLine)
     if found.error is not None:
-        raise Lost(f"etcd ended the watch: {found.error.message}")
+        raise Lost(
+            f"etcd ended the watch: {found.error.message}; the daemon reconnects automatically"
+        )
     return found.result or WatchPart()
 
 

@@ -189,7 +189,11 @@ class Mirror(Worker):
                     self._on_lost(error)
                     return
                 if not isinstance(error, EtcdError):
-                    log.error("the watch of etcd failed unexpectedly", exc_info=error)
+                    log.error(
+                        "internal error while receiving changes from etcd; the daemon reconnects "
+                        "automatically; please report this bug",
+                        exc_info=error,
+                    )
                 self._gateway.demote(self._gateway.watched)
             await asyncio.sleep(random.uniform(*RETRY_S))
 
@@ -205,14 +209,17 @@ class Mirror(Worker):
                     return
                 if part.canceled:
                     raise Rejected(
-                        11, f"etcd cancelled the watch: {part.cancel_reason or 'no reason given'}"
+                        11,
+                        f"etcd cancelled the watch: {part.cancel_reason or 'no reason given'}; "
+                        "the daemon opens a new one automatically",
                     )
                 self._silent = False
                 self._take(part)
 
     async def _reload(self, compacted: int) -> None:
         log.warning(
-            "etcd has compacted changes that this peer missed; reloading the whole state",
+            "etcd has compacted changes that this peer missed; reloading the whole state "
+            "automatically, so no action is needed",
             seen=self._seen,
             compacted=compacted,
         )
@@ -225,7 +232,11 @@ class Mirror(Worker):
     def _take(self, part: WatchPart) -> None:
         self._held += part.events
         if len(self._held) > EVENTS_HELD_MAX:
-            raise Rejected(8, f"a part of the watch has more than {EVENTS_HELD_MAX} events")
+            raise Rejected(
+                8,
+                f"etcd sent more than {EVENTS_HELD_MAX} changes at once; check that no other "
+                "program writes keys under etcdprefix",
+            )
         if part.fragment:
             return
         events, self._held = self._held, []

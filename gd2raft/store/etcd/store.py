@@ -161,7 +161,10 @@ class EtcdStore:
             except Rejected as error:
                 if error.code == OUT_OF_RANGE:  # The revision was compacted during the load.
                     continue
-                raise StoreError(f"etcd ({self._gateway}) refused the request: {error}") from error
+                raise StoreError(
+                    f"etcd ({self._gateway}) refused the request: {error}; check etcd's log, and "
+                    "that this peer may access the keys under etcdprefix"
+                ) from error
             except EtcdError as error:
                 self._why = str(error)
                 await asyncio.sleep(0.2)
@@ -220,7 +223,12 @@ class EtcdStore:
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
-            log.error("a task of the etcd store failed", part=task.get_name(), exc_info=error)
+            log.error(
+                "a task of the etcd store failed, so the daemon stops; start it again, and "
+                "please report this bug",
+                part=task.get_name(),
+                exc_info=error,
+            )
             self._links.on_fatal(
                 error if isinstance(error, Exception) else RuntimeError(str(error))
             )
@@ -235,7 +243,9 @@ class EtcdStore:
         if copy is None:
             return False
         log.warning(
-            "etcd can't be used; starting from this peer's local copy of the state",
+            "etcd can't be used; starting from this peer's local copy of the state. "
+            "Configuration changes are refused until etcd is back, so check etcd and "
+            "etcdendpoints",
             revision=copy.revision,
             why=self._why,
         )
@@ -275,10 +285,13 @@ class EtcdStore:
                 )
             ).succeeded:
                 raise StoreError(
-                    "the pool was not removed from etcd because it has changed meanwhile"
+                    "the keys of this peer's former pool were not removed from etcd, because the "
+                    "pool has changed meanwhile"
                 )
         except EtcdError as error:
-            raise StoreError(f"the pool could not be removed from etcd: {error}") from error
+            raise StoreError(
+                f"the keys of this peer's former pool could not be removed from etcd: {error}"
+            ) from error
         finally:
             await self._gateway.close()
 
@@ -316,7 +329,10 @@ class EtcdStore:
                 await self._wait_revision(await self._read_head(deadline))
         except TimeoutError:
             self._commits.check_quorum()
-            raise NoLeader("the newest state did not reach this peer in time") from None
+            raise NoLeader(
+                "this peer did not receive the latest configuration from etcd in time; try "
+                "again, and check etcd's health if the problem persists"
+            ) from None
         return self.revision
 
     async def _read_head(self, deadline: float) -> int:
@@ -397,7 +413,10 @@ class EtcdStore:
             self._links.on_change()
 
     def _lost(self, error: Replaced) -> None:
-        log.error("this peer can no longer follow the pool in etcd", why=str(error))
+        log.error(
+            "this peer can no longer follow the pool in etcd; the `why` field explains what to do",
+            why=str(error),
+        )
         self._failed = error
         self._answers = False
         self._mirror.history.wake()  # Wake the waiters so that they fail.
@@ -423,7 +442,8 @@ class EtcdStore:
                 behind_since = None if head <= self.revision else behind_since or now
                 if behind_since is not None and now - behind_since > self._settings.behind_max_s:
                     log.warning(
-                        "the watch of etcd delivers no changes; opening a new one",
+                        "etcd has changes that have not reached this peer; reconnecting to it "
+                        "automatically. If this repeats, check etcd's health and the network",
                         have=self.revision,
                         head=head,
                     )
@@ -459,7 +479,10 @@ async def holds(pool: str, settings: Settings, tls: ssl.SSLContext | None = None
             (await gateway.call(RANGE, body, RangeAnswer, timeout_s=settings.open_timeout_s)).kvs
         )
     except EtcdError as error:
-        raise StoreError(f"cannot query etcd for the pool: {error}") from error
+        raise StoreError(
+            f"cannot query etcd for the pool: {error}; check that etcd is running and that "
+            "etcdendpoints is correct"
+        ) from error
     finally:
         await gateway.close()
 

@@ -177,7 +177,10 @@ class Client:
                 if await self._wait_leader(give_up if not unknown else deadline):
                     result = await self._attempt(data, deadline)
                     if result.outcome == "no-session" and unknown:
-                        raise OutcomeUnknown(f"{unknown}; its session has since been discarded")
+                        raise OutcomeUnknown(
+                            f"{unknown}; its session has since been discarded, so the leader can "
+                            "no longer tell whether the change was applied"
+                        )
                     return result
             except Lost as error:
                 unknown = str(error) or "contact with the leader was lost"

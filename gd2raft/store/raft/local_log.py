@@ -225,21 +225,29 @@ class LocalLog:
         try:
             pool, index, term, size = msgspec.msgpack.decode(meta, type=tuple[str, int, int, int])
         except msgspec.DecodeError as error:
-            raise BadMessage(f"cannot decode the log snapshot's metadata: {error}") from error
+            raise BadMessage(
+                "the copy of the configuration (log snapshot) that another peer sent has "
+                f"unreadable metadata: {error}"
+            ) from error
         if pool != self.pool or not 0 < size <= self.settings.snapshot_bytes_max:
             raise BadMessage(
-                f"a log snapshot of the pool {pool!r} with {size} bytes "
-                f"can't be installed in {self.pool!r}"
+                f"another peer sent a log snapshot of pool {pool!r} with {size} bytes, which "
+                f"can't be installed in {self.pool!r}: it belongs to another pool, or its size is "
+                "not allowed"
             )
         data = bytearray()
         async for chunk in chunks:
             data += chunk
             if len(data) > size:
                 raise BadMessage(
-                    "a log snapshot received from another peer is longer than announced"
+                    "a log snapshot received from another peer is longer than announced, so it "
+                    "was discarded and is fetched again"
                 )
         if len(data) != size:
-            raise BadMessage("a log snapshot received from another peer is shorter than announced")
+            raise BadMessage(
+                "a log snapshot received from another peer is shorter than announced, so it was "
+                "discarded and is fetched again"
+            )
         async with self.lock:
             if self._learns_into() is not None and index > self.state_machine.applied[0]:
                 await self._install_or_fail(index, term, bytes(data))
@@ -272,8 +280,9 @@ class LocalLog:
             raise BadMessage(str(error)) from error
         if (meta.pool, meta.index, meta.term) != (self.pool, index, term):
             raise BadMessage(
-                f"a received log snapshot has (pool, index, term) ({meta.pool}, {meta.index}, "
-                f"{meta.term}), but was announced as ({self.pool}, {index}, {term})"
+                "a log snapshot from another peer was discarded, because it is not the one that "
+                f"was announced: it ends at entry {meta.index} of term {meta.term} in pool "
+                f"{meta.pool}, not at entry {index} of term {term} in pool {self.pool}"
             )
         async with self._snapshotting:
             # A voter keeps applying entries during the awaits above. Its state, and perhaps its own
@@ -283,7 +292,8 @@ class LocalLog:
             if timelines.contradict(meta.timelines, *self.position[:3]):
                 raise OtherHistory(
                     f"the received log snapshot conflicts with log entry {self.position[0]}, "
-                    "which this peer has already applied"
+                    "which this peer has already applied; run `gd2 health` to see whether the "
+                    "peers' histories have diverged"
                 )
             await self.storage.save_snapshot_bytes(data)
             self.snapshot_meta = meta
@@ -346,7 +356,7 @@ class LocalLog:
         if entries and entries[0].index > applied + 1:
             raise ValueError(
                 f"the log received from another peer skips from entry {applied} to "
-                f"{entries[0].index}"
+                f"{entries[0].index}, so it was discarded and is fetched again"
             )
         if {entry[0][:1] for entry in entries} - {KERNEL_PREFIX}:
             raise ValueError(
@@ -399,13 +409,15 @@ class LocalLog:
                 raise Diverged(
                     f"entry {entry.index} received from another peer has term {entry.term}, but "
                     f"the local one has term {log.term_at(entry.index)}: the received log is not "
-                    "our pool's history"
+                    "our pool's history; run `gd2 health` to see whether the peers' histories "
+                    "have diverged"
                 )
             return
         if entry.index > log.last_index + 1 or entry.term < (log.term_at(entry.index - 1) or 0):
             raise ValueError(
                 f"the log received from another peer skips from entry {log.last_index} of term "
-                f"{log.last_term} to entry {entry.index} of term {entry.term}"
+                f"{log.last_term} to entry {entry.index} of term {entry.term}, so it was "
+                "discarded and is fetched again"
             )
         log.truncate(entry.index)
         if entry.term > log.hard.term:
@@ -499,7 +511,8 @@ def _require_no_gap(entries: Sequence[Entry]) -> None:
         if entry.index != before.index + 1 or entry.term != before.term:
             raise ValueError(
                 f"the log received from another peer skips from entry {before.index} of term "
-                f"{before.term} to entry {entry.index} of term {entry.term}"
+                f"{before.term} to entry {entry.index} of term {entry.term}, so it was discarded "
+                "and is fetched again"
             )
         before = entry
 

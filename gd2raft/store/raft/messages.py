@@ -161,14 +161,15 @@ def decode(data: bytes) -> Envelope:
     """Decode and validate a message. Raises BadMessage."""
     if len(data) > MESSAGE_BYTES_MAX:
         raise BadMessage(
-            f"the Raft message has {len(data)} bytes, but at most {MESSAGE_BYTES_MAX} are allowed"
+            f"the other peer's Raft message is too large: it has {len(data)} bytes, but at most "
+            f"{MESSAGE_BYTES_MAX} are allowed"
         )
     try:
         version, pool, to, number, *fields = cbor2.loads(data)
         if version != VERSION:
             raise BadMessage(
-                f"the Raft message has version {version!r}, but this daemon supports version "
-                f"{VERSION}; run the same gd2raft version on all peers"
+                f"the other peer's Raft message has version {version!r}, but this daemon supports "
+                f"version {VERSION}"
             )
         message = _convert(number, fields)
     except BadMessage:
@@ -182,15 +183,17 @@ def decode(data: bytes) -> Envelope:
         RecursionError,
         OverflowError,
     ) as error:
-        raise BadMessage(f"cannot decode the Raft message: {error}") from error
+        raise BadMessage(f"cannot decode the other peer's Raft message: {error}") from error
     if not (isinstance(pool, str) and isinstance(to, str)):
-        raise BadMessage("the pool and the recipient of a Raft message must be strings")
+        raise BadMessage(
+            "the other peer's Raft message is malformed: its pool and its recipient must be strings"
+        )
     return Envelope(pool, to, message)
 
 
 def _convert(number: Any, fields: list[Any]) -> Message:
     if type(number) is not int or not 0 <= number < len(KINDS):
-        raise BadMessage(f"unknown kind of Raft message: {number!r}")
+        raise BadMessage(f"the other peer sent an unknown kind of Raft message: {number!r}")
     message = msgspec.convert(fields, type=KINDS[number], builtin_types=(bytes,))
     if type(message) is Append and message.entries:
         _check_entries(message)
@@ -200,17 +203,21 @@ def _convert(number: Any, fields: list[Any]) -> Message:
 def _check_entries(message: Append) -> None:
     if len(message.entries) > ENTRIES_MAX:
         raise BadMessage(
-            f"the Raft message has {len(message.entries)} entries, but at most {ENTRIES_MAX} are "
-            "allowed"
+            f"the other peer's Raft message has {len(message.entries)} log entries, but at most "
+            f"{ENTRIES_MAX} are allowed"
         )
     term = message.prev_term
     for offset, (command, index, entry_term) in enumerate(message.entries):
         if command[:1] != KERNEL_PREFIX:
             raise BadMessage(
-                "the Raft message has an entry of a type that is reserved for the pysyncobj library"
+                "the other peer's Raft message is malformed: it has a log entry of a type that "
+                "is reserved for the pysyncobj library"
             )
         if index != message.prev_index + 1 + offset or not term <= entry_term <= message.term:
-            raise BadMessage(f"the Raft message's entries are out of order at index {index}")
+            raise BadMessage(
+                "the other peer's Raft message is malformed: its log entries are out of order at "
+                f"index {index}"
+            )
         term = entry_term
 
 

@@ -318,7 +318,10 @@ class RaftStore:
         if self._local.failed is not None:
             raise StoreError(str(self._local.failed))
         if self._local.storage is None or self._closed:
-            raise StoreError("this peer has no store yet: it belongs to no pool")
+            raise StoreError(
+                "this peer has no store yet: it belongs to no pool; try again when it has "
+                "finished starting or changing pools"
+            )
 
     # client.Router
 
@@ -419,7 +422,12 @@ class RaftStore:
         try:
             envelope = messages.decode(data)
         except BadMessage as error:
-            logger.warning("dropped a Raft message from %s: %s", peer, error)
+            logger.warning(
+                "dropped a Raft message from %s: %s; if this repeats, check that all peers run "
+                "the same gd2raft version",
+                peer,
+                error,
+            )
             return
         if (
             self._local.storage is None

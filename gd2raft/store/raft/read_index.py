@@ -42,8 +42,8 @@ async def wait_linearizable(store: Reading, timeout_s: float, leader_wait_s: flo
     while True:
         if not store.has_quorum():
             raise NoQuorum(
-                "no quorum: no majority of the voters can be reached from this peer: "
-                "reads without linearizability still work"
+                "no quorum: no majority of the voters can be reached from this peer, so it "
+                "cannot confirm that its configuration is current; ordinary reads still work"
             )
         if (index := await _read_index(store, deadline)) is not None:
             await _wait_applied(store, index, deadline)

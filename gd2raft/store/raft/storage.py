@@ -308,8 +308,10 @@ class Storage:
             self.full = full
             logger.log(
                 logging.ERROR if full else logging.INFO,
-                "the disk of the log is %s",
-                "full" if full else "usable again",
+                "the disk of the Raft log (localstatedir) is %s",
+                "full; free some space, and this peer resumes automatically"
+                if full
+                else "usable again",
             )
             self.on_full(full)
 

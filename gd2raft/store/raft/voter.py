@@ -288,7 +288,11 @@ class Voter:
         try:
             installed = await self._when_space(lambda: self._install(install))
         except BadMessage as error:
-            logger.warning("refused a log snapshot that the leader sent: %s", error)
+            logger.warning(
+                "refused a log snapshot that the leader sent: %s; the leader sends it again. If "
+                "this repeats, check that all peers run the same gd2raft version",
+                error,
+            )
             installed = False
         except OSError as error:
             self.stop()

@@ -65,7 +65,7 @@ async def test_a_leader_whose_store_has_just_stopped_says_so_when_it_would_refus
     pool.stores[0].linearizable = stopped  # type: ignore[method-assign]
     with pytest.raises(Unavailable, match="Input/output error") as caught:
         await pool.run("volume-start", 1, volume="none")
-    assert "on another peer" in caught.value.hint
+    assert "to another peer" in caught.value.hint
 
 
 @scenario

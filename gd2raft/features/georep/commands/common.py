@@ -34,7 +34,10 @@ def require_level(view: View) -> None:
 def check_text(pattern: re.Pattern[str], text: str, what: str) -> None:
     """Refuse text that is unsafe in a command line or in a configuration file."""
     if not pattern.fullmatch(text):
-        raise Refused(f"{text[:100]!r} is not a valid {what}", code="bad-name")
+        raise Refused(
+            f"{text[:100]!r} is not a valid {what}; check it for spaces and special characters",
+            code="bad-name",
+        )
 
 
 def check_host(host: records.Host) -> None:

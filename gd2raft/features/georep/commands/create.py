@@ -113,7 +113,11 @@ def plan_create(view: View, request: GeorepCreate, ids: Ids) -> Plan:
 def plan_accept(view: View, request: GeorepAccept, ids: Ids) -> Plan:
     volume = primary_volume(view, request.volume)
     if request.enrolled is None:
-        raise Refused("the secondary has not accepted the token", code="bad-token")
+        raise Refused(
+            "the secondary has not accepted the token; run `gd2 georep invite VOLUME` on the "
+            "secondary, and use the new token",
+            code="bad-token",
+        )
     session = invited_session(view, volume, request.enrolled, request.key, ids.uuid())
     return _created(
         view, volume, common.started(session, ids.now) if request.start else session, ids

@@ -55,7 +55,10 @@ def invitable(view: View, request: GeorepInvite) -> model.Volume:
     common.require_level(view)
     volume = lookup.started_volume(view, request.volume)
     if not 1 <= request.valid <= VALID_MAX_S:
-        raise Refused("a token can be valid for one second to seven days", code="bad-duration")
+        raise Refused(
+            "the token's lifetime is out of range; choose one from one second to seven days",
+            code="bad-duration",
+        )
     old = records.secondary(view, volume.name)
     if old and old.primary and not request.force:
         role = "was promoted from being" if old.promotion else "already is"
@@ -70,7 +73,11 @@ def invitable(view: View, request: GeorepInvite) -> model.Volume:
 def offered(volume: model.Volume, request: Offer, ids: Ids, valid_s: float) -> Secondary:
     """Return the record of a secondary that waits for its token to be used."""
     if request.entry is None:
-        raise Refused("the ssh host key of this pool is unknown", code="no-sshd")
+        raise Refused(
+            "the ssh host key of this pool is unknown; check that sshd is running on the "
+            "volume's peers",
+            code="no-sshd",
+        )
     common.check_host(request.entry)
     secret = ids.uuid() + ids.uuid()
     return Secondary(

@@ -37,7 +37,9 @@ def plan_config(view: View, request: SnapshotConfig, ids: Ids) -> Plan:
     given = {name: value for name, value in values.items() if value is not None}
     if not given or (request.volume and given.keys() != {"hard_limit"}):
         raise Refused(
-            "only snap-max-hard-limit can be set for one volume" if given else "nothing to set",
+            "only snap-max-hard-limit can be set for one volume"
+            if given
+            else "no snapshot setting was specified",
             hint="snap-max-soft-limit, auto-delete and activate-on-create apply to the whole pool",
             code="bad-setting",
         )
