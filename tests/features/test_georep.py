@@ -18,7 +18,7 @@ from gd2raft.features.georep.accounts import authorized_keys
 from gd2raft.features.georep.failover import Frozen, obstacle
 from gd2raft.features.georep.primary_leader import merged_hosts
 from gd2raft.features.georep.programs import gate
-from gd2raft.features.georep.programs.gsyncd_shim import DataUnpickler
+from gd2raft.features.georep.programs.gsyncd_shim import DataUnpickler, has_changelog_between
 from gd2raft.features.georep.promotion import common_start
 
 ID, PARENT = "77777777-1111-4111-8111-111111111111", "88888888-1111-4111-8111-111111111111"
@@ -104,6 +104,8 @@ def test_unsent_changelogs_are_found_across_days_and_old_ones_are_removed(tmp_pa
         )
         (directory / f"CHANGELOG.{moment}").touch()
     assert [n for n, _ in progress.unsent(str(tmp_path), 99)] == [86399, 86402, 172900]
+    assert has_changelog_between(str(tmp_path), 86399, 172900)
+    assert not has_changelog_between(str(tmp_path), 86402, 172900)
     progress.remove_changelogs(str(tmp_path), 86401)
     assert [n for n, _ in progress.unsent(str(tmp_path), 1)] == [86402, 172900]
 

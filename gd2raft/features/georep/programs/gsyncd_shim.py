@@ -174,8 +174,41 @@ def adjust_worker() -> None:
     vars(primary)["CHANGELOG_ROLLOVER_TIME"] = wanted["rollover_s"] + 1
     primary.GPrimaryCommon.should_crawl = should_crawl_as_assigned
     send_directories_by_path(brick)
+    watch_for_gap(brick, wanted["xattr_prefix"], notes)
     apply_position(brick, wanted)
     use_private_directory()
+
+
+def watch_for_gap(brick: str, xattr_prefix: str, notes: Notes) -> None:
+    """Exit if the brick began to announce changelogs too late. The next worker reads its history.
+
+    gsyncd would otherwise move its progress mark past changes that it has never seen.
+    """
+    changelog = import_module("libgfchangelog")
+    getchanges = changelog.getchanges
+
+    def first_changes() -> list[str]:
+        if changes := list(getchanges()):
+            vars(changelog)["getchanges"] = getchanges
+            sent = 0
+            with contextlib.suppress(OSError):
+                sent = struct.unpack("!II", os.getxattr(brick, f"{xattr_prefix}.stime"))[0]
+            first = min(int(name.rpartition(".")[2]) for name in changes)
+            if has_changelog_between(brick, max(sent + 1, notes.notes["registered"]), first):
+                raise RuntimeError("the brick did not announce all of its changelogs")
+        return changes
+
+    vars(changelog)["getchanges"] = first_changes
+
+
+def has_changelog_between(brick: str, after: int, before: int) -> bool:
+    days = {
+        time.strftime("%Y/%m/%d", time.gmtime(t)) for t in (*range(after, before, 86400), before)
+    }
+    found = (
+        p for day in days for p in Path(brick, ".glusterfs/changelogs", day).glob("CHANGELOG.*")
+    )
+    return any(after < int(path.suffix[1:]) < before for path in found)
 
 
 def send_directories_by_path(brick: str) -> None:
@@ -228,6 +261,8 @@ class DataUnpickler(pickle.Unpickler):
 
 
 def adjust_secondary() -> None:
+    # gsyncd would create an unused file in glusterd's directory, which only root may write to.
+    vars(import_module("argsupgrade"))["init_gsyncd_template_conf"] = lambda: None
     vars(import_module("repce"))["pickle"] = types.SimpleNamespace(
         dumps=pickle.dumps, load=lambda file: DataUnpickler(file).load()
     )
