@@ -2,7 +2,7 @@
 
 import { get, part } from "./api.js";
 import { h } from "./dom.js";
-import { bytesOf, size } from "./format.js";
+import { by_name, bytesOf, size } from "./format.js";
 import { act, dialog, field } from "./parts.js";
 
 // `peers` is the number of peers that one set of bricks needs. The first layout that fits is the default.
@@ -24,7 +24,7 @@ export const named = (text, force) =>
 
 export async function create() {
   const [peers, online] = await Promise.all([
-    get("/v1/capacity").then((r) => r.data.peers.filter((p) => !p.error), () => []),
+    get("/v1/capacity").then((r) => r.data.peers.filter((p) => !p.error).sort((a, b) => by_name(a.name, b.name)), () => []),
     get("/v1/peers?online=true&limit=6").then((r) => r.data.length, () => Infinity),
   ]);
   const with_devices = peers.filter((p) => p.disks.some((d) => d.kind === "device" && d.available));

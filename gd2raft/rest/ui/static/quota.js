@@ -17,12 +17,12 @@ export function show(volume, { limits }) {
     const enable = { title: `Enable quotas on ${volume.name}`, verb: "Enable", text: "GlusterFS then counts the size of every directory. The first count reads the whole volume, and writes become somewhat slower.", run: () => act(path(volume)) };
     return card(["Quotas", may("operator") && action("Enable quotas", enable)], h("p", { class: "empty" }, "Directories have no size limits."));
   }
-  const rows = (limits ?? []).map((limit) => ({
+  const rows = (limits || []).map((limit) => ({
     key: limit.gfid,
     cells: [h("strong", {}, wrapped(limit.path)), usage(limit), objects(limit), ...(may("operator") ? [buttons(volume, limit)] : [])],
   }));
   return card(["Quotas", may("operator") && action("Add a limit", limit_form(volume))],
-    limits === undefined ? loading() : table(["Directory", "Size", "Files and directories", ...(may("operator") ? [""] : [])], rows, limits ? "No directory has a limit yet." : "The limits could not be loaded."));
+    limits === undefined || limits === false ? loading() : table(["Directory", "Size", "Files and directories", ...(may("operator") ? [""] : [])], rows, limits ? "No directory has a limit yet." : "The limits could not be loaded."));
 }
 
 const usage = ({ usage: limit, "used-bytes": used }) =>
