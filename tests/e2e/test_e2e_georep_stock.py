@@ -195,6 +195,8 @@ def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
         until(
             lambda: monitors(primary) == ["gsyncd_shim.py"] * 2, "our monitors replace glusterd's"
         )
+        checked = lambda: '"passed"' in primary.gd2("--json", "georep", "status", "v").stdout  # noqa: E731
+        until(checked, "a test file has arrived intact", 180, every=3)
         trees.until_equal(source, copy)
         for site in (secondary, primary):
             site.reboot(0)
