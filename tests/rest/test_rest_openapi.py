@@ -104,8 +104,8 @@ def check(document: Json, method: str, path: str, answer: Answer) -> None:
     if "content" not in response:
         assert answer.body == b""
         return
-    ((media, content),) = response["content"].items()
-    assert answer.headers["content-type"].startswith(media.removesuffix("*/*"))
+    media = answer.headers["content-type"].partition(";")[0]
+    content = response["content"][media]
     if media == "application/json":
         assert complaints(answer.json, content["schema"], document) == []
 
@@ -211,12 +211,14 @@ LATER = (
 )
 """Not before all peers know them: test_rest_users.py, test_commands_volume_tls.py."""
 RECOVERY = (
+    "peer-system",
+    "peer-log",
     "cluster-recovery-get",
     "cluster-recover",
     "cluster-history-get",
     "cluster-history-keep",
 )
-"""These need real daemons: test_e2e_survivor.py, test_e2e_restored.py."""
+"""These need real daemons: test_e2e_survivor.py, test_e2e_restored.py, test_e2e_scripting.py."""
 LAST = ("volume-stop", "volume-delete", "peer-remove")
 
 
