@@ -109,7 +109,8 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
         said = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
         raise ProvisionFailed(
             f"{shown(words)} failed with exit status {process.returncode}: "
-            f"{said or 'it printed no error'}"
+            f"{said or 'it printed no error'}",
+            hint=f"fix the cause that {words[0]} reports; dmesg shows whether a disk has errors",
         )
     return out[:OUTPUT_CHARS_MAX].decode(errors="replace")
 

@@ -468,7 +468,12 @@ class Supervisor:
         delay_s = self._backoff.failed(now, ran_s)
         if self.wanted is not None:
             self._resources.log.warning(
-                "process failed", key=self.key, cause=cause, again_in_s=delay_s, **fields
+                "process failed and is restarted automatically; see the `cause` field and the "
+                "process's log",
+                key=self.key,
+                cause=cause,
+                again_in_s=delay_s,
+                **fields,
             )
 
     def _come_online(self) -> None:

@@ -46,7 +46,10 @@ class HttpCall(Call):
         if self.request.version < HttpVersion10:
             raise TooOld("HTTP versions before 1.0 are not supported")
         if not self._target_is_text:
-            raise Refused("the path or the query is not UTF-8", code="bad-path")
+            raise Refused(
+                "the path or the query is not UTF-8; encode them as percent-encoded UTF-8",
+                code="bad-path",
+            )
         _check_size(self.request.content_length or 0, self.limits.body_bytes_max)
 
     async def body(self, *, any_type: bool = False) -> bytes:

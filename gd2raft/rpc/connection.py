@@ -315,7 +315,8 @@ class Connection(asyncio.BufferedProtocol):
             case wire.Refused():
                 return self._take_refusal(frame)
         raise FrameError(
-            f"protocol error: received a {type(frame).__name__} frame after the handshake"
+            f"protocol error: the other peer sent a {type(frame).__name__} frame, which is not "
+            "allowed after the handshake"
         )
 
     def _take_refusal(self, frame: wire.Refused) -> str:

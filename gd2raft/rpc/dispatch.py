@@ -227,7 +227,11 @@ class IncomingCalls:
         try:
             return served, method.decode_request(body)
         except (msgspec.ValidationError, ValueError, TypeError) as error:
-            raise RpcRefusal(errors.BAD_REQUEST, f"{method.name}: {error}") from None
+            raise RpcRefusal(
+                errors.BAD_REQUEST,
+                f"the request {method.name} is malformed: {error}; check that both peers run the "
+                "same gd2raft version",
+            ) from None
 
     def _lacks_membership(self, method: Method[Any, Any]) -> bool:
         standing = self._endpoint.standing

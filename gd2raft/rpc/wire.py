@@ -147,13 +147,15 @@ def decode(payload: bytes, depth_max: int = _DEFAULT.depth_max) -> Frame:
     kind = KINDS.get(tag) if type(tag) is int else None
     if kind is None:
         raise FrameError(
-            f"the peer message is not a frame: an array that begins with 1 to {len(KINDS)} "
-            "was expected"
+            "a message from the other peer is not a frame of the peer protocol: an array that "
+            f"begins with 1 to {len(KINDS)} was expected"
         )
     try:
         frame: Frame = msgspec.convert(value, kind, builtin_types=cbor.SUPPORTED)
     except (msgspec.ValidationError, TypeError, ValueError) as error:
-        raise FrameError(f"the peer message is not a frame: {error}") from None
+        raise FrameError(
+            f"a message from the other peer is not a frame of the peer protocol: {error}"
+        ) from None
     return frame
 
 

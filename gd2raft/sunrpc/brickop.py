@@ -57,7 +57,9 @@ class BrickOpFailed(Exception):
     """The process is unreachable, did not reply in time, or sent an invalid reply."""
 
     def __init__(self, socket_path: str, op: BrickOp, cause: str) -> None:
-        super().__init__(f"{op.name} on {socket_path} failed: {cause}")
+        super().__init__(
+            f"the request {op.name} to the GlusterFS process at {socket_path} failed: {cause}"
+        )
 
 
 class BrickOpClient:

@@ -61,7 +61,9 @@ def message_type(record: bytes) -> int:
     reader.u32()
     kind = reader.u32()
     if kind not in (CALL, REPLY):
-        raise XdrError(f"GlusterFS RPC message type {kind} is neither call nor reply")
+        raise XdrError(
+            f"a GlusterFS RPC message is malformed: its type {kind} is neither call nor reply"
+        )
     return kind
 
 

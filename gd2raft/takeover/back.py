@@ -120,7 +120,8 @@ def _of_newcomer(state: Path) -> Journal:
     identity, workdir = identities.load(state), settings.workdir(settings.read())
     if identity is None:
         raise TakeoverRefused(
-            f"this peer cannot return to glusterd: {state} has no takeover to undo"
+            f"this peer cannot return to glusterd: {state} has no takeover to undo, so this "
+            "machine was never taken over; run the command on a peer that was"
         )
     if glusterd.is_in_use(workdir):
         raise TakeoverRefused(

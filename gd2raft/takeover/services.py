@@ -184,7 +184,9 @@ def _run(*command: str) -> None:
             start_new_session=True,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise ServiceError(f"{' '.join(command)}: {error}") from error
+        raise ServiceError(
+            f"cannot run {' '.join(command)}: {error}; fix that, and repeat this command"
+        ) from error
     if done.returncode:
         raise ServiceError(
             f"{' '.join(command)} failed with exit status {done.returncode}: fix the error in its "

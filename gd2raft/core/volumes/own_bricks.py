@@ -47,8 +47,8 @@ def rejected_peers(volume: model.Volume, peers: Iterable[model.Peer]) -> str:
     if not names:
         return ""
     return (
-        f"{REJECT} shuts out self-heal, quota and rebalance of peer {listed(names, 1)}: remove the "
-        f"peers from it, or list the permitted clients in {ALLOW}, "
+        f"{REJECT} lists peer {listed(names, 1)}, which blocks self-heal, quota and rebalance "
+        f"there: remove the peers from that option, or list the permitted clients in {ALLOW}, "
         "which never blocks these services"
     )
 

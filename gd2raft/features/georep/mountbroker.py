@@ -42,20 +42,35 @@ async def _mount(call: Call) -> Values:
     volumes = [v.partition("=")[2] for v in call.values.values() if v.startswith("volfile-id=")]
     if len(volumes) != 1 or not _may_mount(view, options, label, name := volumes[0]):
         number = errno.EPERM if USER_OPTION + label in options else errno.ENOENT
-        raise _refusal(number, f"user {label!r:.100} may not mount {volumes!r:.300}")
+        raise _refusal(
+            number,
+            f"user {label!r:.100} may not mount {volumes!r:.300}; create the session with `gd2 "
+            "georep invite`, or list the volume for that user in glusterd.vol",
+        )
     try:
         user = await asyncio.to_thread(pwd.getpwnam, label)
     except KeyError:
-        raise _refusal(errno.EINVAL, f"user {label} does not exist on this peer") from None
+        raise _refusal(
+            errno.EINVAL,
+            f"user {label} does not exist on this peer; create the user on all peers of the "
+            "secondary",
+        ) from None
     if call.local_user() not in (0, user.pw_uid):
         raise _refusal(errno.EACCES, f"only {label} or root on this peer may mount for {label}")
     arguments = {
         v for key, v in call.values.items() if key.isdigit() and not v.startswith(VARIABLE)
     }
     if arguments != FIXED | {f"user-map-root={label}"}:
-        raise _refusal(errno.EPERM, "the mount options differ from the default ones of gsyncd")
+        raise _refusal(
+            errno.EPERM,
+            "the mount options differ from the default ones of gsyncd; remove any custom mount "
+            "options from the session on the primary",
+        )
     if (volume := view.volume(name)) is None or volume.state is not model.VolumeState.STARTED:
-        raise _refusal(errno.ENOENT, f"volume {name} does not exist or is not started")
+        raise _refusal(
+            errno.ENOENT,
+            f"volume {name} does not exist or is not started; check it with `gd2 volume info`",
+        )
     try:
         link = await broker_mounts.mount(call.context.mounts, _root(options), user, name)
     except (MountFailed, OSError) as error:
@@ -70,7 +85,7 @@ async def _umount(call: Call) -> Values:
     if call.local_user() not in (0, found.uid):
         raise _refusal(errno.EACCES, f"only its owner or root on this peer may unmount {link}")
     if not await broker_mounts.unmount(found, *(["--lazy"] if call.number("lazy") else [])):
-        raise _refusal(errno.EBUSY, f"{link} is still in use")
+        raise _refusal(errno.EBUSY, f"{link} is still in use; stop the processes that use it first")
     return {}
 
 

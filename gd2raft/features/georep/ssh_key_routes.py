@@ -51,7 +51,9 @@ async def _read_keys(context: FeatureContext, volume: model.Volume, _: object) -
     except FileNotFoundError:
         keys = ["", ""]
     except OSError as error:
-        raise QueryFailed(f"cannot read {error.filename}: {error.strerror}") from error
+        raise QueryFailed(
+            f"cannot read this peer's ssh key file {error.filename}: {error.strerror}"
+        ) from error
     return GeorepSshKey(keys[0], keys[1], context.peer_id)
 
 

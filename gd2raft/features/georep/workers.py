@@ -234,7 +234,11 @@ class Workers:
             # A full crawl has sent these changes, but only a later change moves the mark past them.
             patience.nudged, patience.since = await nudge(self._context, monitor.volume), now
         elif now - patience.since > _patience_s(monitor) * 2**patience.restarts:
-            log.warning("restarting a stalled geo-replication worker", brick=brick.path)
+            log.warning(
+                "restarting a stalled geo-replication worker automatically; if this repeats, run "
+                "`gd2 georep status VOLUME`",
+                brick=brick.path,
+            )
             patience.restarts, patience.since = patience.restarts + 1, now
             with contextlib.suppress(ProcessLookupError):
                 os.kill(seen.notes.pid, signal.SIGKILL)
@@ -263,7 +267,9 @@ class Which(msgspec.Struct, frozen=True):
 
 def monitor_of(context: FeatureContext, volume: model.Volume, which: Which) -> Monitor:
     if (session := records.session(context.view(), volume.name, which.secondary_id)) is None:
-        raise QueryFailed("this peer does not know the session yet")
+        raise QueryFailed(
+            "this peer does not know the geo-replication session yet; try again in a few seconds"
+        )
     return Monitor(context, volume, session)
 
 

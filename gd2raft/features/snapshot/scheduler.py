@@ -102,7 +102,8 @@ class Scheduler:
                 continue
             except (Refused, Failed) as error:
                 log.warning(
-                    "an expired snapshot could not be deleted; the daemon keeps trying",
+                    "an expired snapshot could not be deleted; the daemon keeps trying, and the "
+                    "`why` field shows what prevents it",
                     snapshot=old.name,
                     why=error.message,
                 )

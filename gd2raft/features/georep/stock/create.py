@@ -124,7 +124,9 @@ async def create(call: Call) -> Values:
     old = next((s for s in sessions if (s.host, s.secondary_volume) == url[1:]), None)
     if old and not force:
         raise Conflict(
-            "the session exists", hint="add force to repeat push-pem", code="session-exists"
+            "the geo-replication session already exists",
+            hint="add force to install the ssh keys on the secondary again (push-pem)",
+            code="session-exists",
         )
     port = call.number("ssh_port") or int(old.config.get("ssh-port", 22) if old else 22)
     keys = await asyncio.to_thread(_common_keys) if call.number("push_pem") else b""
@@ -132,7 +134,10 @@ async def create(call: Call) -> Values:
     if not call.number("no_verify"):
         await secondary.check_programs()
     if (secondary_id := await secondary.volume_id()) == volume.id:
-        raise Refused(f"volume {volume.name} cannot be its own secondary", hint="choose another")
+        raise Refused(
+            f"volume {volume.name} cannot be its own secondary",
+            hint="choose another volume as the secondary",
+        )
     if not (force or call.number("no_verify")):
         await _check_volume(call, volume, url)
     if keys:

@@ -54,7 +54,11 @@ HANDLERS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
 
 async def _run(call: Call) -> Values:
     if (handler := HANDLERS.get(call.number("type"))) is None:
-        raise Refusal("gd2raft does not know this geo-replication command", NOT_SUPPORTED)
+        raise Refusal(
+            "gd2raft does not know this geo-replication command; see `gd2 georep --help` for an "
+            "equivalent",
+            NOT_SUPPORTED,
+        )
     return {"glusterd_workdir": WORKDIR, **await handler(call)}
 
 
