@@ -41,7 +41,7 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
 
     rejecting = {"options": {"auth.reject": f"{peer.address}/24"}}
     assert "list the permitted clients in auth.allow" in warnings_of(peer, OPTIONS, rejecting)
-    health_says(peer, "OPTIONS_UNUSABLE", "auth.reject shuts out")
+    health_says(peer, "OPTIONS_UNUSABLE", "auth.reject lists peer")
     peer.must("DELETE", OPTIONS, {"options": ["auth.reject"]})
     assert "no client" in warnings_of(peer, OPTIONS, {"options": {"auth.allow": "web9"}})
     assert "write '*'" in peer.call("POST", OPTIONS, {"options": {"auth.allow": "all"}}).message
