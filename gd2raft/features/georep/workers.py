@@ -8,6 +8,7 @@ import os
 import signal
 import time
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -27,7 +28,8 @@ from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 
 GSYNCD_PID = -1
 """The client pid of gsyncd's mounts, which may write to a read-only volume."""
-NUDGE_XATTR = "trusted.gd2.georep-nudge"
+NUDGE_XATTR = "user.gd2.georep-nudge"
+"""A mount with gsyncd's pid silently ignores most attributes outside the user namespace."""
 STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
 LIVE_CRAWL, FULL_CRAWL = "Changelog Crawl", "Hybrid Crawl"
 
@@ -251,11 +253,13 @@ def _patience_s(monitor: Monitor) -> float:
 
 async def nudge(context: FeatureContext, volume: model.Volume) -> bool:
     """Make a harmless change on every brick, which moves their progress marks once it is sent."""
+
+    def touch(root: Path) -> None:
+        os.setxattr(root, NUDGE_XATTR, b"1")
+        os.removexattr(root, NUDGE_XATTR)
+
     try:
-        stamp = str(time.time()).encode()
-        await through_mount(
-            context, volume, GSYNCD_PID, lambda root: os.setxattr(root, NUDGE_XATTR, stamp)
-        )
+        await through_mount(context, volume, GSYNCD_PID, touch)
     except QueryFailed:
         return False
     return True
