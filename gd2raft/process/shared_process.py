@@ -333,8 +333,8 @@ class SharedProcess:
 
     async def _kill(self, why: str) -> None:
         self._resources.log.error(
-            "killing a shared process, which serves several bricks or volumes, because it does "
-            "not respond; everything that it served is restarted automatically",
+            "killing a shared process, which serves several bricks or volumes, because a request "
+            "to it failed or timed out; everything that it served is restarted automatically",
             pid=self.pid,
             cause=why,
         )

@@ -120,8 +120,9 @@ def _of_newcomer(state: Path) -> Journal:
     identity, workdir = identities.load(state), settings.workdir(settings.read())
     if identity is None:
         raise TakeoverRefused(
-            f"this peer cannot return to glusterd: {state} has no takeover to undo, so this "
-            "machine was never taken over; run the command on a peer that was"
+            f"this peer cannot return to glusterd, because {state} holds no gd2raft peer and so "
+            "has no takeover to undo; run the command on a peer of the pool, or check "
+            "localstatedir"
         )
     if glusterd.is_in_use(workdir):
         raise TakeoverRefused(
