@@ -205,6 +205,8 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         primary.until_connected()
         added = [primary.brick("v3", at) for at in (0, 1)]
         primary.gluster("volume", "add-brick", "v", *added, "force")
+        # Until then, a client may not list the directories that the new bricks lack.
+        primary.gluster("volume", "rebalance", "v", "fix-layout", "start")
         trees.populate(here / "after")
         trees.until_equal(here, there, 240)
         until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)
