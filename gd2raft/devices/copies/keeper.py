@@ -7,8 +7,8 @@ delays only its own copies. Nothing is deleted while this peer's state may be ou
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import functools
+import os
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from weakref import WeakValueDictionary
 
@@ -141,11 +141,25 @@ class Keeper:
         claim = view.brick_claims(copy.peer_id).get(copy.path)
         if not self._membership.current or (claim is not None and not claim.leaving):
             raise ProvisionFailed("this peer has not caught up with the pool yet")
-        # A device that was removed by force is lost, and its copies with it.
-        lost = bool(copy.space) and devices.find(view, copy.space.split("/")[1]) is None
-        if copy.location is not None:
-            with contextlib.suppress(DeviceAway) if lost else contextlib.nullcontext():
+        try:
+            if copy.location is not None:
                 await mounting.unmount(copy, copy.location, detach=False)
                 if not copy.keep_data:
                     await backends.remove(copy.location)
+        except DeviceAway as error:
+            if not await self._is_given_up(copy):
+                raise
+            log.warning("a deleted copy of a brick remains on a lost disk", cause=str(error))
         await self._forget([copy.key])
+
+    async def _is_given_up(self, copy: DiskCopy) -> bool:
+        """Return whether the pool no longer waits for the missing disk that holds this copy.
+
+        Its device has been removed by force, or the original brick has been removed or now has
+        another disk.
+        """
+        view = self._membership.view()
+        if copy.space:
+            return devices.find(view, copy.space.split("/")[1]) is None
+        is_brick = copy.source in view.brick_claims(copy.peer_id)
+        return not is_brick or await asyncio.to_thread(os.path.isdir, copy.source)
