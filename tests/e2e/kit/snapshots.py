@@ -114,7 +114,9 @@ class Scenario:
         self.post(f"volumes/{volume}/start")
 
     def post(self, path: str, **body: object) -> None:
-        self.peer.must("POST", f"/v1/{path}", body or None)
+        """Wait longer than `Peer.must` does, because LVM is very slow in a busy guest."""
+        answer = self.peer.call("POST", f"/v1/{path}", body or None, timeout_s=2 * WAIT_S)
+        assert answer.status < 300, f"{path}: {answer.message}"
 
     def snapshots(self) -> str:
         return str(self.peer.get("/v1/snapshots"))
@@ -238,7 +240,8 @@ class Scenario:
                 self.wait(peer.start().answers, "the daemon answers")
             self.wait(self._is_idle, "the command is finished or undone")
             yield
-        peer.must(method, path, body)
+        answer = peer.call(method, path, body, timeout_s=2 * WAIT_S)
+        assert answer.status < 300, answer.message
 
     def _is_idle(self) -> bool:
         status = self.peer.status
