@@ -22,7 +22,7 @@ from typing import Any
 from bench.common import arguments, report
 from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
-from bench.peers import rivals
+from bench.peers import against, rivals
 from bench.peers.experiments import BEHIND, EXPERIMENTS, Experiments, ours
 from bench.peers.peers_report import write_docs
 from bench.peers.rivals import Rivals
@@ -85,7 +85,15 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(
         prog="bench peers", description="A pool of many real daemons on this machine."
     )
-    parser.add_argument("--peers", type=int, default=30, help="how many (default: %(default)s)")
+    parser.add_argument(
+        "--peers", type=int, help=f"how many (default: 30, or {against.FULL_PEERS} with --against)"
+    )
+    parser.add_argument("--against", metavar="COMMIT", help="compare with an earlier commit")
+    parser.add_argument(
+        "--quick",
+        action="store_true",
+        help=f"with --against: use {against.QUICK_PEERS} peers, to finish in under ten minutes",
+    )
     parser.add_argument(
         "--glusterd",
         action="store_true",
@@ -131,6 +139,13 @@ def main(words: list[str]) -> int:
     if options.report:
         write_docs()
         return 0
+    if options.against and (options.glusterd or options.only or options.skip):
+        parser.error("--against cannot be combined with --glusterd, --only or --skip")
+    if options.quick and not options.against:
+        parser.error("--quick requires --against")
+    if options.peers is None:
+        compared = against.QUICK_PEERS if options.quick else against.FULL_PEERS
+        options.peers = compared if options.against else 30
     if options.peers < 3:
         parser.error("--peers: 3 or more")
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
@@ -144,6 +159,8 @@ def main(words: list[str]) -> int:
     if reason := refusal(options):
         print(f"bench peers: {reason}", file=sys.stderr)
         return 2
+    if options.against:
+        return against.compare(options)
     with ended_by_signals():
         found = measured(options)
     if found is None:
