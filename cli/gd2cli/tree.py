@@ -298,7 +298,7 @@ ALONE = {
 }
 """Top-level commands that have no subcommands."""
 
-ABBREVIATIONS = {"d": "device"}
+ABBREVIATIONS = {"d": "device", "t": "transaction"}
 """Prefixes that were unambiguous in an earlier release, and must keep their meaning."""
 
 FOREIGN = Branch("Commands from an extension package.", {})

@@ -1,4 +1,4 @@
-"""Names that release 0.5.0 offered to extensions and that gd2raft itself no longer uses.
+"""Names that earlier releases offered to extensions and that gd2raft itself no longer uses.
 
 They keep their released values. A module that once had one of them forwards to `lookup` from its
 `__getattr__`, so `from MODULE import NAME` keeps working. Do not use them in new code.
@@ -6,10 +6,11 @@ They keep their released values. A module that once had one of them forwards to 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
+from gd2raft.core.volumes.option_values import truth
 
 NAMES: Mapping[str, str] = {
     "peer-add": "PEER_ATTACH",
@@ -82,6 +83,23 @@ def check_no_quota(source: model.Volume) -> None:
         )
 
 
+def idle_nfs_options(given: Iterable[str], options: Mapping[str, str]) -> str:
+    """Return a warning if any `given` option is meant for Gluster's own NFS server, or else ""."""
+    full = (name if "." in name else f"nfs.{name}" for name in given)
+    idle = [
+        name
+        for name in full
+        if name.startswith(("nfs.", "performance.nfs.")) and name in options
+        if not (name == "nfs.disable" and truth(options[name]))
+    ]
+    if not idle:
+        return ""
+    return (
+        f"{', '.join(idle)}: stored without effect, since gd2raft starts no NFS server; export the "
+        "volume with NFS-Ganesha (Debian: nfs-ganesha-gluster)"
+    )
+
+
 class Validity:
     """A counter of changes, with the monotonic time until which cached values are valid."""
 
@@ -96,6 +114,7 @@ class Validity:
 RETIRED: Mapping[str, Mapping[str, object]] = {
     "gd2raft.commands.volume_clone": {"QUOTA": QUOTA, "check_no_quota": check_no_quota},
     "gd2raft.core.monitoring.exposition": {"Validity": Validity},
+    "gd2raft.core.volumes.options": {"idle_nfs_options": idle_nfs_options},
     "gd2raft.core.transactions.command_events": {
         "NAMES": NAMES,
         "ARGUMENTS": ARGUMENTS,

@@ -101,7 +101,7 @@ def completed(*words: str) -> list[str]:
         (("gd2", "volume", "create", "v1", "re"), ["replica", "redundancy"]),
         (("gd2", "volume", "create", "v1", "--reu"), ["--reuse-bricks"]),
         (("gd2", "volume", "create", "v1", "replica", "3", "repl"), []),
-        (("gd2", "volume", "create", "--help", "forc"), ["force"]),
+        (("gd2", "volume", "create", "v1", "--help", "forc"), ["force"]),
     ],
 )
 def test_a_tab_offers_commands_and_their_words(words: tuple[str, ...], offered: list[str]) -> None:

@@ -25,7 +25,7 @@ PROSE = re.compile(
 SAMPLES = {
     word: ["v", "on", "node1:/b"]
     for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
-}
+} | {"ROLE": ["viewer"]}
 """One of them has to fit where the advice leaves a gap."""
 
 
@@ -39,6 +39,8 @@ def texts(node: ast.AST) -> Iterator[str]:
         yield "".join(str(p.value) if isinstance(p, ast.Constant) else "{}" for p in node.values)
     elif isinstance(node, ast.Constant):
         yield str(node.value)
+    elif isinstance(node, ast.keyword) and node.arg == "examples":
+        return  # tests/cli/test_cli_help.py checks these.
     elif not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):
         for child in ast.iter_child_nodes(node):
             yield from texts(child)
@@ -60,6 +62,9 @@ def advised() -> dict[str, str]:
 def is_understood(words: list[str]) -> bool:
     if words[0] not in TREE | ALONE:
         return False
+    if words[0] in TREE and words[1:2] == ["{}"]:  # The advice fills in the command's name.
+        leaves = TREE[words[0]].leaves
+        return any(is_understood([words[0], leaf, *words[2:]]) for leaf in leaves)
     if words[0] in TREE and len(words) <= 2:  # only named
         return main.main([*words, "--help"]) == 0
     for line in itertools.product(*(SAMPLES.get(word, word.split("|")) for word in words)):
@@ -78,7 +83,8 @@ def test_every_advised_command_is_understood(monkeypatch: pytest.MonkeyPatch) ->
     for method in ("get", "raw", "write"):
         monkeypatch.setattr(Client, method, stop)
     run = WordsCommand.run
-    local = ("takeover", "cluster", "client")  # they may work on this machine's files
+    # These commands may work on this machine's files.
+    local = ("takeover", "cluster", "client", "context", "login")
     monkeypatch.setattr(
         WordsCommand, "run", lambda c, *rest: stop() if c.what.startswith(local) else run(c, *rest)
     )

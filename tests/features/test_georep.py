@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import pickle
 from pathlib import Path
 from typing import Any
@@ -82,7 +81,7 @@ def test_a_key_with_a_second_line_or_a_sharded_primary_is_refused() -> None:
         ("rsync --server -logDtpr . /home", "only use the secondary volume"),
         ("rsync --server --log-file=x . /proc/1/cwd", "not allowed"),
         ("rsync --server -se.LsfxC . /proc/1/cwd", "not allowed"),
-        (f"rsync --server -logDtpre.iLsfxC . /proc/{os.getpid()}/cwd", "not mounted"),
+        ("rsync --server -logDtpre.iLsfxC . /proc/1/cwd", "not mounted"),
     ],
 )
 def test_the_forced_command_refuses_everything_else(command: str, reason: str) -> None:

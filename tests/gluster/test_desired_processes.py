@@ -36,6 +36,9 @@ class Processes:
     def status(self, key: str) -> ProcessStatus:
         return ProcessStatus(key=key, online=True)
 
+    def is_shared(self, key: str) -> bool:
+        return False
+
 
 class Jobs:
     """Rebalances that only note which volumes they are told of."""

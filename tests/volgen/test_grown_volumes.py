@@ -44,6 +44,10 @@ class NoProcesses:
     """As a ProcessManager that has started nothing yet."""
 
     inherited = SimpleNamespace(elsewhere=())
+    shared_directory = Path("/nonexistent")
+
+    def is_shared(self, key: str) -> bool:
+        return False
 
     def status(self, key: str) -> ProcessStatus:
         return ProcessStatus(key=key)

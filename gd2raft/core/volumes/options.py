@@ -15,6 +15,7 @@ from typing import Literal
 
 import msgspec
 
+from gd2raft.core import retired
 from gd2raft.core.records import VolumeType
 from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.option_values import (
@@ -372,3 +373,7 @@ def _listed(names: list[str]) -> str:
 
 def _shown(name: str) -> str:
     return repr(name if len(name) <= NAME_CHARS_MAX else name[:NAME_CHARS_MAX] + "...")
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

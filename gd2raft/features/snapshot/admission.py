@@ -22,7 +22,7 @@ from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import bricks, records
 from gd2raft.features.snapshot.commands import restore
-from gd2raft.features.snapshot.commands.create import SnapshotCreate, Survey
+from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.gluster.diagnostics.query import Answer, Query
 
@@ -44,18 +44,18 @@ async def prepared(context: FeatureContext, request: SnapshotCreate) -> Snapshot
     try:
         survey = await _survey(context, lookup.volume(context.view(), request.volname))
     except NotFound:  # The plan refuses the request with the proper message.
-        survey = Survey()
+        survey = SnapshotSurvey()
     return msgspec.structs.replace(request, suffix=suffix, survey=survey)
 
 
-async def _survey(context: FeatureContext, volume: model.Volume) -> Survey:
+async def _survey(context: FeatureContext, volume: model.Volume) -> SnapshotSurvey:
     numbers = range(0 if volume.kind == "distribute" else len(volume.subvols))
     online, sets = await asyncio.gather(
         _merged(context, volume, BRICKS_ONLINE.name, {}, volume.peer_ids()),
         asyncio.gather(*(_examine(context, volume, number) for number in numbers)),
     )
     down = {b.id for b in volume.bricks() if not online.get(b.id)}
-    return Survey(
+    return SnapshotSurvey(
         down=tuple(sorted(down.union(*(lost for lost, _ in sets)))),
         stale=tuple(sorted(brick for _, stale in sets for brick in stale)),
     )

@@ -185,6 +185,7 @@ def _created(view: View, volume: model.Volume, session: Session, ids: Ids) -> Pl
 
 CREATE = Command(
     name="georep-create",
+    role="admin",
     request=GeorepCreate,
     plan=plan_create,
     route=Route("POST", common.SESSION_PATH, 200, "georep-session"),
@@ -193,6 +194,7 @@ CREATE = Command(
 )
 ACCEPT = Command(
     name="georep-accept",
+    role="admin",
     request=GeorepAccept,
     plan=plan_accept,
     route=Route("POST", "/v1/geo-replication/{volume}", 200, "georep-session", ("key", "enrolled")),

@@ -193,6 +193,7 @@ def plan_cancel(view: View, request: GeorepCancel, ids: Ids) -> Plan:
 
 FAILOVER = Command(
     name="georep-failover",
+    role="admin",
     request=GeorepFailover,
     plan=plan_failover,
     route=Route("POST", f"{common.VOLUME_PATH}/failover", 202, "georep-role", ("entry",)),
@@ -201,6 +202,7 @@ FAILOVER = Command(
 )
 FAILBACK = Command(
     name="georep-failback",
+    role="admin",
     request=GeorepFailback,
     plan=plan_failback,
     route=Route("POST", f"{common.VOLUME_PATH}/failback", 202, "georep-role", ("entry",)),
@@ -209,6 +211,7 @@ FAILBACK = Command(
 )
 PROMOTE = Command(
     name="georep-promote",
+    role="admin",
     request=GeorepPromote,
     plan=plan_promote,
     route=Route("POST", f"{common.VOLUME_PATH}/promote", 202, "georep-role", ("token",)),
@@ -217,6 +220,7 @@ PROMOTE = Command(
 )
 CANCEL = Command(
     name="georep-failover-cancel",
+    role="admin",
     request=GeorepCancel,
     plan=plan_cancel,
     route=Route("POST", f"{common.VOLUME_PATH}/failover/cancel", 200, "georep-role"),

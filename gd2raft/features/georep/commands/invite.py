@@ -115,6 +115,7 @@ def plan_revoke(view: View, request: GeorepRevoke, ids: Ids) -> Plan:
 
 INVITE = Command(
     name="georep-invite",
+    role="admin",
     request=GeorepInvite,
     plan=plan_invite,
     route=Route("POST", f"{common.VOLUME_PATH}/invite", 200, "georep-token", ("entry",)),
@@ -123,6 +124,7 @@ INVITE = Command(
 )
 REVOKE = Command(
     name="georep-revoke",
+    role="admin",
     request=GeorepRevoke,
     plan=plan_revoke,
     route=Route("POST", f"{common.VOLUME_PATH}/revoke", 204),

@@ -145,6 +145,7 @@ PAUSE = _action("pause", GeorepPause, plan_pause, "Pause a geo-replication sessi
 RESUME = _action("resume", GeorepResume, plan_resume, "Resume a paused geo-replication session.")
 CONFIG = Command(
     name="georep-config",
+    role="admin",
     request=GeorepConfig,
     plan=plan_config,
     route=Route("POST", f"{common.SESSION_PATH}/settings", 200, "georep-session"),
@@ -153,6 +154,7 @@ CONFIG = Command(
 )
 DELETE = Command(
     name="georep-delete",
+    role="admin",
     request=GeorepDelete,
     plan=plan_delete,
     route=Route("DELETE", common.SESSION_PATH, 204),

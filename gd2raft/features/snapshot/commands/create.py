@@ -27,7 +27,7 @@ QUOTA_BYTES_MAX = 64 * 1024
 CLOCK_SKEW_S = 300.0
 
 
-class Survey(msgspec.Struct, frozen=True, kw_only=True):
+class SnapshotSurvey(msgspec.Struct, frozen=True, kw_only=True):
     """What the initiator found: the ids of bricks that are down, and of those awaiting self-heal."""
 
     down: tuple[str, ...] = ()
@@ -47,7 +47,7 @@ class SnapshotCreate(Request, frozen=True, kw_only=True):
     description: str = ""
     force: bool = False
     suffix: Annotated[str, FOUND] = ""
-    survey: Annotated[Survey, FOUND] = Survey()
+    survey: Annotated[SnapshotSurvey, FOUND] = SnapshotSurvey()
     # For a scheduled run: the time of the previous run of each period that is due, or 0.
     periods: dict[str, float] = {}
 
@@ -148,7 +148,9 @@ def _check_limit(view: View, volume: model.Volume, count: int) -> None:
         )
 
 
-def _incomplete(view: View, volume: model.Volume, survey: Survey) -> tuple[set[str], set[str]]:
+def _incomplete(
+    view: View, volume: model.Volume, survey: SnapshotSurvey
+) -> tuple[set[str], set[str]]:
     """Return the ids of the bricks that are down, and of those that lack data."""
     bricks, plain = list(volume.bricks()), view.glance
     down = {b.id for b in bricks if b.id in survey.down or b.reset or b.peer_id not in view.online}
