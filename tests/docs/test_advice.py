@@ -65,7 +65,7 @@ def is_understood(words: list[str]) -> bool:
     if words[0] in TREE and words[1:2] == ["{}"]:  # The advice fills in the command's name.
         leaves = TREE[words[0]].leaves
         return any(is_understood([words[0], leaf, *words[2:]]) for leaf in leaves)
-    if words[0] in TREE and len(words) <= 2:  # only named
+    if len(words) <= 1 + (words[0] in TREE):  # only named
         return main.main([*words, "--help"]) == 0
     for line in itertools.product(*(SAMPLES.get(word, word.split("|")) for word in words)):
         try:

@@ -73,6 +73,7 @@ def sites_with_advice() -> set[Site]:
         (str(path), node.lineno)
         for module, advises in ((commands, of_command), (main, of_words))
         for path in Path(module.__file__).parent.rglob("*.py")
+        if path.name != "apply_commands.py"  # Its advice needs a file. See tests/pool_file.
         for node in ast.walk(ast.parse(path.read_text()))
         if isinstance(node, ast.Call) and advises(node)
     }

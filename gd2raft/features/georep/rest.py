@@ -78,6 +78,7 @@ async def get_config(call: Call) -> Reply:
     list[GeorepOption],
     parameters=(),
     errors=COMMAND_ERRORS,
+    role="admin",
 )
 async def set_config(call: Call) -> Reply:
     """Change settings of a session. As in GlusterD2, the body maps names to values."""
@@ -90,6 +91,7 @@ async def set_config(call: Call) -> Reply:
     list[GeorepOption],
     parameters=(),
     errors=COMMAND_ERRORS,
+    role="admin",
 )
 async def reset_config(call: Call) -> Reply:
     """Restore settings of a session to their defaults. As in GlusterD2, the body lists their names."""
