@@ -124,5 +124,5 @@ def shell(host: Host, script: str) -> str:
 
 
 def settle(host: Host, mount: Path) -> None:
-    """Write all metadata to its place, as a file system does within a minute by itself."""
+    """Write all metadata to its place, which a file system normally does within a minute."""
     shell(host, f"fsfreeze -f {mount}; fsfreeze -u {mount}")
