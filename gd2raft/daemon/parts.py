@@ -60,6 +60,7 @@ from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.gluster.volume_clients import volume_clients
+from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
@@ -304,6 +305,7 @@ class Parts:
             spawn=self._spawn,
             stop=self._stop,
         )
+        self.probed = Probed(config, pool, self.switch, self.own_info, self.tokens.is_of_token)
         self.recovery_listener = RecoveryListener(pool, self.switch, config.state, self._stop)
 
     def _make_servers(self, config: Config, pool: PoolMembership) -> None:
@@ -347,7 +349,10 @@ class Parts:
             config, self.context, self.features, lambda: self.controllers.wake(keeper.NAME)
         )
         cli = GlusterCli(
-            self.registry.procedures,
+            {
+                **self.registry.procedures,
+                system.UUID_RESET: system.uuid_reset(self.probed.reset_id),
+            },
             self.api,
             self.rest.ask,
             lambda: secrets.token_hex(16),
@@ -416,7 +421,7 @@ class Parts:
             PeerRpc(pool, self.step_runner, self.machine),
             HistoryRpc(pool),
             self.recovery_listener,
-            Probed(config, pool, self.switch, self.own_info, self.tokens.is_of_token),
+            self.probed,
             self.tokens,
             self.movers,
             self.network,

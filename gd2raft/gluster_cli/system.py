@@ -2,8 +2,16 @@
 
 from __future__ import annotations
 
-from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
+
+UUID_RESET = 35
+ResetId = Callable[[], Awaitable[str]]
+"""Gives this peer a new id, and returns why it cannot, or ""."""
 
 
 async def getwd(call: Call) -> Values:
@@ -14,14 +22,20 @@ async def uuid_get(call: Call) -> Values:
     return {"uuid": call.api.peer_id}
 
 
-async def uuid_reset(call: Call) -> Values:
+def uuid_reset(reset_id: ResetId) -> Procedure:
+    return Procedure(partial(_uuid_reset, reset_id), changes=True)
+
+
+async def _uuid_reset(reset_id: ResetId, call: Call) -> Values:
     if call.view().volumes():
         text = "volumes are already present in the cluster. Resetting uuid is not allowed"
         raise Refusal(text, 0)
     if len(call.view().peers()) > 1:
         text = "Please detach this peer from the pool and reset its uuid."
         raise Refusal(f"trusted storage pool has been already formed. {text}", 0)
-    raise Refusal("gd2raft does not support resetting the UUID of a peer", NOT_SUPPORTED)
+    if why := await reset_id():
+        raise Refusal(f"the UUID of this peer cannot be reset, because {why}; remove that first", 0)
+    return {}
 
 
 async def fsm_log(call: Call) -> Values:

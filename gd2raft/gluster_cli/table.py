@@ -50,7 +50,6 @@ PROCEDURES: Mapping[int | str, Procedure] = {
     32: Procedure(upkeep.statedump),
     33: Procedure(volume_info.volume_list, for_all=True, echo=False),
     34: Procedure(upkeep.clear_locks),
-    35: Procedure(system.uuid_reset),
     36: Procedure(system.uuid_get, for_all=True, echo=False),
     40: Procedure(volume_changes.barrier, changes=True),
     41: Procedure(options.get_options),

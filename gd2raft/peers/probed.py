@@ -142,6 +142,15 @@ class Probed:
                 await self._switch.leave()
         return methods.Empty()
 
+    async def reset_id(self) -> str:
+        """Take a new id at the administrator's request. Return why that is refused, or ""."""
+        async with self._lock:
+            if why := why_not(self._pool):
+                return why
+            log.info("this peer is taking a new id on request", was=self._pool.peer_id)
+            await self._switch.leave()
+        return ""
+
     def _refusal(self, connection: Connection, pool_id: str = "") -> str:
         """Return the result of `why_not`, also refusing a connection that lacks a required token."""
         why = why_not(self._pool, pool_id)

@@ -72,6 +72,10 @@ def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: Mak
         assert shell(machine, finder) == pid
     is_glusterd = "from gd2raft.takeover import services; print(services.glusterd_runs())"
     assert machine.run([sys.executable, "-c", is_glusterd]).stdout == "False\n"
+    cloned_id = shell(machine, f"grep UUID {work}/glusterd.info")
+    shell(machine, "gluster --mode=script system:: uuid reset")
+    new_id = shell(machine, "gluster system:: uuid get").replace(": ", "=")
+    assert shell(machine, f"grep UUID {work}/glusterd.info") == new_id != cloned_id
     shell(machine, f"gluster volume create v $(hostname):{peer.brick_folder('v')} force")
     shell(machine, "gluster volume start v")
     assert "status=1\n" in (work / "vols/v/info").read_text()
