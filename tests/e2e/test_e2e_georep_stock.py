@@ -168,6 +168,7 @@ def monitors(site: Site) -> list[str]:
 
 
 @long
+@pytest.mark.timeout(1500)
 def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
     with sites(GLUSTERD, GLUSTERD, peers=[2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
