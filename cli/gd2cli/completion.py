@@ -24,8 +24,11 @@ def _listed(path: str, field: str = "name") -> Callable[[Get], list[str]]:
     return lambda get: [each[field] for each in get(path)]
 
 
-def _bricks(get: Get) -> list[str]:
-    sets = (each for volume in get("volumes") for each in volume["subvols"])
+def _bricks(get: Get, typed: Sequence[str]) -> list[str]:
+    """Return the bricks of the volume that the first argument names."""
+    sets = (
+        s for volume in get("volumes") if volume["name"] in typed[:1] for s in volume["subvols"]
+    )
     return [f"{brick['host']}:{brick['path']}" for each in sets for brick in each["bricks"]]
 
 
@@ -33,8 +36,6 @@ NAMES: dict[str, Callable[[Get], list[str]]] = {
     "VOLUME": _listed("volumes"),
     "PEER": _listed("peers"),
     "OLD": _listed("peers"),
-    "BRICK": _bricks,
-    "SOURCE-BRICK": _bricks,
     "KEY": _listed("options"),
     "SNAPSHOT": lambda get: [
         each["snapinfo"]["name"] for volume in get("snapshots") for each in volume["snaps"]
@@ -54,8 +55,14 @@ def candidates(
         found = [f"--{word.name}" for word in grammar.words if f"--{word.name}" not in typed]
     else:
         placeholders, keywords = expected(grammar, typed)
-        found = [*keywords, *(name for each in placeholders for name in _names(each, settings))]
+        names = (name for each in placeholders for name in _names(each, typed, settings))
+        found = [*keywords, *names]
     return [word for word in dict.fromkeys(found) if word.startswith(incomplete)]
+
+
+def expects_file(grammar: Grammar, typed: Sequence[str]) -> bool:
+    """Return whether the next argument is a local file, which the shell itself completes."""
+    return expected(grammar, typed) == (["FILE"], [])
 
 
 def expected(grammar: Grammar, typed: Sequence[str]) -> tuple[list[str], list[str]]:
@@ -65,14 +72,15 @@ def expected(grammar: Grammar, typed: Sequence[str]) -> tuple[list[str], list[st
     >>> [expected(grammar, typed)[0] for typed in ([], ["v"], ["v", "k"], ["v", "k", "1"])]
     [['VOLUME'], ['KEY'], ['VALUE'], ['KEY']]
     """
-    known = {word.name: word for word in grammar.words}
+    known = {name: word for word in grammar.words for name in (word.name, *word.aliases)}
     position, tokens = 0, iter(typed)
     for token in tokens:
         word = known.get(token.removeprefix("--"))
         if word is None or (position < len(grammar.names) and not token.startswith("--")):
             position += not token.startswith("--")
         elif word.takes in ("count", "text") and next(tokens, None) is None:
-            value = re.search(rf"(?<![\w-]){re.escape(word.name)} ([\w|-]+)", grammar.usage)
+            spellings = "|".join(map(re.escape, (word.name, *word.aliases)))
+            value = re.search(rf"(?<![\w-])(?:{spellings}) ([\w|-]+)", grammar.usage)
             return _alternatives(value[1] if value else "")
     if position < len(grammar.names):
         return _alternatives(grammar.names[position])
@@ -86,12 +94,13 @@ def _alternatives(text: str) -> tuple[list[str], list[str]]:
     return [each for each in text.split("|") if each.isupper()], words_of(text)
 
 
-def _names(placeholder: str, settings: Callable[[], Settings]) -> list[str]:
+def _names(placeholder: str, typed: Sequence[str], settings: Callable[[], Settings]) -> list[str]:
     def get(path: str) -> Any:
         return Client(settings()._replace(timeout_s=TIMEOUT_S)).get(path).data
 
+    sources = NAMES | dict.fromkeys(("BRICK", "SOURCE-BRICK"), lambda get: _bricks(get, typed))
     try:
-        found = NAMES[placeholder](get) if placeholder in NAMES else []
+        found = sources[placeholder](get) if placeholder in sources else []
         # The shell reads one name per line, and may insert it without quotes.
         return [name for name in found if re.fullmatch(r"[\w.:/@+-]+", name)]
     except (Problem, WordError, LookupError, TypeError):

@@ -28,6 +28,8 @@ Json = dict[str, Any]
 
 
 def status(session: Session, words: Parsed) -> None:
+    warnings: list[str] = []  # They are shown only if the command does not fail as a whole.
+
     def part(path: tuple[str, ...]) -> Any:
         try:
             answer = session.client.get(*path)
@@ -35,13 +37,14 @@ def status(session: Session, words: Parsed) -> None:
             if path == PARTS["health"]:
                 raise
             if problem.code != "role-needed":  # A user of one volume cannot see the peers.
-                session.warn((f"cannot read {' '.join(path)}: {problem.message}",))
+                warnings.append(f"cannot read {' '.join(path)}: {problem.message}")
             return None
-        session.warn(answer.warnings)
+        warnings.extend(answer.warnings)
         return answer.data
 
     with ThreadPoolExecutor() as threads:
         found = dict(zip(PARTS, threads.map(part, PARTS.values()), strict=True))
+    session.warn(tuple(dict.fromkeys(warnings)))
     session.show_data(found, lambda data: status_text(data, session.paint))
 
 
@@ -144,7 +147,10 @@ def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
         for v in volumes[:VOLUMES_MAX]
     ]
     text = table(["Volume", "State", "Type", "Bricks", *SPACE], rows, paint)
-    return text + _more(len(volumes) - VOLUMES_MAX, "gd2 status --json")
+    text += _more(len(volumes) - VOLUMES_MAX, "gd2 status --json")
+    if partial := [v["name"] for v in volumes[:VOLUMES_MAX] if not (v["complete"] or v["serving"])]:
+        text += f"\nNot all bricks reported, so the figures of {', '.join(partial)} may be too low."
+    return text
 
 
 DEGRADING = ("VOLUME_DEGRADED", "BRICK_STALE", "BRICK_HANGS", "SPLIT_BRAIN", "HEAL_PENDING")

@@ -324,8 +324,10 @@ class WordsCommand(click.Command):
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
         from click.shell_completion import CompletionItem
 
-        from gd2cli.completion import candidates
+        from gd2cli.completion import candidates, expects_file
 
+        if expects_file(self.spec.grammar, ctx.args):
+            return [CompletionItem(incomplete, type="file")]
         found = candidates(self.spec.grammar, ctx.args, incomplete, lambda: self.settings(ctx))
         return [CompletionItem(word) for word in found]
 

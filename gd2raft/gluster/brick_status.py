@@ -6,6 +6,7 @@ Blocking calls run in a thread.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,10 +14,12 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes import option_values
 from gd2raft.process import ProcessManager
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 DISK_TIMEOUT_S = 2.0
+RESERVE, DEFAULT_RESERVE = "storage.reserve", "1"
 
 
 async def brick_facts(
@@ -90,12 +93,29 @@ def shares_of(
     }
     sharing, shares = Counter(disks.values()), {}
     for brick, fact in facts.items():
-        size, count = fact.size, sharing[disks[brick]] if brick in disks else 1
+        size = _for_clients(fact.size, volume.options.get(RESERVE, DEFAULT_RESERVE))
+        count = sharing[disks[brick]] if brick in disks else 1
         if size.capacity:
             shares[brick] = SizeInfo(
                 capacity=size.capacity // count, used=size.used // count, free=size.free // count
             )
     return shares
+
+
+def _for_clients(size: SizeInfo, reserve: str) -> SizeInfo:
+    """Count the reserve as used, as a brick does, because clients cannot write to it.
+
+    >>> disk = SizeInfo(capacity=1000, used=100, free=850)
+    >>> [_for_clients(disk, reserve).free for reserve in ("0", "1", "20%", "300", "1KB")]
+    [850, 850, 700, 600, 0]
+    """
+    amount = 0.0
+    with contextlib.suppress(option_values.ValueRefused):
+        amount = option_values.size_bytes(reserve.strip().removesuffix("%"))
+        amount = option_values.percentage(reserve)
+    reserved = round(size.capacity * amount / 100 if amount < 100 else amount)
+    used = min(size.capacity, size.used + reserved)
+    return SizeInfo(capacity=size.capacity, used=used, free=min(size.free, size.capacity - used))
 
 
 def copy_sets(volume: model.Volume) -> Iterator[tuple[Sequence[model.Brick], int]]:

@@ -113,6 +113,7 @@ def assert_prometheus_scrapes(address: str, directory: Path) -> None:
         ("volume rebalance data start --w", "--wait"),
         ("user add ann volume d", "data"),
         ("peer detach ", "PEER"),
+        ("apply -f poo", "file,poo"),
     ],
 )
 def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
@@ -122,7 +123,8 @@ def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
         [BIN / "gd2"], env=os.environ | as_root(pool) | asked, capture_output=True, text=True
     )
     offered = offered.replace("PEER", pool[0].peers()[0]["name"])
-    assert (done.stdout.split(), done.stderr) == ([f"plain,{offered}"], "")
+    wanted = offered if "," in offered else f"plain,{offered}"
+    assert (done.stdout.split(), done.stderr) == ([wanted], "")
 
 
 def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
@@ -135,6 +137,8 @@ def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
         peer.gd2_done("volume", *words)
     peer.gd2_done("volume", "quota", "small", "limit-usage", "/", "1GiB")
     peer.gd2_done("volume", "set", "small", "features.quota-deem-statfs", "off")
+    peer.gd2_done("volume", "set", "small", "storage.reserve", "10")
+    assert "cut off" in peer.gd2_done("volume", "set", "small", "features.shard", "off").err
     mount = pool.mount("small")
     (mount.path / "file").write_bytes(bytes(50 << 20))
     seen = os.statvfs(mount.path)
@@ -150,10 +154,11 @@ def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
     until(lambda: total("quota_used_bytes") == 50 << 20, "the quota's usage is reported")
     assert (total("volume_size_bytes"), total("brick_online")) == (200 << 20, 2)
     assert (total("brick_written_bytes_total"), total("quota_limit_bytes")) == (50 << 20, 1 << 30)
-    assert 50 << 20 <= total("volume_used_bytes") < 51 << 20
+    assert 70 << 20 <= total("volume_used_bytes") < 71 << 20
+    assert abs(total("volume_free_bytes") - seen.f_bavail * seen.f_frsize) < 1 << 20
     shown = peer.gd2_done("status").out
     assert re.search(
-        r"^small +serving +Distribute +2/2 +200.0 MiB +50.0 MiB +150.0 MiB +25%", shown, re.M
+        r"^small +serving +Distribute +2/2 +200.0 MiB +70.0 MiB +130.0 MiB +35%", shown, re.M
     ), shown
     disks = peer.get("/v1/capacity")["peers"][0]["disks"]
     assert [(d["bricks"], d["size"]["capacity"]) for d in disks if d["path"] == str(disk)] == [
@@ -161,7 +166,7 @@ def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
     ]
     print(shown)
     peer.gd2_done("volume", "stop", "small")
-    assert re.search(r"^small +stopped .* 25%", peer.gd2_done("status").out, re.M)
+    assert re.search(r"^small +stopped .* 35%", peer.gd2_done("status").out, re.M)
     pool.remove("small")
     subprocess.run(["umount", "--lazy", disk], check=True)
 

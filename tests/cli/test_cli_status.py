@@ -1,0 +1,42 @@
+"""`gd2 status` when some of its answers are missing, and the completion of a volume's bricks."""
+
+from __future__ import annotations
+
+import pytest
+
+from gd2cli import completion
+
+pytestmark = pytest.mark.fast
+
+
+def volume(name: str, *, serving: bool) -> dict[str, object]:
+    size = {"capacity": 100, "used": 10, "free": 90}
+    shape = {"type": "Replicate", "bricks": 3, "bricks-online": 2 if serving else 1}
+    return {"name": name, "state": "Started", "size": size, "serving": serving, **shape}
+
+
+def test_figures_that_may_lack_a_whole_set_are_marked(gd2, peer) -> None:
+    volumes = [volume("whole", serving=True), volume("half", serving=False)]
+    health = {"healthy": True, "volumes": 2, "findings": [], "muted": []}
+    peer.answers["GET /v1/health"] = (200, health)
+    peer.answers["GET /v1/cluster/status"] = (200, {"quorum": True, "peers": []})
+    peer.answers["GET /v1/jobs"] = (200, [])
+    reported = [{**each, "complete": False} for each in volumes]
+    capacity = {"size": {"capacity": 0}, "peers": [], "volumes": reported}
+    peer.answers["GET /v1/capacity"] = (200, capacity)
+    result = gd2("status", peers=peer)
+    assert (result.code, result.err) == (0, "")
+    assert "the figures of half may be too low" in result.out
+
+
+def test_a_failure_of_the_whole_command_is_reported_once(gd2, peer) -> None:
+    result = gd2("status", peers=peer)
+    assert result.code != 0 and result.err and "warning" not in result.err
+
+
+def test_only_the_bricks_of_the_named_volume_are_completed() -> None:
+    volumes = [
+        {"name": name, "subvols": [{"bricks": [{"host": "node1", "path": f"/{name}"}]}]}
+        for name in "ab"
+    ]
+    assert completion._bricks(lambda _: volumes, ["b"]) == ["node1:/b"]
