@@ -15,6 +15,7 @@ from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
 from gd2raft.core.security import volume_tls
 from gd2raft.core.volumes import option_values, options
+from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
 Options = dict[str, str | None]
 """None resets an option to its default."""
@@ -93,10 +94,20 @@ def of_volume(
     for key, value in differing.items():
         if value is None and volume.options[key] != restored.get(key):
             request = VolumeReset(volume=name, options=[key], force=True)
-            yield Action(request, ("volume", "reset", name, key, "force"), (*at, key))
+            arguments = ("volume", "reset", name, key, "force")
+            yield Action(request, arguments, (*at, key), _harm(volume, {key: None}))
     if values := {key: value for key, value in differing.items() if value is not None}:
-        arguments = ("volume", "set", name, *_pairs(values))
-        yield Action(VolumeSet(volume=name, options=values), arguments, at)
+        words = ("volume", "set", name, *_pairs(values))
+        yield Action(VolumeSet(volume=name, options=values), words, at, _harm(volume, values))
+
+
+def _harm(volume: model.Volume, changes: Mapping[str, str | None]) -> str:
+    """Return how the changes damage existing files, or "" if they do not."""
+    was_on = option_values.truth(volume.options.get(SHARD, "off"))
+    turns_off = was_on and SHARD in changes and not option_values.truth(changes[SHARD] or "off")
+    if turns_off and volume.state is not model.VolumeState.CREATED:
+        return f"turns off sharding on volume {volume.name}, so {UNSHARDED}"
+    return ""
 
 
 def _needs_feature(view: View, name: str) -> bool:

@@ -19,6 +19,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, described, located
 from gd2raft.core.storage import devices
+from gd2raft.core.storage.placement import BRICK_BYTES_MIN
 from gd2raft.pool_file import bricks, options
 from gd2raft.pool_file.devices import tag_pairs
 from gd2raft.pool_file.options import Options
@@ -190,6 +191,13 @@ def _growth(volume: model.Volume, size: int) -> Iterator[Action]:
             at=("size",),
             hint="to shrink the volume by whole sets, replace size with the bricks to keep; "
             f"`gd2 volume info {name}` lists them",
+        )
+    if 0 < more < BRICK_BYTES_MIN:
+        raise Invalid(
+            f"volume {name} has {format_size(volume.capacity)}, and cannot grow by less than "
+            f"{format_size(BRICK_BYTES_MIN)}",
+            at=("size",),
+            hint=f"give a size of at least {format_size(volume.capacity + BRICK_BYTES_MIN)}",
         )
     if more:
         arguments = ("volume", "add-brick", name, "size", format_size(more))

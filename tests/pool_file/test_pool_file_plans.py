@@ -162,6 +162,8 @@ def test_a_larger_size_adds_the_difference_and_objects_are_removed_in_a_workable
     planner: Planner,
 ) -> None:
     planner.apply("peers: {N2: {devices: [/dev/sdb]}}\nvolumes: {v: {size: 2GiB, state: started}}")
+    with pytest.raises(Problem, match=r"has 2GiB, and cannot grow by less.*at least 3GiB"):
+        planner.apply("volumes: {v: {size: 2500MiB}}")
     assert planner.apply("volumes: {v: {size: 3GiB}}") == ["volume add-brick v size 1GiB"]
     peers = "peers: {N2: {devices: {/dev/sdb: {state: absent}}}}"
     assert planner.apply(f"{peers}\nvolumes: {{v: {{state: absent}}}}") == [
@@ -169,6 +171,19 @@ def test_a_larger_size_adds_the_difference_and_objects_are_removed_in_a_workable
         "! volume delete v",
         "! device remove N2:/dev/sdb",
     ]
+
+
+@pytest.mark.parametrize(
+    ("value", "command"),
+    [("no", "set data features.shard no"), ("", "reset data features.shard force")],
+)
+@pytest.mark.parametrize(("state", "mark"), [("state: started", "! "), ("", "")])
+def test_turning_off_sharding_is_destructive_once_a_volume_may_hold_files(
+    planner: Planner, value: str, command: str, state: str, mark: str
+) -> None:
+    planner.apply(MINIMAL.replace("state: started", state))
+    changed = planner.apply(f"volumes: {{data: {{options: {{shard: {value}}}}}}}")
+    assert changed == [f"{mark}volume {command}"]
 
 
 def test_a_webhook_keeps_its_secret_unless_the_file_gives_another(planner: Planner) -> None:

@@ -39,6 +39,10 @@ GLOBAL_THREADING, LOCALTIME = "config.global-threading", "cluster.localtime-logg
 MULTIPLEX, BRICKS_PER_PROCESS = "cluster.brick-multiplex", "cluster.max-bricks-per-process"
 AT_BRICK_START = (GLOBAL_THREADING, LOCALTIME, MULTIPLEX, BRICKS_PER_PROCESS)
 """The options that decide a brick's command line, or which process it joins."""
+SHARD = "features.shard"
+UNSHARDED = (
+    "sharded files appear cut off after their first shard, and writing to them corrupts them"
+)
 
 
 def why_no_effect(name: str) -> str:

@@ -24,7 +24,13 @@ from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import ALWAYS_TOLD
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
-from gd2raft.core.volumes.option_effects import awaiting_restart, moving_bricks, without_effect
+from gd2raft.core.volumes.option_effects import (
+    SHARD,
+    UNSHARDED,
+    awaiting_restart,
+    moving_bricks,
+    without_effect,
+)
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.daemon.admission.volume_options import has_option
@@ -145,7 +151,17 @@ async def _after_option_change(
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
         volume_tls.pending(volume),
+        _without_sharding(volume) if has_option(request, SHARD) else "",
     ]
+
+
+def _without_sharding(volume: model.Volume) -> str:
+    if volume.state is model.VolumeState.CREATED or truth(volume.options.get(SHARD, "off")):
+        return ""
+    return (
+        f"without {SHARD}, {UNSHARDED}; if files were written with sharding on, run "
+        f"`gd2 volume set {volume.name} {SHARD} on` now"
+    )
 
 
 ENTRIES = (
