@@ -22,7 +22,7 @@ PAGE = ROOT / "docs" / "quickstart.md"
 FOLDER, NET = "/tmp/gd2-tour", "127.77.0."
 STEPS = [step for block in blocks(PAGE) for step in block.steps]
 ONLY_LOOKS = re.compile(
-    r"^(gd2 (--\S+ \S+ )*(peer list|cluster status|volume (status|get)|health)|cat |for i in 1 2 3; do gd2 )"
+    r"^(gd2 (--\S+ \S+ )*(status|peer list|cluster status|volume (status|get)|health)|cat |for i in 1 2 3; do gd2 )"
 )
 """A person looks again after a second; so does the test. Everything else is typed once."""
 LOOK_S = 45.0
@@ -59,6 +59,8 @@ def masks(command: str) -> dict[str, str]:
             r"\b127(\.\d+){3}\b": "ADDRESS",
             r"\((leader|follower)[^)]*\)": "(ROLE)",
         }
+    if command == "gd2 status":
+        return {r"[\d.]+ ([KMGT]i)?B|\d+%|\d+\.\d+\.\d+ (?= )|leader|voter|learner": "N"}
     return {
         r"^Plan \w+:": "Plan ID:",
         r" +\d+ +Y +\d+$": " PORT Y PID",
