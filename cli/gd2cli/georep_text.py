@@ -28,7 +28,8 @@ def role_text(role: dict[str, Any], paint: Paint) -> str:
     lines = [f"Volume {role['volume']} {text}."]
     if role["role"] == "secondary":
         lines.append(f"Last report from the primary: {role['last_heard'] or 'none'}")
-        lines.append(f"Has all changes until: {role['complete_until'] or 'first copy unfinished'}")
+        until = role["complete_until"] or "not reported yet (the first copy may be unfinished)"
+        lines.append(f"Has all changes until: {until}")
         lines += ["A failback has been requested."] if role["failback_requested"] else []
     if role["waiting_for"]:
         lines.append(f"Waiting: {role['waiting_for']}")

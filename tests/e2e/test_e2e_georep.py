@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -24,12 +27,23 @@ def until(what: str, condition: Callable[[], object]) -> None:
     wait_for(what, lambda: bool(condition()), WAIT_S, every=1.0)
 
 
+def create_odd_names(top: Path) -> None:
+    """Create names that are not valid UTF-8, or that contain or end in unusual white space."""
+    latin1 = os.fsdecode(b"caf\xe9")
+    (top / latin1).mkdir()
+    for name in (latin1, "Icon\r", "a\rb", "tab\t", "wide\u3000"):
+        (top / latin1 / name).write_text(ascii(name))
+    (top / latin1 / "link").symlink_to(latin1)
+    os.chmod(top / latin1, 0o751)
+
+
 def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
     """Replicate v, which already has files, to w. Return both mounts and the used token."""
     primary.volume("v")
     secondary.volume("w")
     here, there = primary.mount("v"), secondary.mount("w")
     trees.populate(here / "before")
+    create_odd_names(here / "before")
     token = secondary.gd2("georep", "invite", "w").stdout.strip()
     primary.gd2("georep", "create", "v", token)
     trees.until_equal(here, there)
@@ -76,6 +90,7 @@ def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_los
         until("the content check passes", lambda: session(primary)["content_check"] == "passed")
 
         trees.change(here / "before")
+        create_odd_names(here)
         for name in ("large", "private"):
             os.setxattr(here / "before" / name, "user.colour", b"red")
         primary.gd2("georep", "failover", "v")
@@ -210,6 +225,40 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         trees.populate(here / "after")
         trees.until_equal(here, there, 240)
         until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)
+
+
+def overwrite_a_changelog(primary: Site, mount: Path) -> None:
+    """Change an option while files are created, until the brick closes two changelogs at once."""
+    htime = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs/htime")
+    (index,) = htime.iterdir()
+    values, numbers = itertools.cycle(("15", "16")), itertools.count()
+    deadline = time.monotonic() + WAIT_S
+    with ThreadPoolExecutor() as pool:
+        names: list[str] = []
+        while len(names) == len(set(names)):
+            assert time.monotonic() < deadline
+            option = ("performance.io-thread-count", next(values))
+            change = pool.submit(primary.gluster, "volume", "set", "v", *option)
+            while not change.done():
+                (mount / f"busy{next(numbers)}").touch()
+                time.sleep(0.05)
+            change.result()
+            names = [name for name in index.read_text().split("\0") if "CHANGELOG" in name]
+
+
+@long
+def test_an_overwritten_changelog_is_reported_and_a_resync_repairs_the_copy() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        primary.gd2("georep", "pause", "v")
+        overwrite_a_changelog(primary, here)
+        primary.gd2("georep", "resume", "v")
+        until("health reports it", lambda: "GEOREP_INCOMPLETE" in health(primary))
+        until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)
+        assert any("busy" in line for line in trees.differences(here, there))
+        primary.gd2("georep", "start", "v", "resync", "force", "no-wait")
+        until("the files arrive", lambda: "busy" not in str(trees.differences(here, there)))
+        until("health recovers", lambda: "GEOREP" not in health(primary))
 
 
 REST = """

@@ -5,19 +5,25 @@ from __future__ import annotations
 import io
 import pickle
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from urllib.parse import quote_plus
 
 import pytest
 from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
-from gd2raft.features.georep import control, keys, link, progress, records, status, unsent
+from gd2raft.features.georep import control, keys, link, progress, records, status, unsent, workers
 from gd2raft.features.georep.accounts import authorized_keys
 from gd2raft.features.georep.failover import Frozen, obstacle
 from gd2raft.features.georep.primary_leader import merged_hosts
 from gd2raft.features.georep.programs import gate
-from gd2raft.features.georep.programs.gsyncd_shim import DataUnpickler, has_changelog_between
+from gd2raft.features.georep.programs.gsyncd_shim import (
+    DataUnpickler,
+    has_changelog_between,
+    rollovers_at,
+)
 from gd2raft.features.georep.promotion import common_start
 
 ID, PARENT = "77777777-1111-4111-8111-111111111111", "88888888-1111-4111-8111-111111111111"
@@ -163,3 +169,28 @@ def test_a_promoted_volume_starts_where_every_brick_has_changelogs() -> None:
 def test_an_offline_host_keeps_its_pinned_keys_and_a_removed_one_is_dropped() -> None:
     second, third = replace(HOST, peer_id="2"), replace(HOST, peer_id="3")
     assert merged_hosts((HOST, second), (third, replace(HOST, keys=()))) == (HOST, third)
+
+
+def test_the_index_shows_which_changelogs_were_closed_in_the_same_second(tmp_path: Path) -> None:
+    htime = tmp_path / progress.CHANGELOGS / "htime"
+    htime.mkdir(parents=True)
+    names = ["changelog.1000", "CHANGELOG.1003", "CHANGELOG.1003", "changelog.1006"]
+    (htime / "HTIME.997").write_text("".join(f"/brick/day/{name}\0" for name in names))
+    (htime / "HTIME.1007").touch()
+    found = {moment: rollovers_at(str(tmp_path), moment) for moment in (1000, 1003, 1004, 1006)}
+    assert found == {1000: names[:1], 1003: names[1:3], 1004: [], 1006: names[3:]}
+
+
+def test_a_passive_brick_reports_no_lag_for_sent_changes_after_its_worker_fails(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    brick = str(tmp_path)
+    day = tmp_path / progress.CHANGELOGS / "1970/01/01"
+    day.mkdir(parents=True)
+    (day / "CHANGELOG.1003").touch()  # The active brick closed the same changes at 1001.
+    monkeypatch.setattr(progress, "stime", lambda *_: 1000)
+    monitor: Any = SimpleNamespace(directory=tmp_path, conf=tmp_path, xattr_prefix="")
+    launch: Any = SimpleNamespace(position=None, rollover_s=3)
+    assert workers.observe(monitor, launch, brick).oldest == 1003
+    (tmp_path / f"passive_{quote_plus(brick)}").touch()
+    assert workers.observe(monitor, launch, brick).oldest == 0

@@ -71,6 +71,11 @@ def skipped_batches(directory: Path, brick: str) -> int:
         return 0
 
 
+def was_passive(directory: Path, brick: str) -> bool:
+    """Return whether the brick was passive when its worker last ran."""
+    return (directory / f"passive_{quote_plus(brick)}").exists()
+
+
 def is_worker(pid: int, conf: Path) -> bool:
     try:
         words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")

@@ -68,7 +68,7 @@ def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observatio
     if position and progress.applied_position(brick, launch.position_xattr) != position.id:
         synced = position.time
     # A passive brick copies the mark of the active one, which rolls over at other moments.
-    slack_s = launch.rollover_s if worker.worker_status == "Passive" else 0
+    slack_s = launch.rollover_s if progress.was_passive(monitor.directory, brick) else 0
     return Observation(
         worker=worker,
         notes=notes,

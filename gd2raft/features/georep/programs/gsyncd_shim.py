@@ -10,11 +10,13 @@ this program too. On the primary, the daemon describes the session in DIRECTORY/
 
 from __future__ import annotations
 
+import bisect
 import configparser
 import contextlib
 import errno
 import fcntl
 import hashlib
+import io
 import json
 import logging
 import os
@@ -28,6 +30,7 @@ import tempfile
 import time
 import types
 import uuid
+from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -40,6 +43,7 @@ for mount in "$1"/gsyncd-aux-mount-*; do umount -l "$mount"; rmdir "$mount"; don
 rm -rf "$1"/gsyncd-aux-ssh-* "$1"/copy
 rmdir "$1"
 """
+INDEX_ENTRY_BYTES_MAX = 4200
 PLAIN_DATA = {("_codecs", "encode"), ("os", "stat_result"), ("posix", "stat_result")}
 
 
@@ -68,6 +72,44 @@ def adjust_everywhere() -> None:
     # Python 3.12 removed readfp, and gsyncd uses the name uuid without importing it.
     setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
     vars(import_module("syncdutils"))["uuid"] = uuid
+    pass_any_name_to_system_calls()
+
+
+class FileName(str):
+    """Encodes to its original bytes, even if they are not valid UTF-8."""
+
+    def encode(self, encoding: str = "utf-8", errors: str = "surrogateescape") -> bytes:
+        return super().encode(encoding, errors)
+
+
+def pass_any_name_to_system_calls() -> None:
+    """Keep gsyncd from failing forever on a file name or link target that is not valid UTF-8."""
+
+    def with_file_names(function: Callable[..., object]) -> Callable[..., object]:
+        return lambda *given: function(*(FileName(a) if isinstance(a, str) else a for a in given))
+
+    functions = vars(import_module("py2py3"))
+    for name, function in list(functions.items()):
+        if name.startswith("entry_pack_") or name.endswith("xattr"):
+            functions[name] = with_file_names(function)
+
+
+class ChangelogLine(str):
+    """Keeps the tab, carriage return or other white space in which a file name may end."""
+
+    def strip(self, chars: str | None = " \n", /) -> str:
+        return super().strip(chars)
+
+
+class ChangelogFile(io.TextIOWrapper):
+    """Reads and writes gsyncd's lists of changes without altering the file names in them."""
+
+    def __init__(self, path: str, mode: str) -> None:
+        file: Any = open(path, f"{mode}b")  # noqa: SIM115
+        super().__init__(file, "utf-8", "surrogateescape", newline="\n")
+
+    def readlines(self, hint: int = -1, /) -> list[str]:  # type: ignore[override]
+        return list(map(ChangelogLine, super().readlines(hint)))
 
 
 def adjust_monitor() -> None:
@@ -148,7 +190,8 @@ class Notes(logging.Handler):
             program, code = text.partition("cmd=")[2].split(" ")[0], text.rpartition("error=")[2]
             text = f"{program} exited with code {code.rstrip('}]')}"
         error = record.exc_info[1] if record.exc_info else None
-        self.update(error=(f"{type(error).__name__}: {error}" if error else text)[:500])
+        text = f"{type(error).__name__}: {error}" if error else text
+        self.update(error=text.encode(errors="backslashreplace").decode()[:500])
 
 
 def adjust_worker() -> None:
@@ -167,14 +210,21 @@ def adjust_worker() -> None:
         notes.update(registered=int(time.time()), attempts=0, error="")
 
     def should_crawl_as_assigned(crawler: object) -> bool:
-        return bool(launch().get("active", {}).get(brick, should_crawl(crawler)))
+        active = bool(launch().get("active", {}).get(brick, should_crawl(crawler)))
+        if active:
+            session_file("passive", brick).unlink(missing_ok=True)
+        else:
+            session_file("passive", brick).touch()
+        return active
 
     vars(gsyncd)["setup_logging"] = setup_with_notes
     vars(changelog)["register"] = register_with_notes
+    vars(primary)["open"] = ChangelogFile
     vars(primary)["CHANGELOG_ROLLOVER_TIME"] = wanted["rollover_s"] + 1
     primary.GPrimaryCommon.should_crawl = should_crawl_as_assigned
     send_directories_by_path(brick)
     watch_for_gap(brick, wanted["xattr_prefix"], notes)
+    handle_double_rollovers(brick)
     apply_position(brick, wanted)
     use_private_directory()
 
@@ -211,6 +261,58 @@ def has_changelog_between(brick: str, after: int, before: int) -> bool:
     return any(after < int(path.suffix[1:]) < before for path in found)
 
 
+def rollovers_at(brick: str, moment: int) -> list[str]:
+    """Return the entries of the brick's indexes for that second. An empty changelog is lowercase."""
+    indexes = Path(brick, ".glusterfs/changelogs/htime").glob("HTIME.*")
+    return [name for index in indexes for name in search_index(index, moment)]
+
+
+def search_index(path: Path, moment: int) -> list[str]:
+    """Search an index, which is a sorted list of changelog paths that all have the same length."""
+    with path.open("rb") as index:
+        if not (width := index.read(INDEX_ENTRY_BYTES_MAX).find(b"\0") + 1):
+            return []
+
+        def name(number: int) -> str:
+            entry = os.pread(index.fileno(), width - 1, number * width)
+            return os.fsdecode(entry.rpartition(b"/")[2])
+
+        def stamp(number: int) -> str:
+            return name(number).rpartition(".")[2]
+
+        numbers = range(os.fstat(index.fileno()).st_size // width)
+        first = bisect.bisect_left(numbers, str(moment), key=stamp)
+        return list(map(name, range(first, bisect.bisect_right(numbers, str(moment), key=stamp))))
+
+
+def handle_double_rollovers(brick: str) -> None:
+    """Cope with a brick that closed two changelogs in one second, as it may when an option changes.
+
+    The search of the history can fail if it starts at such a second. If both changelogs had
+    changes, the second file has replaced the first, and those changes can no longer be sent.
+    """
+    changelog, crawler = import_module("libgfchangelog"), import_module("primary")
+    history, process = changelog.history_changelog, crawler.GPrimaryChangelogMixin.process_change
+    latest = 0
+
+    def history_from_single(path: str, start: int, *more: int) -> object:
+        while len(rollovers_at(brick, start)) > 1:
+            start -= 1  # gsyncd skips the changelogs that lie before its progress mark.
+        return history(path, start, *more)
+
+    def process_and_check(self: object, change: str, *more: object) -> object:
+        nonlocal latest
+        name, moment = os.path.basename(change), int(change.rpartition(".")[2])
+        if moment > latest and name.startswith("CHANGELOG."):
+            latest = moment  # A live worker may receive both files, one after the other.
+            if rollovers_at(brick, moment).count(name) > 1:
+                logging.error("the brick has overwritten the first %s, moving on", name)
+        return process(self, change, *more)
+
+    vars(changelog)["history_changelog"] = history_from_single
+    crawler.GPrimaryChangelogMixin.process_change = process_and_check
+
+
 def send_directories_by_path(brick: str) -> None:
     """Give rsync the real path of a directory instead of .gfid/ID.
 
@@ -218,22 +320,27 @@ def send_directories_by_path(brick: str) -> None:
     A directory cannot be opened by its gfid.
     """
     remote, top = import_module("resource").SSH, os.path.realpath(brick) + "/"
-    rsync = remote.rsync
+    rsync, popen = remote.rsync, import_module("resource").Popen
+    start = popen.__init__
+
+    def start_with_any_name(self: object, *given: object, **named: object) -> None:
+        text = {"errors": "surrogateescape"} if named.get("universal_newlines") else {}
+        start(self, *given, **named | text)
 
     def real_path(name: str) -> str:
         gfid = name.rpartition("/")[2]
         handle = f"{top}.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
-        with contextlib.suppress(OSError, UnicodeError):
+        with contextlib.suppress(OSError):
             if os.readlink(handle).startswith("../../") and os.lstat(handle).st_nlink == 1:
                 path = os.path.realpath(handle)
                 if path.startswith(top) and os.path.isdir(path):
-                    return path.removeprefix(top).encode().decode()
+                    return path.removeprefix(top)
         return name
 
     def rsync_by_path(self: object, files: list[str], *more: object, **named: object) -> object:
         return rsync(self, list(map(real_path, files)), *more, **named)
 
-    remote.rsync = rsync_by_path
+    remote.rsync, popen.__init__ = rsync_by_path, start_with_any_name
 
 
 def use_private_directory() -> None:
