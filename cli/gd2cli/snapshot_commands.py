@@ -117,6 +117,9 @@ def delete(session: Session, words: Parsed) -> None:
             f"Snapshot {chosen[0]['name']}" if words.name(0) else counted(len(chosen), "snapshot")
         )
         session.confirm(clean(f"{what} will be deleted. This cannot be undone."))
+    if session.settings.dry_run and len(chosen) > 1:
+        names = ", ".join(snapshot["name"] for snapshot in chosen)
+        session.warn((f"these snapshots would be deleted, and only the first is checked: {names}",))
     for snapshot in chosen:
         session.write("DELETE", "snapshots", snapshot["id"])
     session.show_data(

@@ -90,3 +90,11 @@ def test_restore_and_delete_say_what_they_destroy_and_need_an_answer(peer, capsy
     peer.answers["POST /v1/snapshots/s1/restore"] = (200, {})
     assert "Continue?" in unanswered("restore", "s1")
     assert "dry-run=true" in peer.seen[-1].target
+
+
+def test_a_dry_run_names_every_snapshot_that_would_be_deleted(peer, capsys):
+    snapshots = [{"name": name, "id": name} for name in ("s1", "s2")]
+    peer.answers["GET /v1/snapshots"] = (200, [{"snaps": snapshots}])
+    main(["--endpoints", peer.url, "--secret", SECRET, "--dry-run", "snapshot", "delete", "all"])
+    assert "only the first is checked: s1, s2" in capsys.readouterr().err
+    assert "dry-run=true" in peer.seen[-1].target

@@ -36,6 +36,7 @@ def replace_brick(pool: Pool, old: int, new: int) -> None:
         ({"snapname": ""}, "bad-name"),
         ({"snapname": "a/b"}, "bad-name"),
         ({"snapname": "-a"}, "bad-name"),
+        ({"snapname": "all"}, "bad-name"),
         ({"snapname": "a\n"}, "bad-name"),
         ({"snapname": "a" * 240, "suffix": "_GMT-2026.01.31-23.00.00"}, "bad-name"),
         ({"description": "two\nlines"}, "bad-description"),
@@ -200,6 +201,20 @@ def test_a_volume_is_deleted_only_after_its_snapshots_and_takes_its_schedule_alo
     do(pool, "snapshot-delete", snapshot="s")
     do(pool, "volume-delete", volume="v")
     assert pool.list(records.PREFIX) == []
+
+
+@pytest.mark.parametrize(("lost", "force"), [(1, False), (2, True)])
+def test_a_snapshot_is_activated_without_its_lost_copies(lost: int, force: bool) -> None:
+    pool = started(**REPLICA_3)
+    snapshot = take(pool)
+    ids = list(snapshot.copies)
+    if force:
+        refused = refusal(pool, "snapshot-activate", snapshot="s", lost=ids[:lost])
+        assert refused.code == "snapshot-incomplete"
+        assert refusal(pool, "snapshot-activate", snapshot="s", lost=ids, force=True)
+    do(pool, "snapshot-activate", snapshot="s", lost=ids[:lost], force=force)
+    copies = records.copies_of(pool.view(), snapshot)
+    assert [brick for brick, copy in copies.items() if copy.mounted] == ids[lost:]
 
 
 def test_a_peer_with_part_of_a_snapshot_is_detached_only_when_it_is_lost() -> None:

@@ -270,6 +270,9 @@ def test_other_types_of_volume_are_served_and_restored(
         (copy,) = copies_on(pool[2])
         run_well(pool[2].machine, ["btrfs", "subvolume", "delete", f"{DISK}/.gd2-copies/{copy}"])
         assert "no longer on the disk" in pool[0].gd2_done("snapshot", "status", "s").out
+        assert "has all files" in pool[0].gd2_done("snapshot", "activate", "s").err
+        assert online(pool[0], "s") == [True, True, False]
+        assert read(pool, f"snaps/s/{name}") == wanted
         assert pool[0].call("POST", "/v1/snapshots/s/restore").code == "snapshot-incomplete"
     pool[0].must("POST", "/v1/snapshots/s/restore", {"force": "disperse" in shape})
     pool[0].must("POST", f"/v1/volumes/{name}/start")

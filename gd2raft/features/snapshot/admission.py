@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -21,10 +21,13 @@ from gd2raft.core.wording import counted, some
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import bricks, records
-from gd2raft.features.snapshot.commands import restore
+from gd2raft.features.snapshot.commands import activation, restore
+from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.gluster.diagnostics.query import Answer, Query
+
+R = TypeVar("R", SnapshotActivate, SnapshotRestore)
 
 QUERY_S = 12.0
 IN_FLIGHT_S = 0.2
@@ -127,13 +130,25 @@ def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
     return effects
 
 
-async def _with_lost(context: FeatureContext, request: SnapshotRestore) -> SnapshotRestore | None:
+async def _with_lost(context: FeatureContext, request: R) -> R | None:
     try:
         snapshot = records.lookup(context.view(), request.snapshot)
     except NotFound:
         return None
     found = await bricks.reports(context.query_peers, snapshot)
     return msgspec.structs.replace(request, lost=bricks.lost_in(found))
+
+
+async def _after_activate(context: FeatureContext, request: SnapshotActivate) -> list[str]:
+    if not request.lost:
+        return []
+    view = context.view()
+    snapshot = records.lookup(view, request.snapshot)
+    whole = activation.is_whole(view, snapshot, request.lost)
+    return [
+        f"the snapshot {'has all files' if whole else 'may lack files'}; its copies of these bricks "
+        f"are no longer on their disks: {activation.lost_names(view, snapshot, request.lost)}"
+    ]
 
 
 async def _before_restore(
@@ -160,6 +175,7 @@ async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list
 
 ENTRIES = (
     Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
+    Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),

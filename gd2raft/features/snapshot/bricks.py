@@ -83,7 +83,7 @@ def _specs(context: FeatureContext) -> Iterator[BrickSpec]:
 
 async def _start_when_mounted(context: FeatureContext) -> float | None:
     """Start the bricks whose copies are mounted late, for example because a disk was missing."""
-    waiting = context.instance(_Activated).without_process()
+    waiting = [copy for copy in context.instance(_Activated).without_process() if copy.mounted]
     unmounted = _unmounted(waiting)
     if len(unmounted) < len(waiting):
         await context.update_processes()

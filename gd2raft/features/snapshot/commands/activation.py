@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec.structs import replace
 
 from gd2raft.commands import disk_copies, refusals
-from gd2raft.core import plan
-from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core import model, plan
+from gd2raft.core.findings import brick_name
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.transactions.requests import FOUND
+from gd2raft.core.wording import some
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common
+from gd2raft.features.snapshot.commands.create import is_complete
 from gd2raft.features.snapshot.records import Snapshot
 
 
 class SnapshotActivate(Request, frozen=True, kw_only=True):
-    """`force` also works on an activated snapshot, and restarts its bricks that are down."""
+    """`force` also works on an activated snapshot, and restarts its bricks that are down.
+
+    It is also needed if so many copies are lost that the snapshot may lack files.
+    """
 
     snapshot: str
     force: bool = False
+    lost: Annotated[tuple[str, ...], FOUND] = ()  # The bricks whose copy is not on its disk.
 
 
 class SnapshotDeactivate(Request, frozen=True, kw_only=True):
@@ -27,9 +37,28 @@ def plan_activate(view: View, request: SnapshotActivate, ids: Ids) -> Plan:
     snapshot = records.lookup(view, request.snapshot)
     if snapshot.active and not request.force:
         raise refusals.already_so(f"snapshot {snapshot.name} is already activated")
-    copies = list(records.copies_of(view, snapshot).values())
+    copies = [c for b, c in records.copies_of(view, snapshot).items() if b not in request.lost]
+    if request.lost and not (copies and (request.force or is_whole(view, snapshot, request.lost))):
+        raise Refused(
+            f"snapshot {snapshot.name} would lack files or quorum, because its copies of these "
+            f"bricks are no longer on their disks: {lost_names(view, snapshot, request.lost)}",
+            hint="reconnect the disks and try again"
+            + (", or add `force` to serve the remaining copies" if copies else ""),
+            code="snapshot-incomplete",
+        )
     mounted = disk_copies.mount(view, _switched(view, snapshot, active=True), copies)
     return common.followed(mounted, snapshot, copies)
+
+
+def is_whole(view: model.View, snapshot: Snapshot, lost: tuple[str, ...]) -> bool:
+    """Return whether every file of the snapshot can be read without the lost copies."""
+    present = records.copies_of(view, snapshot).keys() - set(lost)
+    missing = {brick.id for brick in snapshot.source.bricks()} - present
+    return is_complete(snapshot.source, missing, set(snapshot.stale))
+
+
+def lost_names(view: model.View, snapshot: Snapshot, lost: tuple[str, ...]) -> str:
+    return some([brick_name(view, b) for b in snapshot.source.bricks() if b.id in lost])
 
 
 def plan_deactivate(view: View, request: SnapshotDeactivate, ids: Ids) -> Plan:
@@ -52,7 +81,7 @@ ACTIVATE = Command(
     role="operator",
     scope="pool",
     plan=plan_activate,
-    route=Route("POST", "/v1/snapshots/{snapshot}/activate", 200, "snapshot"),
+    route=Route("POST", "/v1/snapshots/{snapshot}/activate", 200, "snapshot", internal=("lost",)),
     summary="Start the bricks of a snapshot, so that clients can mount it.",
     event="SNAPSHOT_ACTIVATED",
     failed_event="SNAPSHOT_ACTIVATE_FAILED",

@@ -25,6 +25,8 @@ NAME_MAX = 255
 DESCRIPTION_MAX = 1024
 QUOTA_BYTES_MAX = 64 * 1024
 CLOCK_SKEW_S = 300.0
+KEYWORDS = ("all", "volume")
+"""`snapshot delete` reads these words as a selection of many snapshots."""
 
 
 class SnapshotSurvey(msgspec.Struct, frozen=True, kw_only=True):
@@ -130,6 +132,12 @@ def _after(existing: list[Snapshot], now: float) -> float:
 
 
 def _check_name_is_free(view: View, name: str) -> None:
+    if name in KEYWORDS:
+        raise Refused(
+            f"a snapshot cannot be named {name!r}, because that is a keyword of `snapshot delete`",
+            hint="choose another name",
+            code="bad-name",
+        )
     if (found := records.find(view, name)) is not None:
         raise Conflict(
             f"snapshot {name} already exists, and belongs to volume {found.volume}",
