@@ -19,6 +19,7 @@ ENTRIES_MAX = 10_000
 TEXT_BYTES_MAX = 8192
 
 LIST_PEERS, FSM_LOG, GETWD, MOUNT, UMOUNT = 3, 21, 26, 29, 30
+THIN_ARBITER = "ta-brick"
 
 Values = Mapping[str, str]
 
@@ -41,6 +42,8 @@ def decode(procedure: int, args: bytes) -> dict[str, str]:
     """Decode a request into a dict, adding any other fields under names. Raises XdrError."""
     reader = Reader(args)
     found = _REQUESTS[procedure](reader) if procedure in _REQUESTS else _dict(reader)
+    if THIN_ARBITER in found:
+        found[THIN_ARBITER] = _thin_arbiter(found)
     try:
         "".join((*found, *found.values())).encode()
     except UnicodeEncodeError:
@@ -59,6 +62,16 @@ def encode(procedure: int, answer: Answer) -> bytes:
     if procedure in (GETWD, MOUNT):
         return bytes(writer.string(answer.values.get("path", "")))
     return bytes(writer.string(answer.error).opaque(values))
+
+
+def _thin_arbiter(request: Values) -> str:
+    """Return the thin arbiter, which is the last brick of the command line.
+
+    `gluster` builds the value of `ta-brick` in an uninitialized buffer and can overrun it, so
+    random bytes may surround the brick or overwrite its end.
+    """
+    text = request.get("cmd-str", request[THIN_ARBITER])
+    return next((word for word in reversed(text.split(" ")) if ":/" in word), "")
 
 
 def _dict(reader: Reader) -> dict[str, str]:

@@ -291,6 +291,13 @@ def test_texts_that_are_not_utf8_are_refused() -> None:
         wire.decode(START, bytes(Writer().opaque(encode_dict({"volname": b"\xff\0"}))))
 
 
+@pytest.mark.parametrize("sent", [b" c:/ta ", b"\x90\xfe c:/ta ", b"c c:/ta \x95", b"c c:/t\x95"])
+def test_uninitialized_memory_around_the_thin_arbiter_is_ignored(sent: bytes) -> None:
+    line = b"volume create v replica 2 thin-arbiter 1 a:/v b:/v c:/ta force\0"
+    request = Writer().opaque(encode_dict({"cmd-str": line, "ta-brick": sent}))
+    assert wire.decode(CREATE, bytes(request))["ta-brick"] == "c:/ta"
+
+
 def test_the_limits_of_a_volume_are_written_as_gluster_reads_them(tmp_path: Path) -> None:
     root = "00000000-0000-0000-0000-000000000001"
     limit = QuotaLimit(id=root, path="/", usage=Bound(hard=1), objects=Bound(hard=2))
