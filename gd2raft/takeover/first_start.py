@@ -1,7 +1,8 @@
-"""Prevents a new pool from being created on a machine that glusterd manages.
+"""Prevents the daemon from starting on a machine that glusterd manages.
 
 Once enabled, gd2raft's unit also has the name glusterd.service. After a reboot it would run as a
-healthy pool without volumes, and nothing would start glusterd's bricks.
+healthy pool without volumes, and nothing would start glusterd's bricks. After
+`gd2 takeover undo`, it would start and stop bricks according to an outdated configuration.
 """
 
 from __future__ import annotations
@@ -23,6 +24,13 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
     A daemon with a non-default state directory is not the machine's service. It may run alongside
     glusterd, unless it was given glusterd's working directory.
     """
+    if _belongs_to_glusterd(config.state):
+        return (
+            "glusterd manages this peer, because its takeover was undone or did not complete, and "
+            f"the configuration in {config.state} may be outdated. Start glusterd instead, or run "
+            "`gd2 takeover run` to move the peer to gd2raft. If `glusterd` is a link to "
+            "gd2raft-glusterd, remove that link first"
+        )
     if config.glusterdworkdir:
         workdir = Path(config.glusterdworkdir)
     elif config.localstatedir != default_of("localstatedir"):
@@ -40,3 +48,12 @@ def refusal(config: Config, volfile: Path = Path(VOLFILE), workdir: Path = Path(
         f"without them, stop glusterd, run `mv {volfile} {volfile}.unused`, and start gd2raft "
         "again"
     )
+
+
+def _belongs_to_glusterd(state: Path) -> bool:
+    """Return whether a takeover was begun here and the peer is with glusterd nevertheless."""
+    try:
+        found = journal.load(state)
+    except journal.JournalError:
+        return False  # A damaged journal must not keep the bricks of a working peer down.
+    return found is not None and found.phase == "glusterd" and os.path.exists(found.volfile)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gd2raft.config import Config
-from gd2raft.takeover import first_start
+from gd2raft.takeover import first_start, journal
 
 pytestmark = pytest.mark.fast
 
@@ -41,3 +41,18 @@ def test_only_the_first_start_beside_a_glusterd_in_use_is_refused(
         monkeypatch.setattr(first_start, "default_of", lambda _: config.localstatedir)
     said = first_start.refusal(config, tmp_path / VOLFILE, tmp_path / "glusterd")
     assert "gd2 takeover check" in said if refused else said == ""
+
+
+@pytest.mark.parametrize(
+    ("phase", "has_volfile", "refused"),
+    [("glusterd", True, True), ("glusterd", False, False), ("gd2raft", True, False)],
+)
+def test_the_daemon_does_not_start_with_its_old_state_after_an_undo(
+    tmp_path: Path, phase: journal.Phase, has_volfile: bool, refused: bool
+) -> None:
+    volfile = tmp_path / VOLFILE
+    if has_volfile:
+        volfile.touch()
+    journal.save(tmp_path, journal.Journal(phase=phase, pool="p", workdir="", volfile=str(volfile)))
+    said = first_start.refusal(Config(localstatedir=str(tmp_path)), volfile, tmp_path / "glusterd")
+    assert "Start glusterd instead" in said if refused else said == ""
