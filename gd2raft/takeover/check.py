@@ -103,6 +103,17 @@ class Facts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def problems(facts: Facts) -> list[Problem]:
+    known = facts.directory
+    if facts.state_in_use and facts.peers is None and not (known.volumes or known.peers):
+        # The other checks would advise starting glusterd on a machine that gd2raft manages.
+        return [
+            Problem(
+                "state",
+                f"gd2raft already manages this peer (its state is in {facts.config.state}), and "
+                "glusterd has no volumes or peers here",
+                "there is nothing to take over; `gd2 peer list` shows the pool",
+            )
+        ]
     found = [*_of_peers(facts), *_of_copies(facts.copies), *_of_machine(facts), *_of_daemon(facts)]
     differences = [list(_of_pool(facts, peer)) for peer in facts.pool_copies]
     if differences and all(differences):

@@ -12,7 +12,7 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.gluster import glusterd_directory as glusterd
-from gd2raft.peers import takeover_arrival
+from gd2raft.peers import identity, takeover_arrival
 from gd2raft.takeover import back, services, settings, stock
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import TakeoverRefused
@@ -32,10 +32,9 @@ class PeerOwner(msgspec.Struct, frozen=True):
 def owners(config: Config) -> list[PeerOwner]:
     """Return the daemon of each peer, this peer first. Raises DirectoryError or JournalError."""
     journal = journals.load(config.state)
-    known = glusterd.read(settings.workdir(settings.read()))
-    runs = any(back.daemons(config.state)) and not services.glusterd_runs()
-    # Without a journal, this peer was never taken over.
-    is_gd2rafts = runs if journal is None else journal.is_gd2rafts()
+    workdir = settings.workdir(settings.read())
+    known = glusterd.read(workdir)
+    is_gd2rafts = _began_with_gd2raft(config, workdir) if journal is None else journal.is_gd2rafts()
     own: Owner = "gd2raft" if is_gd2rafts else "glusterd"
     ids = [peer["uuid"] for peer in known.peers.values()]
     names = [peer["hostname1"] for peer in known.peers.values()]
@@ -43,6 +42,12 @@ def owners(config: Config) -> list[PeerOwner]:
         others = map(PeerOwner, ids, names, threads.map(stock.owner, ids, names))
     here = PeerOwner(known.own["UUID"], socket.gethostname(), own)
     return [here, *sorted(others, key=lambda peer: peer.name)]
+
+
+def _began_with_gd2raft(config: Config, workdir: Path) -> bool:
+    """Return whether gd2raft manages a peer that was never taken over, even if it is stopped."""
+    only_pool = (config.state / identity.FILE).exists() and not glusterd.is_in_use(workdir)
+    return (only_pool or any(back.daemons(config.state))) and not services.glusterd_runs()
 
 
 def finish(config: Config) -> Path:

@@ -59,6 +59,14 @@ def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> N
     assert "auth.allow a" in problem.message and "peer2, peer3 is the newest" in problem.hint
 
 
+def test_a_peer_that_began_with_gd2raft_is_not_advised_to_start_glusterd(tmp_path: Path) -> None:
+    (tmp_path / "glusterd.info").write_text("UUID=a\noperating-version=100000\n")
+    directory = glusterd_directory.read(tmp_path)
+    facts = check.Facts(directory=directory, peers=None, state_in_use=True, cannot_listen="in use")
+    (problem,) = check.problems(facts)
+    assert "nothing to take over" in problem.hint
+
+
 def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: Path) -> None:
     volfile = tmp_path / "glusterd.vol"
     volfile.write_text(

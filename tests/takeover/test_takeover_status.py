@@ -23,6 +23,11 @@ def test_a_peer_that_began_with_gd2raft_is_not_called_glusterds(
     with (tmp_path / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         assert status.owners(config)[0].owner == "gd2raft"
+    (tmp_path / "peer.json").touch()
+    assert status.owners(config)[0].owner == "gd2raft", "its daemon is merely stopped"
+    (tmp_path / "vols/v").mkdir(parents=True)
+    (tmp_path / "vols/v/info").touch()
+    assert status.owners(config)[0].owner == "glusterd"
 
 
 def test_the_archive_has_glusterds_files_and_not_the_brick_among_them(tmp_path: Path) -> None:
