@@ -43,6 +43,13 @@ class Code(NamedTuple):
     command: str = ""
 
 
+_RESTART_PROCESS = (
+    "To restart one, run `kill PID` and then `gd2 volume start VOLUME force`. Killing a shared "
+    "process stops every brick or service that it serves, so check `gd2 peer ok-to-stop PEER` "
+    "first, and start each of their volumes. Wait until `gd2 volume heal VOLUME info` is empty "
+    "before the next process."
+)
+
 CODES = (
     Code(
         "HISTORY_DIVERGED",
@@ -217,8 +224,7 @@ CODES = (
         Severity.WARNING,
         "The run directory was emptied while a brick or service was running. Clients keep working, "
         "but the profile, top, client status and heal commands cannot reach that process.",
-        "Run `kill PID` on that peer, and then `gd2 volume start VOLUME force`. Restart one brick "
-        "at a time, and wait until `gd2 volume heal VOLUME info` is empty before the next.",
+        f"Restart each process on that peer. {_RESTART_PROCESS}",
         "gd2 volume status",
     ),
     Code(
@@ -305,7 +311,7 @@ CODES = (
         "Find the brick's pid with `gd2 volume status VOLUME`. If the process is in state T, "
         "resume it with `kill -CONT PID`. In state D it is waiting for its disk, so check `dmesg`, "
         "or run `fsfreeze -u` if the file system was frozen. Otherwise run `kill -9 PID`, and the "
-        "brick is restarted.",
+        "brick is restarted. With multiplexing, that also interrupts every brick with the same pid.",
         "ssh {peer} ps -eLo pid,stat,wchan:30,comm | grep ' [DT]'",
     ),
     Code(
@@ -515,9 +521,7 @@ CODES = (
         "PROCESS_OUTDATED",
         Severity.INFO,
         "GlusterFS was upgraded on a peer, but bricks or services there still run the old version.",
-        "Restart gd2raft on that peer. Then run `kill PID` and `gd2 volume start VOLUME force`. "
-        "Restart one brick at a time, and wait until `gd2 volume heal VOLUME info` is empty before "
-        "the next.",
+        f"Restart gd2raft on that peer, and then each process. {_RESTART_PROCESS}",
         "gd2 volume status",
     ),
     Code(

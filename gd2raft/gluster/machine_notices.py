@@ -46,9 +46,6 @@ class Serving(NamedTuple):
     pid: int
     socket: str
 
-    def __str__(self) -> str:
-        return f"{self.key} (pid {self.pid})"
-
 
 def look(
     view: model.View,
@@ -63,6 +60,7 @@ def look(
         for name in sorted(view.bricks_of(peer.id).volumes if peer else ())
         if (volume := view.volume(name)) and volume.state is model.VolumeState.STARTED
     ]
+    names = _process_names(processes)
     found = {
         FOLDER_UNWRITABLE: [
             f"the disk of its {purpose}, {path}, {trouble}"
@@ -71,14 +69,13 @@ def look(
         ]
         + _read_only_bricks(volumes, peer.id if peer else ""),
         SOCKET_LOST: [
-            f"{process} has lost its socket"
-            for process in processes
-            if not os.path.lexists(process.socket)
+            f"{names[pid]} has lost its socket"
+            for pid in dict.fromkeys(p.pid for p in processes if not os.path.lexists(p.socket))
         ],
         PROCESS_OUTDATED: [
-            f"{process} still runs GlusterFS {version}"
-            for process in processes
-            if (version := installed.replaced_version(process.pid))
+            f"{name} still runs GlusterFS {version}"
+            for pid, name in names.items()
+            if (version := installed.replaced_version(pid))
         ],
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
         TLS_UNUSABLE: list(_tls(view, volumes)),
@@ -89,6 +86,17 @@ def look(
         for code, texts in found.items()
         if texts
     ]
+
+
+def _process_names(processes: Sequence[Serving]) -> dict[int, str]:
+    """Name each process by everything that it serves, because `kill` stops all of that."""
+    keys: dict[int, list[str]] = {}
+    for process in processes:
+        keys.setdefault(process.pid, []).append(process.key)
+    return {
+        pid: f"{'the shared process of ' if len(served) > 1 else ''}{', '.join(served)} (pid {pid})"
+        for pid, served in keys.items()
+    }
 
 
 def unwritable(path: str) -> str:

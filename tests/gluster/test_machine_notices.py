@@ -11,6 +11,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from gd2raft.core import model
+from gd2raft.core.kv import Items
 from gd2raft.gluster import machine_notices, tls_files
 
 NOW = datetime.datetime.now(datetime.UTC)
@@ -74,3 +76,13 @@ def test_a_certificate_in_the_usual_folder_is_pointed_at(
 def test_a_folder_that_is_not_there_yet_is_judged_by_its_disk(tmp_path: Path) -> None:
     assert machine_notices.unwritable(str(tmp_path / "a" / "b")) == ""
     assert machine_notices.unwritable("/proc/self") == ""
+
+
+def test_a_shared_process_is_reported_once_with_everything_that_it_serves(tmp_path: Path) -> None:
+    pids = {"/b/1": 5_000_001, "/b/2": 5_000_002, "/b/3": 5_000_001}
+    lost = [machine_notices.Serving(key, pid, f"{tmp_path}/gone") for key, pid in pids.items()]
+    (notice,) = machine_notices.look(model.View(Items({})), None, {}, lost, tmp_path)
+    assert notice.what == (
+        "peer (local): the shared process of /b/1, /b/3 (pid 5000001) has lost its socket; "
+        "/b/2 (pid 5000002) has lost its socket"
+    )
