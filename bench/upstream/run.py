@@ -1,7 +1,8 @@
 """Runs GlusterFS's own regression tests, unmodified, each in a disposable machine.
 
-SOURCE is the unpacked source of the installed GlusterFS version (`apt-get source glusterfs`).
-Nothing is built. The exit status is 0 if every failure is listed in bench/upstream/known.toml.
+SOURCE is a Git checkout of the installed GlusterFS version, because the release archive lacks a
+script that one test needs. Nothing is built.
+The exit status is 0 if every failure is listed in bench/upstream/known.toml.
 """
 
 from __future__ import annotations
