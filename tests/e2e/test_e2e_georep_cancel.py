@@ -1,0 +1,40 @@
+"""A planned failover that is cancelled, in a session that uses another ssh port."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+from test_e2e_georep import assert_read_only
+
+from bench.georep import machine, trees
+from bench.georep.sites import GD2RAFT, sites
+
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.timeout(900),
+    pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="set GD2_LONG=1"),
+]
+
+
+def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        primary.volume("v")
+        secondary.volume("w")
+        here, there = primary.mount("v"), secondary.mount("w")
+        machine.stop_sshd(secondary.hosts[0])
+        machine.start_sshd(secondary.hosts[0], 2222)
+        token = secondary.gd2("georep", "invite", "w", "port", "2222").stdout.strip()
+        primary.gd2("georep", "create", "v", token)
+
+        machine.stop_sshd(secondary.hosts[0])
+        (here / "unsent").write_text("written while the link is down")
+        primary.gd2("georep", "failover", "v", "no-wait")
+        assert_read_only(here)
+        primary.gd2("georep", "failover", "v", "cancel")
+        (here / "later").write_text("written after the failover was cancelled")
+
+        machine.start_sshd(secondary.hosts[0], 2222)
+        trees.until_equal(here, there)
+        assert (there / "later").exists()
+        assert_read_only(there)
