@@ -193,6 +193,8 @@ def top(session: Session, words: Parsed) -> None:
     if words.text("brick"):
         query["brick"] = words.text("brick")
     if words.count("bs") or words.count("count"):
+        if session.settings.dry_run:
+            raise WordError("--dry-run cannot preview a measurement; leave out bs and count")
         query |= {"bs": str(words.count("bs")), "blocks": str(words.count("count"))}
     answer = session.get("volumes", name, "top", what, query=query)
     session.show(answer, lambda bricks: by_brick(bricks, top_lines, session.paint))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from test_e2e_georep import assert_read_only
+from test_e2e_georep import assert_read_only, gsyncd_pids, session, until
 
 from bench.georep import machine, trees
 from bench.georep.sites import GD2RAFT, sites
@@ -27,14 +27,16 @@ def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating() -> N
         token = secondary.gd2("georep", "invite", "w", "port", "2222").stdout.strip()
         primary.gd2("georep", "create", "v", token)
 
-        machine.stop_sshd(secondary.hosts[0])
-        (here / "unsent").write_text("written while the link is down")
+        until("the content check passes", lambda: session(primary)["content_check"] == "passed")
+        workers = gsyncd_pids(primary, "worker")
+        primary.run("kill", "-STOP", *map(str, workers))
+        (here / "unsent").write_text("written while the worker hangs")
         primary.gd2("georep", "failover", "v", "no-wait")
         assert_read_only(here)
         primary.gd2("georep", "failover", "v", "cancel")
         (here / "later").write_text("written after the failover was cancelled")
 
-        machine.start_sshd(secondary.hosts[0], 2222)
+        primary.run("kill", "-CONT", *map(str, workers))
         trees.until_equal(here, there)
         assert (there / "later").exists()
         assert_read_only(there)
