@@ -10,6 +10,7 @@ reboot after a power cut, and only what the first command synced is still there.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
 import shutil
@@ -27,6 +28,7 @@ PROGRAMS = {
 }
 """The programs that a guest needs, and their Debian packages."""
 INIT = Path(__file__).with_name("guest_init.sh")
+NICE = -15
 DISK_BYTES = 8 << 30
 CONSOLE_CHARS = 3000
 
@@ -56,6 +58,10 @@ def run_in_guest(
             stderr=console,
             start_new_session=True,
         )
+    # Linux shares the CPU equally among sessions (autogroup, sched(7)). The guest runs a whole
+    # machine in one session, and would otherwise get no more than each brick of another test.
+    with contextlib.suppress(OSError):
+        Path(f"/proc/{kernel.pid}/autogroup").write_text(str(NICE))
     try:
         kernel.wait(timeout_s)
     except subprocess.TimeoutExpired:
