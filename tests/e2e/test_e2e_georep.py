@@ -166,6 +166,7 @@ def test_status_and_health_name_each_fault_and_replication_recovers() -> None:
         until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)
         primary.run("kill", "-STOP", *map(str, gsyncd_pids(primary, "worker")))
         (here / "stalled").write_text("written while the worker was stalled")
+        until("the stall is named", lambda: "does not send" in json.dumps(session(primary)))
         trees.until_equal(here, there)
 
         primary.rig.unplug(secondary.hosts[0])

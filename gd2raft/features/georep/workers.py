@@ -56,6 +56,7 @@ class Patience:
     since: float
     pid: int = 0
     restarts: int = 0
+    killed: int = 0  # The pid of the last worker that was killed for stalling.
     nudged: bool = False
 
 
@@ -161,16 +162,17 @@ class Workers:
         fault = self._local_fault(monitor, brick)
         if fault and not self._context.processes.status(brick.path).online:
             idle = replace(idle, lag_s=None, complete_until=0)  # Its changelogs lack later changes.
+        patience = self._patience.get((session.id, brick.id))
+        if not fault and patience and patience.killed and patience.killed == seen.notes.pid:
+            fault = _stall(monitor)
         if fault or (state := worker_state(seen)) == "Faulty":
             cause, remedy = fault or self._worker_fault(monitor, seen)
             return replace(idle, status="Faulty", cause=cause, remedy=remedy)
         if state == "Initializing":
             return replace(idle, status=state)
         report = replace(report, status=state, secondary_host=seen.notes.host)
-        patience = self._patience.get((session.id, brick.id))
         if state == "Active" and patience and patience.restarts and patience.synced == seen.synced:
-            cause = "the worker does not send the changes that are waiting"
-            remedy = f"the daemon restarts it. If that does not help, see {monitor.logs}/gsyncd.log"
+            cause, remedy = _stall(monitor)
             report = replace(report, status="Stalled", cause=cause, remedy=remedy)
         crawl = seen.worker.crawl_status
         return replace(report, crawl=crawl if state == "Active" and crawl != "N/A" else "")
@@ -242,8 +244,16 @@ class Workers:
                 brick=brick.path,
             )
             patience.restarts, patience.since = patience.restarts + 1, now
+            patience.killed = seen.notes.pid
             with contextlib.suppress(ProcessLookupError):
                 os.kill(seen.notes.pid, signal.SIGKILL)
+
+
+def _stall(monitor: Monitor) -> Fault:
+    return Fault(
+        "the worker does not send the changes that are waiting",
+        f"the daemon restarts it. If that does not help, see {monitor.logs}/gsyncd.log",
+    )
 
 
 def _patience_s(monitor: Monitor) -> float:
