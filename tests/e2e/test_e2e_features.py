@@ -31,6 +31,6 @@ def test_a_volume_is_served_without_a_feature(
     assert pool[0].call("POST", ENABLE[feature]).code == "no-such-route"
     assert pool[0].gluster("volume", "status", "v1").code == 0
     refused = pool[0].gluster("volume", feature, "v1", "enable")
-    assert refused.code != 0 and "no procedure" in refused.err + refused.out
+    assert refused.code != 0 and "does not support" in refused.err + refused.out
     mount.detach()
     pool.remove("v1")

@@ -96,7 +96,7 @@ def test_a_receiver_with_a_private_ca_is_trusted_only_with_the_option(tmp_path: 
 
     asyncio.run(play())
     for wrong in ("text", "é", ISSUED.key + ISSUED.certificate):
-        with pytest.raises(Refused, match=r"^ca "):
+        with pytest.raises(Refused, match=r"certificate file \(ca\)"):
             WebhookAdd(url="https://a/", ca=wrong).check_body()
 
 

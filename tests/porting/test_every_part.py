@@ -49,6 +49,8 @@ def test_every_part_of_a_feature_works(
         the_program_is_supervised(pool[0])
         the_controller_labels_a_new_brick_and_health_reports_the_gap(pool)
         admission_warns_and_the_amendment_cleans_up(pool)
+        pool.made("born", peers=(0,), started=False, metadata={"label": "new"})
+        assert label_of(pool[0], "born") == b"new"
 
 
 def the_command_replies_in_its_own_shape(pool: Pool) -> None:

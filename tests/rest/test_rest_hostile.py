@@ -478,9 +478,13 @@ def test_the_secret_is_in_no_reply(rest: Rest) -> None:
     volume = rest.api.view().volume("v1")
     assert volume is not None
     for endpoint in rest.server.endpoints:
-        # A recovery needs a real log, which the API of these tests does not have.
+        # A recovery and a pool file need a real daemon, which the API of these tests is not.
         skipped = ("watch", "cluster-recovery-get", "cluster-history-get")
-        if endpoint.method == "GET" and endpoint.name not in skipped:
+        if (
+            endpoint.method == "GET"
+            and endpoint.name not in skipped
+            and "/pool-file" not in endpoint.path
+        ):
             path = (
                 endpoint.path.replace("{volume}", "v1")
                 .replace("{peer}", "node1")

@@ -1,9 +1,12 @@
 """The command that labels every brick of a volume. This module performs no I/O."""
 
+from collections.abc import Iterator
+
 from msgspec.structs import replace
 
 from gd2_label import records
 from gd2raft.commands import lookup
+from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import plan
 from gd2raft.core.plan import Arguments, Command, Ids, Plan, Refused, Request, Route, StepKind, View
@@ -69,3 +72,8 @@ def delete_label(view: View, request: VolumeDelete, planned: Plan) -> Plan:
         return planned
     deletion = plan.delete(records.LABELS.prefix + request.volume)
     return replace(planned, changes=(*planned.changes, deletion))
+
+
+def label_from_metadata(view: View, request: VolumeCreate) -> Iterator[VolumeLabel]:
+    if text := request.metadata.get("label"):
+        yield VolumeLabel(volume=request.name, label=text)

@@ -8,6 +8,7 @@ FEATURE = Feature(
     records=[records.LABELS],
     commands=[command.COMMAND],
     amend={"volume-delete": command.delete_label},
+    follow_ups={"volume-create": command.label_from_metadata},
     health=[records.UNLABELLED],
     pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
