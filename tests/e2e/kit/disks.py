@@ -23,6 +23,10 @@ def shell(peer: Peer, script: str) -> str:
     return done.stdout.strip()
 
 
+def mount_points(peer: Peer) -> list[str]:
+    return shell(peer, "cut -d ' ' -f 2 /proc/mounts").splitlines()
+
+
 def mount_new_disk(peer: Peer, mkfs: str) -> Path:
     disk = peer.folder / "disk"
     shell(
@@ -39,6 +43,9 @@ class Disks:
     def __init__(self, peers: Sequence[Peer]) -> None:
         self.peers = peers
         self.shared: list[Path] = []
+        # A new mount namespace starts with a copy of the mounts that other tests have at that
+        # moment. Each copy disappears when its test removes the mount point.
+        self._inherited = {peer: set(mount_points(peer)) for peer in peers}
 
     def create(self, volume: str) -> None:
         """Create a distributed volume with two bricks on the first peer and one on each other."""
@@ -55,12 +62,13 @@ class Disks:
         found = {str(path) for root in self.shared for path in root.glob("deeper/*")}
         for peer in self.peers:
             listed = shell(peer, f"{self._listing(peer)}; cut -d ' ' -f 2 /proc/mounts")
-            found |= {f"{peer}:{line.strip()}" for line in listed.splitlines()}
+            own = set(listed.splitlines()) - self._inherited[peer]
+            found |= {f"{peer}:{line.strip()}" for line in own}
         return found
 
     def lose_mounts(self, peer: Peer) -> None:
         """Undo what the daemon has mounted, as a reboot does."""
-        table = shell(peer, "cut -d ' ' -f 2 /proc/mounts").splitlines()
+        table = mount_points(peer)
         own = [point for point in table if point.startswith(("/run/gluster/", f"{peer.state}/"))]
         shell(peer, f"umount {' '.join(reversed(own))}; rm -rf /run/gluster/snaps")
 
