@@ -10,7 +10,6 @@ reboot after a power cut, and only what the first command synced is still there.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shlex
 import shutil
@@ -58,10 +57,6 @@ def run_in_guest(
             stderr=console,
             start_new_session=True,
         )
-    # Linux shares the CPU equally among sessions (autogroup, sched(7)). The guest runs a whole
-    # machine in one session, and would otherwise get no more than each brick of another test.
-    with contextlib.suppress(OSError):
-        Path(f"/proc/{kernel.pid}/autogroup").write_text(str(NICE))
     try:
         kernel.wait(timeout_s)
     except subprocess.TimeoutExpired:
@@ -97,9 +92,14 @@ def _boot_command(exchange: Path, images: Sequence[Path]) -> list[str]:
     """Return a command whose death kills all of the kernel's processes."""
     isolated = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
     not_as_pid_1 = ["sh", "-c", '"$@"; exit', "guest"]  # The kernel relies on default signals.
+    # Linux shares the CPU equally among sessions (autogroup, sched(7)). The guest runs a whole
+    # machine in one session, and would otherwise get no more than each brick of another test.
+    # The kernel must already lead that session, or it starts a new one with the default priority.
+    favoured = ["setsid", "sh", "-c", f'echo {NICE} > /proc/self/autogroup; exec "$@"', "guest"]
     return [
         *isolated,
         *not_as_pid_1,
+        *favoured,
         *("linux.uml", "mem=2G", "con=null", "con0=null,fd:1", f"uml_dir={exchange}"),
         *("root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro"),
         *(f"{image.name}={image}" for image in images),

@@ -26,7 +26,7 @@ def guest_is_installed() -> None:
 
 def run_cases(tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0) -> None:
     without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
-    options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short"]
+    options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short", "-vv"]
     command = [*without_plugins, *options, "-k", chosen, cases]
     done = run_in_guest(tmp_path, command, disks=disks, timeout_s=860)
     print(done.stdout)
