@@ -108,9 +108,9 @@ def processes_of(folder: Path, names: tuple[str, ...] = (DAEMON, *GLUSTER)) -> l
         except OSError:
             continue
         # The second word, too: a script runs as `python3 .../gd2raft ...`.
-        if any(Path(word).name in names for word in words[:2]) and any(
-            f"{folder}/" in word for word in words
-        ):
+        # The daemon then renames itself to "gd2raft as /glusterd", which may displace that word.
+        programs = {Path(word).name for word in words[:2]} | {words[0].partition(" as /")[0]}
+        if not programs.isdisjoint(names) and any(f"{folder}/" in word for word in words):
             found.append(int(entry.name))
     return found
 

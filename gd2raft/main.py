@@ -17,7 +17,7 @@ commit. Python's default is 5 ms.
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the daemon, or delegate `offline`, `takeover` and `stop-processes` to their modules.
+    """Run the daemon, or delegate a subcommand such as `offline` to its module.
 
     The exit status is 0 after a normal stop, 1 if the start or the disk failed, and 2 for a usage
     or configuration error.
@@ -35,6 +35,10 @@ def main(arguments: list[str] | None = None) -> int:
         from gd2raft.process.stop_all import main as stop_processes
 
         return stop_processes(arguments[1:])
+    if arguments[:1] == ["remove-glusterd-files"]:
+        from gd2raft.gluster.glusterd_files.removal import main as remove_glusterd_files
+
+        return remove_glusterd_files(arguments[1:])
     try:
         config, warnings = load(arguments)
     except ConfigError as error:

@@ -22,7 +22,7 @@ from test_playbook import INSTALL_S
 PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 when_packaging_changed = when_changed(
-    "27c5708ea5abc441", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
+    "6fc00179c7ebdeaa", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
 )
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
@@ -31,6 +31,8 @@ NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
 BRICKS = "pgrep -x glusterfsd"
+LINKS = "find /var/lib/glusterd /var/log/glusterfs /run/gluster -lname '*gd2raft*'"
+GLUSTERD_STATE = "find /var/lib/glusterd -type f | sort | xargs sha256sum"
 AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
 
@@ -142,16 +144,21 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     assert "1 volume (1 started)" in machine.done("gd2 health")
     goes_on()
 
+    until(lambda: "/vols/v\n" in machine.done(LINKS) + "\n", "the volume has its link", WAIT_S)
     machine.done("apt-get remove --yes gd2raft")
+    assert machine.done(LINKS) == ""
     assert machine.type("command -v gd2").code != 0
     assert "gd2raft" not in machine.type("systemctl cat glusterd").out, "it has its name again"
     goes_on()
 
+    # A link that is left over must not pass for a volume of glusterd.
+    machine.done("ln -s /run/gd2raft/glusterd-vols/v /var/lib/glusterd/vols/v")
     machine.done(f"{INSTALL} ./new.deb")
     assert "1 volume (1 started)" in machine.done("gd2 health")
     goes_on()
 
     machine.done("apt-get purge --yes gd2raft")
+    assert machine.done(LINKS) == ""
     goes_on()
     left = "ls -d /usr/lib/gd2raft /var/lib/gd2raft /var/log/gd2raft /etc/gd2raft 2> /dev/null"
     assert machine.type(left).out == ""
@@ -176,5 +183,9 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     until(lambda: brick in machine.done("gd2 volume status w"), "adopted", WAIT_S)
     assert machine.done(AT_SHUTDOWN) == "active"
 
+    state = machine.done(GLUSTERD_STATE)
+    assert "/vols/w/info" in state
     machine.done("apt-get remove --yes gd2raft")
     assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
+    machine.done("apt-get purge --yes gd2raft")
+    assert (machine.done(GLUSTERD_STATE), machine.done(LINKS)) == (state, "")

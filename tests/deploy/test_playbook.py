@@ -153,12 +153,7 @@ def changes(said: str, hosts: int = PEERS + 1) -> dict[str, tuple[int, int]]:
 
 
 def daemon(host: Host) -> set[int]:
-    return {
-        pid
-        for pid, words in host.processes().items()
-        if words[0].startswith("/opt/gd2raft/bin/python")
-        and "gd2raft.certificates.orders" not in words
-    }
+    return {pid for pid, words in host.processes().items() if words[0] == "gd2raft as /glusterd"}
 
 
 def gluster(host: Host) -> dict[int, str]:

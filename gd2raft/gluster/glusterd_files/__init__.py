@@ -6,6 +6,7 @@
     service_files.py the volfiles of quotad, bitd and the scrubber
     peer_file.py     glusterd.info
     logs.py          the logs and cmd_history.log, below /var/log/glusterfs
+    removal.py       the command that removes them when gd2raft is uninstalled
 
 The files are a projection of the state and are never read back. Nearly all of them are symbolic
 links into the daemon's own directories. That distinguishes them from the files of a real glusterd,

@@ -31,9 +31,9 @@ def brick_pid_file(volume: str, host: str, path: str, run: Path = RUN) -> Path:
     return Path(run, "vols", volume, f"{host}-{path.strip('/').replace('/', '-')}.pid")
 
 
-def remove_pid_links() -> None:
+def remove_pid_links(run: Path = RUN) -> None:
     """Remove our links, so that a returning glusterd does not write through them."""
-    for place in _existing_pid_files(RUN):
+    for place in _existing_pid_files(run):
         if place.is_symlink():
             place.unlink()
 
