@@ -106,8 +106,7 @@ async def mount(context: StepContext, wanted: MakeCopy) -> Facts:
 
 
 async def attach(context: StepContext, wanted: AttachCopy) -> Facts:
-    async with context.storage.copies.lock(wanted.copy.id):
-        await mounting.mount(wanted.copy, backends.location_of(wanted.copy))
+    await context.storage.copies.attach(wanted.copy)
     return {}
 
 

@@ -95,3 +95,37 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
         "health reports the stray subvolume",
     )
     assert stray in found["what"]
+
+
+SLOW_MOUNTS = """
+import asyncio
+from gd2raft.devices.copies import keeper, mounting
+mount, unmount = mounting.mount, mounting.unmount
+
+async def slow_mount(copy, location):
+    await mount(copy, location)
+    if not copy.mounted:
+        await asyncio.sleep(keeper.GATHER_S)
+
+async def logged_unmount(copy, location, **named):
+    if mounting.is_mounted(copy.mount):
+        keeper.log.info("a mounted copy is unmounted")
+    await unmount(copy, location, **named)
+
+mounting.mount, mounting.unmount = slow_mount, logged_unmount
+"""
+"""Makes the first upkeep of a new copy begin while an activation is mounting that copy."""
+
+
+def test_a_new_snapshot_stays_mounted_while_it_is_being_activated(make_pool: MakePool) -> None:
+    pool: Pool = make_pool(1, "namespaces")
+    (peer,) = pool.peers
+    peer.altered(SLOW_MOUNTS, after_imports=True)
+    pool.start()
+    Subvolumes([peer]).create("v")
+    peer.must("POST", "/v1/volumes/v/start")
+    peer.must("POST", "/v1/snapshots", {"volname": "v", "snapname": "s"})
+    peer.must("POST", "/v1/snapshots/s/activate")
+    assert "a mounted copy is unmounted" not in peer.log.read_text()
+    peer.must("POST", "/v1/snapshots/s/deactivate")
+    assert "a mounted copy is unmounted" in peer.log.read_text()

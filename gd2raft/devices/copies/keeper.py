@@ -88,6 +88,16 @@ class Keeper:
         if problems := list(filter(None, await asyncio.gather(*map(self._attempt, ids)))):
             raise ProvisionFailed("; ".join(problems[:5]), hint="the daemon retries automatically")
 
+    async def attach(self, copy: DiskCopy) -> None:
+        """Mount a copy for a command that has not been committed yet. Raises ProvisionFailed.
+
+        The copy stays mounted until its record changes or the command's undo calls `follow`.
+        """
+        async with self.lock(copy.id):
+            await mounting.mount(copy, backends.location_of(copy))
+            if (record := self._record(copy.id)) and not (record.mounted or record.leaving):
+                self._applied[copy.id] = record
+
     def lock(self, copy_id: str) -> asyncio.Lock:
         """Return the lock that allows one operation at a time on a copy."""
         return self._locks.setdefault(copy_id, asyncio.Lock())
@@ -98,13 +108,14 @@ class Keeper:
     async def _keep_trying(self, copy_id: str, delay_s: float) -> None:
         await asyncio.sleep(delay_s)
         while self._record(copy_id) not in (None, self._applied.get(copy_id)):
-            if await self._attempt(copy_id):
+            if await self._attempt(copy_id, unless_applied=True):
                 await asyncio.sleep(RETRY_S)
 
-    async def _attempt(self, copy_id: str) -> str:
+    async def _attempt(self, copy_id: str, *, unless_applied: bool = False) -> str:
         """Apply the record of one copy. Return the problem, or "" if there was none."""
         async with self.lock(copy_id):
-            if (copy := self._record(copy_id)) is None:
+            copy = self._record(copy_id)
+            if copy is None or (unless_applied and self._applied.get(copy_id) == copy):
                 return ""
             disk = copy.location.disk if copy.location else ""
             try:
