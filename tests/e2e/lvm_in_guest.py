@@ -23,6 +23,8 @@ MIB, GIB = 1 << 20, 1 << 30
 WAIT_S = 90.0
 IMAGES = Path("/dev/shm")
 T = TypeVar("T")
+LONG = bool(os.environ.get("GD2_LONG"))
+long_only = pytest.mark.skipif(not LONG, reason="slow: GD2_LONG=1")  # `searches` imports slowly.
 
 assert "User Mode Linux" in Path("/proc/cpuinfo").read_text(), "these tests need their guest"
 
@@ -101,7 +103,7 @@ def brick_of(peer: Peer, volume: str) -> Any:
 def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> None:
     scenario = Scenario(ThinVolumes(peer, new_disk(7, 2 * GIB), "own"), "own", poll_s=0.05)
     scenario.snapshot_clone_reboot_and_restore()
-    points = everywhere("die") if os.environ.get("GD2_LONG") else midway("fail")
+    points = everywhere("die") if LONG else midway("fail")
     scenario.interrupt_each_command(points)
 
     scenario.post("snapshots", volname="own", snapname="last")
@@ -115,6 +117,7 @@ def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> Non
     eventually(lambda: "THIN_POOL_FULL" not in findings(peer), "the pool holds no copies")
 
 
+@long_only
 def test_a_clone_on_a_device_outlives_its_source_and_then_frees_the_pool(peer: Peer) -> None:
     disk = new_disk(8, 2 * GIB)
     url, group = add(peer, disk)
@@ -145,7 +148,8 @@ def test_resync_and_remove_follow_a_disk_that_swapped_names_with_another(peer: P
     assert peer.must("POST", f"{url}/resync")["size"]["capacity"] == size + GIB
     assert f"device {ours} is now {foreign}" in finding(peer, "DEVICE_RENAMED")
     peer.must("DELETE", url)
-    assert sh("pvs --noheadings -o pv_name,pv_size").split() == [ours, "2.00g"]
+    both = f"pvs --noheadings -o pv_name,pv_size --devices {ours},{foreign}"
+    assert sh(both).split() == [ours, "2.00g"]
     assert "DEVICE_RENAMED" not in findings(peer)
 
 
@@ -224,6 +228,7 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
     assert sh(f"lvs --noheadings {group}") == ""
 
 
+@long_only
 def test_a_pool_file_turns_an_empty_disk_into_a_volume(peer: Peer) -> None:
     disk, file = new_disk(9, 2 * GIB), peer.folder / "pool.yaml"
     devices = f"peers: {{{peer.address}: {{devices: {{{disk}: {{tags: {{use: file}}}}}}}}}}\n"

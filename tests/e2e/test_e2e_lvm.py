@@ -10,7 +10,10 @@ import pytest
 
 from bench.rig.guest import missing_packages, run_in_guest
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+LONG = os.environ.get("GD2_LONG", "")
+GUEST_S = 3600 if LONG else 860
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(GUEST_S + 40)]
 
 CASES = Path(__file__).with_name("lvm_in_guest.py")
 
@@ -27,8 +30,8 @@ def guest_is_installed() -> None:
 def run_cases(tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0) -> None:
     without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
     options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short", "-vv"]
-    command = [*without_plugins, *options, "-k", chosen, cases]
-    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=860)
+    command = [f"GD2_LONG={LONG}", *without_plugins, *options, "-k", chosen, cases]
+    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=GUEST_S)
     print(done.stdout)
     assert done.returncode == 0, "tests failed in the guest: see the captured output"
 
@@ -37,12 +40,12 @@ def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
     run_cases(tmp_path, CASES, os.environ.get("GD2_LVM_TESTS", ""))
 
 
-@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="takes minutes: GD2_LONG=1")
+@pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1")
 def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path) -> None:
     run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), disks=2)
 
 
-@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="boots two more guests: GD2_LONG=1")
+@pytest.mark.skipif(not LONG, reason="boots two more guests: GD2_LONG=1")
 def test_a_guest_keeps_its_files_and_disks_over_a_reboot_and_changes_nothing_outside(
     tmp_path: Path,
 ) -> None:
