@@ -89,7 +89,7 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @when_changed(
-    "fc0a8dc04d47da3e",
+    "8bae5b5308ef290b",
     "requirements.lock",
     "docs/install-bundle.md",
     "gd2raft/daemon/systemd.py",

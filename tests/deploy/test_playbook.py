@@ -54,7 +54,7 @@ PARTS = ("*.yml", "roles/**/*.*", "requirements.lock", ".ansible-lint", "package
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(SLOW_S),
-    when_changed("54fb766d3e0b1836", *(f"docs/deploy/{part}" for part in PARTS)),
+    when_changed("270a27aab219059b", *(f"docs/deploy/{part}" for part in PARTS)),
 ]
 
 
