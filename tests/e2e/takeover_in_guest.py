@@ -124,6 +124,7 @@ def test_snapshots_clones_and_restored_volumes_go_over_and_back(cluster: Cluster
     gluster("volume start twin")
     gluster("volume stop v")
     gluster("snapshot restore deleted")
+    gluster("volume set v features.uss on")  # The restore has brought back the earlier options.
     gluster("volume start v")
     gluster("snapshot delete deleted")
     gluster("snapshot config auto-delete enable")
