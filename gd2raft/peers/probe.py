@@ -210,8 +210,8 @@ class Prober:
             ) from error
         except (RpcError, OSError, TimeoutError) as error:
             raise StepFailed(
-                f"peer {address} could not be invited: {error}",
-                hint="check that its daemon is still running",
+                f"the connection to peer {address} failed while it was joining: {error}",
+                hint="check that its daemon is still running, and try again",
             ) from error
 
     async def revoke(self, address: str, peer_id: str, pool_id: str) -> None:
