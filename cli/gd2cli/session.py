@@ -91,16 +91,18 @@ class Session:
         else:
             self.show_data(answer.data, render)
 
-    def show_secret(self, answer: Answer, field: str, explain: Callable[[Any], str]) -> None:
+    def show_secret(
+        self, answer: Answer, field: str, explain: Callable[[Any], str], *, on_line: int = 1
+    ) -> None:
         """Print a response that contains a new secret in `field`.
 
         Only the secret goes to standard output, so that `> FILE` creates a usable file. That file
-        is made private first.
+        is made private first. Empty lines put the secret on line `on_line`.
         """
         make_output_private()
         if self.settings.output == "table":
             print(self._rendered(answer.data, explain), file=sys.stderr)
-        self.show(answer, lambda data: str(data[field]))
+        self.show(answer, lambda data: "\n" * (on_line - 1) + str(data[field]))
 
     def show_data(self, data: Any, render: Callable[[Any], str]) -> None:
         """Print data that was assembled from several responses, in the selected format."""

@@ -119,7 +119,7 @@ TREE = {
             "reset": Leaf("option_commands:reset", "Reset volume options to their defaults."),
             "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
-        {"expand": "add-brick"},
+        {"expand": "add-brick", "g": "get", "t": "top"},  # The letters were unambiguous in 0.1.0.
     ),
     "snapshot": Branch(
         "Take, mount, restore and schedule volume snapshots.",
@@ -298,7 +298,7 @@ ALONE = {
 }
 """Top-level commands that have no subcommands."""
 
-ABBREVIATIONS = {"d": "device", "t": "transaction"}
+ABBREVIATIONS = {"c": "cluster", "cl": "cluster", "d": "device", "t": "transaction"}
 """Prefixes that were unambiguous in an earlier release, and must keep their meaning."""
 
 FOREIGN = Branch("Commands from an extension package.", {})

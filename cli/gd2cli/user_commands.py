@@ -11,13 +11,17 @@ from gd2cli.words import Grammar, Parsed, Word, WordError, one_of
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
+SECRET_LINE = 2
+"""Scripts that were written for earlier releases read the secret from this line."""
 ROLES = ("admin", "operator", "viewer")
 
 
 def add(session: Session, words: Parsed) -> None:
     role = one_of(words.text("role"), ROLES, "role")
     body = {"name": words.name(0), "role": role, "volume": words.text("volume")}
-    session.show_secret(session.write("POST", "users", body=body), "secret", with_secret)
+    session.show_secret(
+        session.write("POST", "users", body=body), "secret", with_secret, on_line=SECRET_LINE
+    )
 
 
 def edit(session: Session, words: Parsed) -> None:
@@ -34,7 +38,7 @@ def edit(session: Session, words: Parsed) -> None:
 
 def renew(session: Session, words: Parsed) -> None:
     answer = session.write("POST", "users", words.name(0), "renew", body={})
-    session.show_secret(answer, "secret", with_secret)
+    session.show_secret(answer, "secret", with_secret, on_line=SECRET_LINE)
 
 
 def remove(session: Session, words: Parsed) -> None:

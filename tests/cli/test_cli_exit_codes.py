@@ -215,4 +215,4 @@ def test_an_answer_larger_than_the_limit_is_not_taken(gd2, peer, monkeypatch):
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     result = gd2("volume", "list", peers=peer)
     assert result.code == 1
-    assert "the limit is 100" in result.err
+    assert "accepts at most 100" in result.err

@@ -46,6 +46,12 @@ class NoProcesses:
     inherited = SimpleNamespace(elsewhere=())
     shared_directory = Path("/nonexistent")
 
+    def attach_with(self, attacher: object) -> None:
+        pass
+
+    def may_load(self, key: str, settings: str = "") -> bool:
+        return True
+
     def is_shared(self, key: str) -> bool:
         return False
 
