@@ -7,44 +7,59 @@ never killed, because it could leave the brick's device suspended.
 
 from __future__ import annotations
 
-import math
 import os
-import time
 from collections.abc import Sequence
 
 from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import lvm_report
+from gd2raft.devices.copies import thin_kernel
 from gd2raft.devices.copies.backend import Unsuitable, Usage
+from gd2raft.devices.copies.thin_kernel import ActiveThin
 from gd2raft.devices.lvm_report import Volume
 from gd2raft.devices.lvm_watch import FULL_PERCENT, describe_pool
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, Words, run
 from gd2raft.mount_table import Mount
 
 CHANGE_S = 60.0
-REUSE_S = 1.0
 
 
 class Thin:
     """Implements backend.Backend.
 
-    Every LVM command reads all disks, so this class avoids listing the volumes twice in a row.
+    Every LVM command reads all disks, so a snapshot of a healthy mounted volume runs only lvcreate.
     """
 
     def __init__(self) -> None:
-        self._located: dict[Location, tuple[float, list[Volume]]] = {}  # For `check` to reuse.
+        self._pools: dict[Location, str] = {}  # The pools that `locate` has found, for `check`.
         self._names: dict[str, str] = {}  # The groups' names in the latest listing, by UUID.
 
     async def locate(self, mount: Mount, inside: str) -> Location | None:
         """Return the mounted logical volume, or None if the file system is not on LVM."""
         if not os.path.exists(f"/sys/dev/block/{mount.device}/dm"):
             return None
+        if (thin := thin_kernel.find(mount.device) or await self._listed(mount.device)) is None:
+            return None
+        location = Location(
+            backend="lvm",
+            disk=thin.group_uuid,
+            name=thin.name,
+            group=thin.group,
+            subdir=inside,
+            fstype=mount.fstype,
+            options=mount.options,
+        )
+        self._names[thin.group_uuid], self._pools[location] = thin.group, thin.pool
+        return location
+
+    async def _listed(self, device: str) -> ActiveThin | None:
+        """Ask LVM about a device that does not lie directly on a thin pool."""
         try:
             volumes = await self._list()
         except NotInstalled:
             return None
-        found = next((each for each in volumes if each.device == mount.device), None)
+        found = next((each for each in volumes if each.device == device), None)
         if found is None:
             return None
         if not found.pool_lv or found.segtype != "thin":
@@ -52,26 +67,15 @@ class Thin:
                 f"its logical volume {found.vg_name}/{found.lv_name} is not thinly provisioned",
                 hint="create the brick's logical volume in a thin pool, with `lvcreate --thin`",
             )
-        location = Location(
-            backend="lvm",
-            disk=found.vg_uuid,
-            name=found.lv_name,
-            group=found.vg_name,
-            subdir=inside,
-            fstype=mount.fstype,
-            options=mount.options,
-        )
-        self._located[location] = (time.monotonic(), _members(volumes, location))
-        return location
+        return ActiveThin(found.vg_uuid, found.vg_name, found.lv_name, pool="")
 
     def beside(self, source: Location, name: str) -> Location:
         return replace(source, name=name)
 
     async def check(self, source: Location) -> None:
-        listed_at, group = self._located.pop(source, (-math.inf, []))
-        if time.monotonic() - listed_at > REUSE_S:
-            group = await self._group(source)
-        pool = pool_of(group, source)
+        if (name := self._pools.pop(source, "")) and await thin_kernel.has_room(name):
+            return
+        pool = pool_of(await self._group(source), source)
         if is_filling(pool):
             raise Unsuitable(
                 f"its {describe_pool(pool)}, and a full pool would stop the brick",
