@@ -24,6 +24,7 @@ from gd2raft.rpc.errors import (
     HelloRefused,
     Overloaded,
     RemoteError,
+    RpcClosed,
     RpcError,
     RpcRefusal,
     RpcTimeout,
@@ -215,7 +216,8 @@ class PeerClient:
         try:
             reply = await self._call(peer_id, methods.VOLUME_ASK, request, timeout_s)
         except RpcError as error:
-            return Answered(error=f"the peer cannot be queried: {error}")
+            disconnected = isinstance(error, DialFailed | RpcClosed)
+            return Answered(error=f"the peer cannot be queried: {error}", disconnected=disconnected)
         return Answered(
             value=msgspec.json.decode(reply.payload, type=dict[str, Any]), error=reply.error
         )

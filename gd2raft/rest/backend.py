@@ -102,10 +102,14 @@ class BrickFacts(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Answered(msgspec.Struct, frozen=True, kw_only=True):
-    """A peer's reply to a query about a volume, or the reason why there was no reply."""
+    """A peer's reply to a query about a volume, or the reason why there was no reply.
+
+    `disconnected` means that there is no connection to the peer's daemon, as opposed to a slow one.
+    """
 
     value: dict[str, Any] = {}
     error: str = ""
+    disconnected: bool = False
 
     def read(self, type_: type[T]) -> T:
         """Return the answer as the struct that the query returned. Check `error` first."""

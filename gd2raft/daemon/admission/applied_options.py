@@ -40,6 +40,7 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
     late = [
         view.host(peer_id)
         for peer_id, answer in answers.items()
+        if not answer.disconnected  # It is offline, although the pool may not have noticed yet.
         if answer.value.get("late_bricks") or (answer.error and UNKNOWN_QUERY not in answer.error)
     ]
     if not late:
