@@ -16,6 +16,7 @@ import pytest
 from bench.georep import machine, trees
 from bench.georep.sites import GD2RAFT, Site, sites
 from bench.rig.sides import wait_for
+from gd2raft.features.georep import records, turns
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 long = pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="set GD2_LONG=1")
@@ -226,6 +227,52 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         trees.populate(here / "after")
         trees.until_equal(here, there, 240)
         until("both sets are idle", lambda: session(primary)["lag_seconds"] == 0)
+
+
+def until_healed(primary: Site) -> None:
+    def healed() -> bool:
+        primary.gluster("volume", "heal", "v", check=False)
+        return primary.gluster("volume", "heal", "v", "info").stdout.count("entries: 0") == 2
+
+    until("self-heal has finished", healed)
+
+
+@long
+def test_renames_and_deletions_that_were_made_during_reboots_reach_the_secondary() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        for name in ("0", "1", "lost"):
+            trees.populate(here / name)
+        trees.until_equal(here, there)
+        primary.gd2("georep", "pause", "v")
+        for at in (0, 1):  # Each brick is the only one that records half of the changes.
+            primary.power_off(at)
+            trees.change(here / str(at))
+            primary.power_on(at)
+            primary.until_connected()
+            until_healed(primary)
+            time.sleep(turns.RECONNECT_S)
+        primary.gd2("georep", "resume", "v")
+        trees.until_equal(here, there)
+        until("gsyncd chooses again", lambda: states(primary) == ["Active", "Passive"])
+        until("health is clear", lambda: "GEOREP" not in health(primary))
+
+        # The only brick that has recorded these changes stays offline for too long.
+        primary.gd2("georep", "pause", "v")
+        primary.power_off(0)
+        time.sleep(3 * records.ROLLOVER_S)
+        trees.change(here / "lost")
+        primary.power_on(0)
+        primary.until_connected()
+        until_healed(primary)
+        machine.stop_sshd(secondary.hosts[0])
+        primary.gd2("georep", "resume", "v")
+        primary.power_off(1)
+        machine.start_sshd(secondary.hosts[0])
+        (here / "later").touch()
+        until("the first brick continues alone", (there / "later").exists)
+        primary.power_on(1)
+        until("health reports the gap", lambda: "has skipped changes" in health(primary))
 
 
 def overwrite_a_changelog(primary: Site, mount: Path) -> None:

@@ -163,7 +163,8 @@ def test_files_arrive_whole_on_debian_13(way: str) -> None:
 
 def monitors(site: Site) -> list[str]:
     """Return the program of each running monitor."""
-    lines = [line for host in site.hosts for line in host.processes().values() if "monitor" in line]
+    every = (line for host in site.hosts for line in host.processes().values())
+    lines = [line for line in every if {"monitor", "--monitor"} & set(line)]
     return [Path(word).name for line in lines for word in line if word.endswith(".py")]
 
 

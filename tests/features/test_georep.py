@@ -19,11 +19,7 @@ from gd2raft.features.georep.accounts import authorized_keys
 from gd2raft.features.georep.failover import Frozen, obstacle
 from gd2raft.features.georep.primary_leader import merged_hosts
 from gd2raft.features.georep.programs import gate
-from gd2raft.features.georep.programs.gsyncd_shim import (
-    DataUnpickler,
-    has_changelog_between,
-    rollovers_at,
-)
+from gd2raft.features.georep.programs.gsyncd_shim import DataUnpickler
 from gd2raft.features.georep.promotion import common_start
 
 ID, PARENT = "77777777-1111-4111-8111-111111111111", "88888888-1111-4111-8111-111111111111"
@@ -109,8 +105,6 @@ def test_unsent_changelogs_are_found_across_days_and_old_ones_are_removed(tmp_pa
         )
         (directory / f"CHANGELOG.{moment}").touch()
     assert [n for n, _ in progress.unsent(str(tmp_path), 99)] == [86399, 86402, 172900]
-    assert has_changelog_between(str(tmp_path), 86399, 172900)
-    assert not has_changelog_between(str(tmp_path), 86402, 172900)
     progress.remove_changelogs(str(tmp_path), 86401)
     assert [n for n, _ in progress.unsent(str(tmp_path), 1)] == [86402, 172900]
 
@@ -171,16 +165,6 @@ def test_an_offline_host_keeps_its_pinned_keys_and_a_removed_one_is_dropped() ->
     assert merged_hosts((HOST, second), (third, replace(HOST, keys=()))) == (HOST, third)
 
 
-def test_the_index_shows_which_changelogs_were_closed_in_the_same_second(tmp_path: Path) -> None:
-    htime = tmp_path / progress.CHANGELOGS / "htime"
-    htime.mkdir(parents=True)
-    names = ["changelog.1000", "CHANGELOG.1003", "CHANGELOG.1003", "changelog.1006"]
-    (htime / "HTIME.997").write_text("".join(f"/brick/day/{name}\0" for name in names))
-    (htime / "HTIME.1007").touch()
-    found = {moment: rollovers_at(str(tmp_path), moment) for moment in (1000, 1003, 1004, 1006)}
-    assert found == {1000: names[:1], 1003: names[1:3], 1004: [], 1006: names[3:]}
-
-
 def test_a_passive_brick_reports_no_lag_for_sent_changes_after_its_worker_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -188,9 +172,9 @@ def test_a_passive_brick_reports_no_lag_for_sent_changes_after_its_worker_fails(
     day = tmp_path / progress.CHANGELOGS / "1970/01/01"
     day.mkdir(parents=True)
     (day / "CHANGELOG.1003").touch()  # The active brick closed the same changes at 1001.
-    monkeypatch.setattr(progress, "stime", lambda *_: 1000)
+    monkeypatch.setattr(workers, "read_mark", lambda *_: 1000)
     monitor: Any = SimpleNamespace(directory=tmp_path, conf=tmp_path, xattr_prefix="")
-    launch: Any = SimpleNamespace(position=None, rollover_s=3)
+    launch: Any = SimpleNamespace(position=None, rollover_s=3, has_copies=False)
     assert workers.observe(monitor, launch, brick).oldest == 1003
     (tmp_path / f"passive_{quote_plus(brick)}").touch()
     assert workers.observe(monitor, launch, brick).oldest == 0

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import msgspec
+import xxhash
 
 from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import WORKDIR
@@ -44,11 +45,16 @@ is repeated ten times. GlusterFS's own forced command cannot pass a wildcard to 
 
 
 class Launch(msgspec.Struct, kw_only=True):
-    """What programs/gsyncd_shim.py needs. `active` overrides gsyncd's choice of active bricks."""
+    """What programs/gsyncd_shim.py needs.
+
+    `sockets` has the changelog socket of each brick on this peer. `active` overrides gsyncd's
+    choice of active bricks.
+    """
 
     generation: str
     pid_file: str
-    bricks: list[str]
+    sockets: dict[str, str]
+    has_copies: bool
     rollover_s: int
     xattr_prefix: str
     position_xattr: str
@@ -170,7 +176,8 @@ class Monitor:
         return Launch(
             generation=self.generation(),
             pid_file=str(self.pid_file),
-            bricks=[brick.path for brick in self.bricks],
+            sockets={brick.path: socket_of(brick.path) for brick in self.bricks},
+            has_copies=self.volume.set_size > 1,
             rollover_s=records.rollover_s(self.volume),
             xattr_prefix=self.xattr_prefix,
             position_xattr=self.position_xattr,
@@ -200,6 +207,11 @@ class Monitor:
             _remove_stock_directory(self.work)
         for path, text in files.items():
             tools.keep_file(path, text)
+
+
+def socket_of(brick: str) -> str:
+    """Return the socket that a brick creates when it starts to record changes."""
+    return f"{GLUSTERD_RUN}/changelog-{xxhash.xxh64(brick.encode()).hexdigest()}.sock"
 
 
 def local(context: FeatureContext) -> list[Monitor]:

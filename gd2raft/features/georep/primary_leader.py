@@ -15,7 +15,7 @@ from gd2raft.core import plan
 from gd2raft.core.plan import Change, CommandError, View
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import admission, changes, link, records, status, workers
+from gd2raft.features.georep import admission, changes, link, records, status
 from gd2raft.features.georep.commands.failover import FAILOVER, GeorepFailover
 from gd2raft.features.georep.records import Host, Problem, Session, StandIn
 from gd2raft.features.georep.status import SessionStatus
@@ -60,8 +60,6 @@ class Supervision:
             return
         needed = tuple(each for each in session.stand_ins if is_needed(each, found))
         await changes.update(context, session, stand_ins=needed)
-        if needed and found.lag_s == 0 and (volume := context.view().volume(session.volume)):
-            await workers.nudge(context, volume)  # The marks of an idle volume would never move.
 
     async def heartbeat(self, session: Session) -> None:
         """Report progress to the secondary, and learn of its peers and of its wish to fail back."""

@@ -14,6 +14,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import content_check, monitors, progress, records, tools
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.programs.changelog_reader import read_mark
 from gd2raft.features.georep.workers import Which, Workers, monitor_of
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.hooks import MARKER, VOLS
@@ -89,7 +90,7 @@ def remove_old_changelogs(local: list[Monitor], now: float) -> None:
         position = monitor.session.position
         for brick in monitor.bricks:
             applied = progress.applied_position(brick.path, monitor.position_xattr)
-            synced = progress.stime(brick.path, monitor.xattr_prefix)
+            synced = read_mark(brick.path, monitor.xattr_prefix)
             sent = position.time if position and position.id != applied else synced
             limits[brick.path] = min(limits.get(brick.path, now), before, max(0, sent - DAY_S))
     for path, before in limits.items():

@@ -1,7 +1,8 @@
 """Reads how far a brick has been replicated, from the brick itself. Every function here blocks.
 
 A brick closes a changelog every few seconds and names it CHANGELOG.N after that moment. It keeps
-only those that contain changes. After sending one, gsyncd sets the brick's `stime` to N-1.
+only those that contain changes. After sending one, gsyncd sets the brick's `stime` to N-1. While
+the brick is idle, programs/changelog_reader.py moves that mark to just before the latest rollover.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import struct
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,8 +18,7 @@ from urllib.parse import quote_plus
 
 import msgspec
 
-CHANGELOGS = ".glusterfs/changelogs"
-INDEX_ENTRY_BYTES_MAX = 4200
+from gd2raft.features.georep.programs.changelog_reader import CHANGELOGS, Index, index_paths
 
 T = TypeVar("T")
 
@@ -38,7 +37,7 @@ class WorkerStatus(msgspec.Struct):
 class WorkerNotes(msgspec.Struct):
     """What programs/gsyncd_shim.py records about a worker.
 
-    `registered` is when the worker subscribed to the brick's changelogs. `attempts` counts the
+    `registered` is when the worker began to read the brick's changelogs. `attempts` counts the
     starts since that last succeeded.
     """
 
@@ -84,14 +83,6 @@ def is_worker(pid: int, conf: Path) -> bool:
     return b"worker" in words and bytes(conf) in words
 
 
-def stime(brick: str, xattr_prefix: str) -> int:
-    """Return the time up to which the brick was sent, or 0 before its first copy is complete."""
-    try:
-        return int(struct.unpack("!II", os.getxattr(brick, f"{xattr_prefix}.stime"))[0])
-    except (OSError, struct.error):
-        return 0
-
-
 def applied_position(brick: str, xattr: str) -> str:
     try:
         return os.getxattr(brick, xattr).decode(errors="replace")
@@ -102,13 +93,16 @@ def applied_position(brick: str, xattr: str) -> str:
 def journal(brick: str) -> Journal:
     """Read the ends of the brick's newest index, which lists every rollover, even an empty one."""
     try:
-        with max(Path(brick, CHANGELOGS, "htime").glob("HTIME.*")).open("rb") as index:
-            head = index.read(INDEX_ENTRY_BYTES_MAX).split(b"\0")[0]
-            index.seek(max(0, os.fstat(index.fileno()).st_size - INDEX_ENTRY_BYTES_MAX))
-            tail = index.read().split(b"\0")[-2]
-        return Journal(int(head.rpartition(b".")[2]), int(tail.rpartition(b".")[2]))
+        index = Index(index_paths(brick)[-1])
+        return Journal(index.first(), index.latest())
     except (OSError, ValueError, IndexError):
         return Journal()
+
+
+def rollover_before(brick: str, moment: int) -> int:
+    """Return the time of the brick's last rollover before a moment, or 0."""
+    paths = index_paths(brick)
+    return Index(paths[-1]).latest_before(moment) if paths else 0
 
 
 def _days(brick: str) -> list[Path]:

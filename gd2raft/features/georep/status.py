@@ -16,6 +16,10 @@ from gd2raft.rest.backend import Answered
 
 QUERY, QUERY_S = "georep-status", 8.0
 FAULTY, LAGGING, INCOMPLETE = "GEOREP_FAULTY", "GEOREP_LAG", "GEOREP_INCOMPLETE"
+LEFTOVERS = (
+    "run `gd2 georep start VOLUME resync force`. Files that were renamed or deleted at that time may "
+    "remain on the secondary; the manual's page on geo-replication shows how to find them"
+)
 
 Ask = Callable[..., Awaitable[Mapping[str, Answered]]]
 """`FeatureContext.query_peers`, or `Api.ask`."""
@@ -24,15 +28,24 @@ WorkerState = Literal[
 ]  # fmt: skip
 
 
+class Outage(msgspec.Struct, frozen=True):
+    """The time from a brick's last rollover until its next start."""
+
+    began: int
+    ended: int
+
+
 class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The state of one brick in one session. Times are in epoch seconds by the brick's clock.
 
-    synced: gsyncd's progress mark, which stands still while the brick is idle.
+    synced: gsyncd's progress mark.
     complete_until: Every change before this time has been sent. It is 0 during the first copy.
     lag_s: The age of the oldest change that has not been sent, or None if it is unknown.
     journal_first, journal_latest: The brick's first and latest changelog rollover.
     entry, data, meta: The operations in progress.
     failures, skipped: The operations and the batches of files that gsyncd has given up on.
+    online: The brick is running.
+    outages, crossed, missed: See turns.Turn.
     """
 
     status: WorkerState = "Unknown"
@@ -48,6 +61,10 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     meta: int = 0
     failures: int = 0
     skipped: int = 0
+    online: bool = False
+    outages: tuple[Outage, ...] = ()
+    crossed: tuple[Outage, ...] = ()
+    missed: bool = False
     cause: str = ""
     remedy: str = ""
 
@@ -122,6 +139,11 @@ class SessionStatus(msgspec.Struct, frozen=True):
         if names := [b.name for b in self.bricks if b.report.failures or b.report.skipped]:
             what = self._about(f"has given up on some changes of {', '.join(names[:3])}")
             yield Problem(code=INCOMPLETE, what=what)
+        if names := [each.name for each in self.bricks if each.report.missed]:
+            what = (
+                f"has skipped changes that only {names[0]} recorded, while that brick was offline"
+            )
+            yield Problem(code=INCOMPLETE, what=self._about(what), do=LEFTOVERS)
 
 
 def _leading(copies: list[BrickStatus]) -> BrickStatus:
@@ -173,3 +195,19 @@ async def gather(ask: Ask, view: model.View, session: Session) -> SessionStatus:
     arguments = {"secondary_id": session.secondary_id}
     answers = await ask(volume, QUERY, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S)
     return combine(view, volume, session, answers)
+
+
+async def of_set(
+    ask: Ask, volume: model.Volume, session: Session, brick: model.Brick
+) -> dict[str, Report]:
+    """Return the reports of a brick's set by brick id, in the volume's order."""
+    bricks, size = list(volume.bricks()), volume.set_size
+    start = [each.id for each in bricks].index(brick.id) // size * size
+    copies = bricks[start : start + size]
+    peers = sorted({each.peer_id for each in copies if each != brick})
+    arguments = {"secondary_id": session.secondary_id}
+    answers = await ask(volume, QUERY, arguments, peers=peers, timeout_s=QUERY_S)
+    known = {
+        k: v for answer in answers.values() if not answer.error for k, v in answer.value.items()
+    }
+    return {each.id: msgspec.convert(known.get(each.id, {}), Report) for each in copies}

@@ -8,7 +8,6 @@ import os
 import signal
 import time
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -17,21 +16,19 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import diagnosis, monitors, progress, records, status
+from gd2raft.features.georep import diagnosis, monitors, progress, records, status, turns
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.diagnosis import Fault
 from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.programs.changelog_reader import read_mark
 from gd2raft.features.georep.progress import WorkerNotes, WorkerStatus
 from gd2raft.features.georep.status import Report
-from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 
 GSYNCD_PID = -1
 """The client pid of gsyncd's mounts, which may write to a read-only volume."""
-NUDGE_XATTR = "user.gd2.georep-nudge"
-"""A mount with gsyncd's pid silently ignores most attributes outside the user namespace."""
 STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
-LIVE_CRAWL, FULL_CRAWL = "Changelog Crawl", "Hybrid Crawl"
+FULL_CRAWL = "Hybrid Crawl"
 
 log = structlog.get_logger("georep")
 
@@ -46,6 +43,7 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
     oldest: int
     journal: progress.Journal
     skipped: int
+    turn: turns.Turn
 
 
 @dataclass
@@ -57,7 +55,6 @@ class Patience:
     pid: int = 0
     restarts: int = 0
     killed: int = 0  # The pid of the last worker that was killed for stalling.
-    nudged: bool = False
 
 
 def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observation:
@@ -65,7 +62,7 @@ def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observatio
     worker = progress.read_file(monitor.directory, "brick", brick, ".status", WorkerStatus)
     notes = progress.read_file(monitor.directory, "worker", brick, ".json", WorkerNotes)
     journal = progress.journal(brick)  # This comes first, so that no later changelog is missed.
-    synced, position = progress.stime(brick, monitor.xattr_prefix), launch.position
+    synced, position = read_mark(brick, monitor.xattr_prefix), launch.position
     if position and progress.applied_position(brick, launch.position_xattr) != position.id:
         synced = position.time
     # A passive brick copies the mark of the active one, which rolls over at other moments.
@@ -78,6 +75,7 @@ def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observatio
         oldest=next((n for n, _ in progress.unsent(brick, synced + slack_s)), 0) if synced else 0,
         journal=journal,
         skipped=progress.skipped_batches(monitor.directory, brick),
+        turn=turns.current(monitor, brick, synced) if launch.has_copies else turns.Turn(),
     )
 
 
@@ -101,6 +99,9 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
         journal_first=seen.journal.first,
         journal_latest=seen.journal.latest,
         skipped=seen.skipped,
+        outages=seen.turn.outages,
+        crossed=tuple(each for each in seen.turn.crossed if each.began < seen.synced),
+        missed=seen.turn.missed,
         **known,
     )
 
@@ -128,6 +129,8 @@ class Workers:
         for brick in monitor.bricks:
             seen = await self._observe(monitor, brick)
             report = reports[brick.path] = self._report(monitor, brick, seen)
+            if seen is not None and monitor.volume.set_size > 1:
+                await self._context.instance(turns.Turns).assign(monitor, brick, report, seen.turn)
             if seen is not None and report.status in ("Active", "Stalled"):
                 await self._check_stall(monitor, brick, seen, report)
             elif report.status == "Passive":
@@ -156,11 +159,12 @@ class Workers:
             return Report(cause=f"{brick.path} cannot be read", remedy="check the brick's disk")
         session = monitor.session
         report = measured(seen, session, records.rollover_s(monitor.volume), time.time())
+        report = replace(report, online=self._context.processes.status(brick.path).online)
         idle = replace(report, entry=0, data=0, meta=0)
         if session.state != "Started":
             return replace(idle, status=session.state)
-        fault = self._local_fault(monitor, brick)
-        if fault and not self._context.processes.status(brick.path).online:
+        fault = self._local_fault(monitor, brick, seen)
+        if fault and not report.online:
             idle = replace(idle, lag_s=None, complete_until=0)  # Its changelogs lack later changes.
         patience = self._patience.get((session.id, brick.id))
         if not fault and patience and patience.killed and patience.killed == seen.notes.pid:
@@ -177,13 +181,14 @@ class Workers:
         crawl = seen.worker.crawl_status
         return replace(report, crawl=crawl if state == "Active" and crawl != "N/A" else "")
 
-    def _local_fault(self, monitor: Monitor, brick: model.Brick) -> Fault | None:
+    def _local_fault(self, monitor: Monitor, brick: model.Brick, seen: Observation) -> Fault | None:
         processes, name = self._context.processes, monitor.volume.name
         if not monitor.should_run:
             return Fault(f"volume {name} is stopped", f"run `gd2 volume start {name}`")
         if not processes.status(brick.path).online:
             return Fault("the brick is offline", f"`gd2 volume status {name}` shows why")
-        if fault := diagnosis.local_fault(monitor):
+        # Looking for the programs is slow, and a running worker shows that they were found.
+        if not (seen.alive and seen.notes.registered) and (fault := diagnosis.local_fault(monitor)):
             return fault
         if (process := processes.status(monitor.key)).state == "waiting" or process.stopped:
             return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
@@ -230,13 +235,6 @@ class Workers:
             or report.crawl == FULL_CRAWL
         ):
             patience.since = now
-        elif (
-            report.crawl == LIVE_CRAWL
-            and seen.oldest <= seen.notes.registered
-            and not patience.nudged
-        ):
-            # A full crawl has sent these changes, but only a later change moves the mark past them.
-            patience.nudged, patience.since = await nudge(self._context, monitor.volume), now
         elif now - patience.since > _patience_s(monitor) * 2**patience.restarts:
             log.warning(
                 "restarting a stalled geo-replication worker automatically; if this repeats, run "
@@ -259,20 +257,6 @@ def _stall(monitor: Monitor) -> Fault:
 def _patience_s(monitor: Monitor) -> float:
     interval_s = settings.number(monitor.session, "change-interval")
     return STALL_S + 2 * (records.rollover_s(monitor.volume) + interval_s)
-
-
-async def nudge(context: FeatureContext, volume: model.Volume) -> bool:
-    """Make a harmless change on every brick, which moves their progress marks once it is sent."""
-
-    def touch(root: Path) -> None:
-        os.setxattr(root, NUDGE_XATTR, b"1")
-        os.removexattr(root, NUDGE_XATTR)
-
-    try:
-        await through_mount(context, volume, GSYNCD_PID, touch)
-    except QueryFailed:
-        return False
-    return True
 
 
 class Which(msgspec.Struct, frozen=True):

@@ -106,6 +106,7 @@ def stored(view: View, session: Session, *more: Change) -> Plan:
         locks=(f"volume/{session.volume}",),
         changes=(plan.put(view, session.store_key, session), *more),
         result={"volume": session.volume, "secondary": session.secondary_id},
+        event={"secondary": session.target},
     )
 
 

@@ -197,7 +197,6 @@ FAILOVER = Command(
     request=GeorepFailover,
     plan=plan_failover,
     route=Route("POST", f"{common.VOLUME_PATH}/failover", 202, "georep-role", ("entry",)),
-    audited=("secondary",),
     summary="Begin a planned failover, in which the secondary becomes the primary without loss.",
 )
 FAILBACK = Command(

@@ -121,7 +121,10 @@ def plan_delete(view: View, request: GeorepDelete, ids: Ids) -> Plan:
         key = f"{records.RESETS}{session.volume}/{session.secondary_id}"
         changes += (plan.put(view, key, records.Reset()),)
     return Plan(
-        locks=(f"volume/{session.volume}",), changes=changes, result={"volume": session.volume}
+        locks=(f"volume/{session.volume}",),
+        changes=changes,
+        result={"volume": session.volume},
+        event={"secondary": session.target},
     )
 
 
@@ -134,7 +137,6 @@ def _action(
         plan=planner,
         route=Route("POST", f"{common.SESSION_PATH}/{word}", 200, "georep-session"),
         role="operator",
-        audited=("secondary",),
         summary=summary,
     )
 
@@ -149,7 +151,6 @@ CONFIG = Command(
     request=GeorepConfig,
     plan=plan_config,
     route=Route("POST", f"{common.SESSION_PATH}/settings", 200, "georep-session"),
-    audited=("secondary",),
     summary="Change or reset settings of a geo-replication session.",
 )
 DELETE = Command(
@@ -158,7 +159,7 @@ DELETE = Command(
     request=GeorepDelete,
     plan=plan_delete,
     route=Route("DELETE", common.SESSION_PATH, 204),
-    audited=("secondary", "reset_sync_time"),
+    audited=("reset_sync_time",),
     summary="Delete a stopped geo-replication session. The files on the secondary are kept.",
 )
 COMMANDS = (START, STOP, PAUSE, RESUME, CONFIG, DELETE)

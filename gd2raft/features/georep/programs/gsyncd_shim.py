@@ -6,11 +6,11 @@
 GD2_SYNCDAEMON names the directory with gsyncd's modules. The monitor starts its workers through
 this program too. On the primary, the daemon describes the session in DIRECTORY/launch.json
 (monitors.Launch), and each worker reports in DIRECTORY/worker_BRICK.json (progress.WorkerNotes).
+In a replica or disperse set, a worker obeys DIRECTORY/turn_BRICK.json (turns.Turn).
 """
 
 from __future__ import annotations
 
-import bisect
 import configparser
 import contextlib
 import errno
@@ -19,6 +19,7 @@ import hashlib
 import io
 import json
 import logging
+import math
 import os
 import pickle
 import signal
@@ -36,14 +37,13 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote_plus
 
-CONNECT_S, CHECK_S, POLL_S = 5.0, 20.0, 0.1
+CONNECT_S, CHECK_S, TURN_S, POLL_S = 5.0, 20.0, 5.0, 0.05
 CLEAN_UP = """
 read -r _
 for mount in "$1"/gsyncd-aux-mount-*; do umount -l "$mount"; rmdir "$mount"; done
 rm -rf "$1"/gsyncd-aux-ssh-* "$1"/copy
 rmdir "$1"
 """
-INDEX_ENTRY_BYTES_MAX = 4200
 PLAIN_DATA = {("_codecs", "encode"), ("os", "stat_result"), ("posix", "stat_result")}
 
 
@@ -73,6 +73,17 @@ def adjust_everywhere() -> None:
     setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
     vars(import_module("syncdutils"))["uuid"] = uuid
     pass_any_name_to_system_calls()
+    sys.modules["libgfchangelog"] = types.ModuleType("libgfchangelog")  # See changelog_reader.py.
+
+
+def poll_quickly(module: str, *functions: str) -> None:
+    """Shorten the pauses with which these functions of gsyncd wait for one of their own threads."""
+
+    def sleep(seconds: float) -> None:
+        hurried = seconds == 1 and sys._getframe(1).f_code.co_name in functions
+        time.sleep(POLL_S if hurried else seconds)
+
+    vars(import_module(module))["time"] = types.SimpleNamespace(**vars(time) | {"sleep": sleep})
 
 
 class FileName(str):
@@ -117,7 +128,7 @@ def adjust_monitor() -> None:
     while (wanted := launch()).get("generation") != os.environ["GD2_GENERATION"]:
         time.sleep(POLL_S)
     stop_other_monitor(wanted["pid_file"])
-    for brick in wanted["bricks"]:
+    for brick in wanted["sockets"]:
         session_file("worker", brick, ".json").unlink(missing_ok=True)
     monitor = import_module("monitor")
     startup = monitor.startup
@@ -194,123 +205,76 @@ class Notes(logging.Handler):
         self.update(error=text.encode(errors="backslashreplace").decode()[:500])
 
 
+class Role:
+    """Decides whether this worker sends for its set, and up to which changelog."""
+
+    def __init__(self, brick: str, wanted: dict[str, Any]) -> None:
+        self.brick, self.wanted = brick, wanted
+
+    def turn(self) -> dict[str, Any] | None:
+        """Return the daemon's decision, or None if it has not yet noticed the brick's restart."""
+        mark = import_module("changelog_reader").read_mark(self.brick, self.wanted["xattr_prefix"])
+        if not self.wanted["has_copies"] or not mark:
+            return {}
+        turn = read_json(session_file("turn", self.brick, ".json"))
+        started_ns = os.stat(self.wanted["sockets"][self.brick]).st_mtime_ns
+        return turn if turn.get("started_ns") == started_ns else None
+
+    def limit(self) -> float:
+        if (turn := self.turn()) is None or turn.get("active") is False:
+            return 0
+        return float(turn.get("until") or math.inf)
+
+    def is_active(self, by_default: bool) -> bool:
+        deadline = time.monotonic() + TURN_S
+        while (turn := self.turn()) is None and time.monotonic() < deadline:
+            time.sleep(POLL_S)
+        active = False if turn is None else turn.get("active")
+        if active is None:
+            active = launch().get("active", {}).get(self.brick, by_default)
+        if active:
+            session_file("passive", self.brick).unlink(missing_ok=True)
+        else:
+            session_file("passive", self.brick).touch()
+        return bool(active)
+
+
 def adjust_worker() -> None:
     brick, wanted = option("--local-path"), launch()
-    notes = Notes(brick)
-    gsyncd, primary, changelog = map(import_module, ("gsyncd", "primary", "libgfchangelog"))
-    setup_logging, register = gsyncd.setup_logging, changelog.register
-    should_crawl = primary.GPrimaryCommon.should_crawl
+    notes, role = Notes(brick), Role(brick, wanted)
+    read_changelogs_directly(role, notes)
+    gsyncd, primary = map(import_module, ("gsyncd", "primary"))
+    setup_logging, should_crawl = gsyncd.setup_logging, primary.GPrimaryCommon.should_crawl
 
     def setup_with_notes(**arguments: str) -> None:
         setup_logging(**arguments)
         logging.getLogger().addHandler(notes)
 
-    def register_with_notes(*arguments: object) -> None:
-        register(*arguments)
-        notes.update(registered=int(time.time()), attempts=0, error="")
-
-    def should_crawl_as_assigned(crawler: object) -> bool:
-        active = bool(launch().get("active", {}).get(brick, should_crawl(crawler)))
-        if active:
-            session_file("passive", brick).unlink(missing_ok=True)
-        else:
-            session_file("passive", brick).touch()
-        return active
-
     vars(gsyncd)["setup_logging"] = setup_with_notes
-    vars(changelog)["register"] = register_with_notes
     vars(primary)["open"] = ChangelogFile
     vars(primary)["CHANGELOG_ROLLOVER_TIME"] = wanted["rollover_s"] + 1
-    primary.GPrimaryCommon.should_crawl = should_crawl_as_assigned
+    primary.GPrimaryCommon.should_crawl = lambda crawler: role.is_active(should_crawl(crawler))
+    poll_quickly("resource", "inhibit")
+    poll_quickly("primary", "crawl")
     send_directories_by_path(brick)
-    watch_for_gap(brick, wanted["xattr_prefix"], notes)
-    handle_double_rollovers(brick)
     apply_position(brick, wanted)
     use_private_directory()
 
 
-def watch_for_gap(brick: str, xattr_prefix: str, notes: Notes) -> None:
-    """Exit if the brick began to announce changelogs too late. The next worker reads its history.
-
-    gsyncd would otherwise move its progress mark past changes that it has never seen.
-    """
-    changelog = import_module("libgfchangelog")
-    getchanges = changelog.getchanges
-
-    def first_changes() -> list[str]:
-        if changes := list(getchanges()):
-            vars(changelog)["getchanges"] = getchanges
-            sent = 0
-            with contextlib.suppress(OSError):
-                sent = struct.unpack("!II", os.getxattr(brick, f"{xattr_prefix}.stime"))[0]
-            first = min(int(name.rpartition(".")[2]) for name in changes)
-            if has_changelog_between(brick, max(sent + 1, notes.notes["registered"]), first):
-                raise RuntimeError("the brick did not announce all of its changelogs")
-        return changes
-
-    vars(changelog)["getchanges"] = first_changes
-
-
-def has_changelog_between(brick: str, after: int, before: int) -> bool:
-    days = {
-        time.strftime("%Y/%m/%d", time.gmtime(t)) for t in (*range(after, before, 86400), before)
-    }
-    found = (
-        p for day in days for p in Path(brick, ".glusterfs/changelogs", day).glob("CHANGELOG.*")
+def read_changelogs_directly(role: Role, notes: Notes) -> None:
+    brick, wanted = role.brick, role.wanted
+    no_history = import_module("syncdutils").ChangelogHistoryNotAvailable
+    reader = import_module("changelog_reader").Reader(
+        brick, wanted["sockets"][brick], wanted["xattr_prefix"], role.limit, no_history
     )
-    return any(after < int(path.suffix[1:]) < before for path in found)
+    register = reader.register
 
+    def register_with_notes(*arguments: object) -> None:
+        register(*arguments)
+        notes.update(registered=int(time.time()), attempts=0, error="")
 
-def rollovers_at(brick: str, moment: int) -> list[str]:
-    """Return the entries of the brick's indexes for that second. An empty changelog is lowercase."""
-    indexes = Path(brick, ".glusterfs/changelogs/htime").glob("HTIME.*")
-    return [name for index in indexes for name in search_index(index, moment)]
-
-
-def search_index(path: Path, moment: int) -> list[str]:
-    """Search an index, which is a sorted list of changelog paths that all have the same length."""
-    with path.open("rb") as index:
-        if not (width := index.read(INDEX_ENTRY_BYTES_MAX).find(b"\0") + 1):
-            return []
-
-        def name(number: int) -> str:
-            entry = os.pread(index.fileno(), width - 1, number * width)
-            return os.fsdecode(entry.rpartition(b"/")[2])
-
-        def stamp(number: int) -> str:
-            return name(number).rpartition(".")[2]
-
-        numbers = range(os.fstat(index.fileno()).st_size // width)
-        first = bisect.bisect_left(numbers, str(moment), key=stamp)
-        return list(map(name, range(first, bisect.bisect_right(numbers, str(moment), key=stamp))))
-
-
-def handle_double_rollovers(brick: str) -> None:
-    """Cope with a brick that closed two changelogs in one second, as it may when an option changes.
-
-    The search of the history can fail if it starts at such a second. If both changelogs had
-    changes, the second file has replaced the first, and those changes can no longer be sent.
-    """
-    changelog, crawler = import_module("libgfchangelog"), import_module("primary")
-    history, process = changelog.history_changelog, crawler.GPrimaryChangelogMixin.process_change
-    latest = 0
-
-    def history_from_single(path: str, start: int, *more: int) -> object:
-        while len(rollovers_at(brick, start)) > 1:
-            start -= 1  # gsyncd skips the changelogs that lie before its progress mark.
-        return history(path, start, *more)
-
-    def process_and_check(self: object, change: str, *more: object) -> object:
-        nonlocal latest
-        name, moment = os.path.basename(change), int(change.rpartition(".")[2])
-        if moment > latest and name.startswith("CHANGELOG."):
-            latest = moment  # A live worker may receive both files, one after the other.
-            if rollovers_at(brick, moment).count(name) > 1:
-                logging.error("the brick has overwritten the first %s, moving on", name)
-        return process(self, change, *more)
-
-    vars(changelog)["history_changelog"] = history_from_single
-    crawler.GPrimaryChangelogMixin.process_change = process_and_check
+    reader.register = register_with_notes
+    sys.modules["libgfchangelog"] = reader
 
 
 def send_directories_by_path(brick: str) -> None:
@@ -370,6 +334,7 @@ class DataUnpickler(pickle.Unpickler):
 def adjust_secondary() -> None:
     # gsyncd would create an unused file in glusterd's directory, which only root may write to.
     vars(import_module("argsupgrade"))["init_gsyncd_template_conf"] = lambda: None
+    poll_quickly("resource", "inhibit")
     vars(import_module("repce"))["pickle"] = types.SimpleNamespace(
         dumps=pickle.dumps, load=lambda file: DataUnpickler(file).load()
     )
@@ -395,7 +360,7 @@ def read_back(args: Any, name: str, size: int) -> str:
     while getattr(found := remote.server.lstat(name), "st_size", None) != size:
         if time.monotonic() > deadline:
             return f"size {found.st_size}" if hasattr(found, "st_size") else "missing"
-        time.sleep(2 * POLL_S)
+        time.sleep(POLL_S)
     ssh = [config.get("ssh-command"), config.get("ssh-options"), "-p", str(config.get("ssh-port"))]
     shell = " ".join([*ssh, *import_module("rconf").rconf.ssh_ctl_args])
     copy = Path(tempfile.gettempdir(), "copy")
