@@ -27,17 +27,21 @@ class Changes:
 
     def __init__(self, events: Sequence[Event]) -> None:
         self.events = events
-        self.kinds = {key.partition("/")[0] for key in {event.key for event in events}}
-        """The first path segments of the changed keys."""
+        self.kinds: dict[str, list[Event]] = {}
+        """The events by the first path segment of their keys."""
+        for event in events:
+            self.kinds.setdefault(event.key.partition("/")[0], []).append(event)
 
     def under(self, *prefixes: str) -> list[Event]:
         """Return, in order, the events whose key starts with one of the prefixes.
 
         Each prefix must include at least the whole first segment of a key.
         """
-        if self.kinds.isdisjoint(_kinds(prefixes)):
+        kinds = _kinds(prefixes).intersection(self.kinds)
+        if not kinds:
             return []
-        return [event for event in self.events if event.key.startswith(prefixes)]
+        events = self.events if len(kinds) > 1 else self.kinds[next(iter(kinds))]
+        return [event for event in events if event.key.startswith(prefixes)]
 
 
 @functools.cache
@@ -72,6 +76,31 @@ def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
             listen(None)
         elif not kinds.isdisjoint(changes.kinds) and (events := changes.under(*about)):
             listen(events)
+
+
+class OwnVolumes:
+    """Passes on the changes of volumes that have a brick on this peer, or have just lost it.
+
+    In a large pool, a volume concerns very few peers. The others decide that once per change.
+    """
+
+    def __init__(
+        self,
+        names: Callable[[], frozenset[str]],
+        listeners: Iterable[Callable[[Sequence[Event] | None], object]],
+    ) -> None:
+        self._names = names
+        self._listeners = tuple(listeners)
+        self._before: frozenset[str] = frozenset()
+
+    def on_events(self, events: Sequence[Event] | None) -> None:
+        before, self._before = self._before, self._names()
+        if events is not None:
+            names = before | self._before
+            events = [event for event in events if event.key[len(model.VOLUMES) :] in names]
+        if events is None or events:
+            for listen in self._listeners:
+                listen(events)
 
 
 def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | None:

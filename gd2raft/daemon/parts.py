@@ -20,7 +20,7 @@ from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
-from gd2raft.core.changes import Changes, Listener, tell, volumes_in
+from gd2raft.core.changes import Changes, Listener, OwnVolumes, tell, volumes_in
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import throughput
@@ -431,6 +431,10 @@ class Parts:
             self.rpc.serve(part.handlers())
             self.connections.serve(part.handlers())
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
+        own_volumes = OwnVolumes(
+            lambda: pool.view().bricks_of(pool.peer_id).volumes,
+            (*self.controllers.own_volume_listeners(), self.restored.on_events),
+        )
         self._listeners = [
             *self.controllers.listeners(),
             Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
@@ -439,7 +443,7 @@ class Parts:
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.glusterd_files.on_events, *keeper.GlusterdFiles.about),
             Listener.of(self.hooks.on_events, model.RESULTS),
-            Listener.of(self.restored.on_events, model.VOLUMES),
+            Listener.of(own_volumes.on_events, model.VOLUMES),
             Listener.of(self._peers_changed, model.PEERS),
             Listener.of(heap.Trim().later, model.PEERS),
             Listener.of(self.observer.on_events, *Observer.about),

@@ -29,6 +29,11 @@ class Controller(msgspec.Struct, frozen=True, kw_only=True):
     reconcile: Callable[[FeatureContext], Awaitable[float | None]]
     watches: tuple[str, ...] = ()
     """Key prefixes. Each includes at least the whole first part of a key, such as "volumes/"."""
+    watches_own_volumes: bool = False
+    """Also watch the volumes that have a brick on this peer, or have just lost their last one.
+
+    Prefer this to watching "volumes/", which runs the controller on every peer for every volume.
+    """
     is_relevant: Callable[[FeatureContext, Event], bool] | None = None
     """Filters the changes of watched keys, for a controller whose `reconcile` is expensive."""
     leader_only: bool = False

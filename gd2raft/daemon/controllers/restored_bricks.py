@@ -57,7 +57,7 @@ class RestoredBricks:
         return Controller(
             name=NAME,
             reconcile=self._reconcile,
-            watches=(model.VOLUMES,),
+            watches_own_volumes=True,
             is_relevant=lambda context, event: not self._is_settled(),
         )
 

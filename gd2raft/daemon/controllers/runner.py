@@ -6,7 +6,7 @@ extension/controller.py states what a controller can rely on.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import structlog
 
@@ -39,6 +39,10 @@ class ControllerRunner:
         """Return the listeners that must be notified of changes of the state."""
         return [Listener.of(loop.on_events, *loop.watches) for loop in self._loops.values()]
 
+    def own_volume_listeners(self) -> list[Callable[[Sequence[Event] | None], None]]:
+        """Return the listeners for the volumes that have a brick on this peer."""
+        return [loop.on_events for loop in self._loops.values() if loop.watches_own_volumes]
+
     def role_changed(self) -> None:
         """Start or cancel the controllers that only run on the leader."""
         for loop in self._loops.values():
@@ -60,6 +64,7 @@ class _Loop(Worker):
     def __init__(self, context: FeatureContext, controller: Controller) -> None:
         self.task_name = controller.name
         self.watches = controller.watches
+        self.watches_own_volumes = controller.watches_own_volumes
         self.due = asyncio.Event()
         self.role_changed = asyncio.Event()
         self._context = context

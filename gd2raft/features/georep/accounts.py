@@ -186,7 +186,8 @@ SYNC = Query(control.SYNC_ACCOUNTS, sync_now, members_only=True)
 CONTROLLER = Controller(
     name="geo-replication accounts",
     reconcile=reconcile,
-    watches=(records.SECONDARIES, model.VOLUMES),
+    watches=(records.SECONDARIES,),
+    watches_own_volumes=True,
     is_relevant=lambda context, event: (
         event.key.startswith(records.SECONDARIES)
         or bool(context.view().reader.list(records.SECONDARIES, limit=1))

@@ -151,14 +151,19 @@ def _metrics(context: FeatureContext) -> Iterator[str]:
 
 READY = Query("georep-ready", check_ready)
 SETTLE = Query("georep-settle", settle, arguments=Which, members_only=True)
-_WATCHES = (records.SESSIONS, records.MARKS, model.VOLUMES)
+_WATCHES = (records.SESSIONS, records.MARKS)
 FILES = Controller(
-    name="geo-replication files", reconcile=_write, watches=_WATCHES, is_relevant=_concerns_sessions
+    name="geo-replication files",
+    reconcile=_write,
+    watches=_WATCHES,
+    watches_own_volumes=True,
+    is_relevant=_concerns_sessions,
 )
 WATCH = Controller(
     name="geo-replication workers",
     reconcile=lambda context: context.instance(PrimaryPeer).watch(),
     watches=_WATCHES,
+    watches_own_volumes=True,
     is_relevant=_concerns_sessions,
     stop=lambda context: context.instance(PrimaryPeer).stop(),
 )

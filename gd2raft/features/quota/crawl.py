@@ -96,11 +96,6 @@ class Crawls:
         """Return whether this peer's brick needs no crawl for the volume's current options."""
         return self._version_due(volume, brick) is None
 
-    def has_work(self) -> bool:
-        """Return False if no change of a volume can concern this peer, as for most in a large pool."""
-        context = self._context
-        return bool(self._notes or context.view().bricks_of(context.peer_id).volumes)
-
     async def close(self) -> None:
         tasks = [running.task for running in self._running.values()]
         for key in list(self._running):
@@ -303,8 +298,7 @@ VOLFILES = Volfiles(prefix=VOLFILE_PREFIX, render=_render)
 CONTROLLER = Controller(
     name="quota crawls",
     reconcile=_reconcile,
-    watches=(model.VOLUMES,),
-    is_relevant=lambda context, event: context.instance(Crawls).has_work(),
+    watches_own_volumes=True,
     needs_current_state=False,
     stop=lambda context: context.instance(Crawls).close(),
 )
