@@ -17,6 +17,7 @@ import structlog
 from gd2raft.config import Config, join_address
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool import feature_levels
 from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend, takeover_arrival
@@ -31,6 +32,7 @@ from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.second_copy import SecondCopy
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
+from gd2raft.replication.feed import LARGE_POOL
 from gd2raft.replication.raft_transport import RaftTransport
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
@@ -205,7 +207,7 @@ class PoolSwitch:
             ours = self.pool.is_open and self.pool.member.store is store
             if ours and (self.pool.member.feed.is_followed or store.is_voter):
                 self.pool.member.followers.leave_out_gone()
-                unfinished = len(entries) == 1 and leaves_open(store.last_events)
+                unfinished = len(entries) == 1 and self._can_wait(store.last_events)
                 if unfinished or len(entries) > 1:
                     store.flush_commit()
                 self.pool.member.feed.publish(
@@ -215,6 +217,17 @@ class PoolSwitch:
                 copy.applied()
             if not self._hint_waits:  # Otherwise `_kept` records it later.
                 self._note_committed(store, hint)
+
+    def _can_wait(self, events: Sequence[Event]) -> bool:
+        """Return whether uninvolved peers can receive this change together with a later one.
+
+        Events and health findings follow a command or a failure. In a large pool they would wake
+        every peer a second time.
+        """
+        return leaves_open(events) or (
+            all(event.key.startswith((model.EVENTS, conditions.FOUND)) for event in events)
+            and len(self.pool.member.members()) > LARGE_POOL
+        )
 
     def _note_committed(self, store: RaftStore, hint: CommitHint) -> None:
         """Record the commit index once the log is durable up to it on this peer's disk.
