@@ -22,6 +22,7 @@ from gd2raft.commands.peer_add import (
 from gd2raft.commands.peer_names import is_new, named_too
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core import model
+from gd2raft.core.addresses import canonical_address, present_addresses
 from gd2raft.core.plan import Command, CommandError, Ids, Plan, Refused, Request, Route, View, put
 from gd2raft.core.transactions.requests import FOUND
 
@@ -76,13 +77,16 @@ def plan_add(view: View, request: PeersAdd, ids: Ids) -> Plan:
     problems: list[CommandError] = []
     joining: dict[str, model.Peer] = {}
     at: dict[str, str] = {}  # Maps each address to the id of the daemon that answered there.
+    # Search a large pool once, instead of once for each newcomer.
+    wanted = {canonical_address(a) for f in request.found for a in (f.address, *f.other_addresses)}
+    rivals = [p for p in peers if wanted.intersection(map(canonical_address, present_addresses(p)))]
     for newcomer, found in zip(request.peers, request.found, strict=True):
         if found.id in members:
             if is_new(view, known := named.get(found.id, members[found.id]), found):
                 named[found.id] = named_too(view, known, found)
             continue
         try:
-            check_found(view, peers, found)
+            check_found(view, rivals, found)
             if (other := at.setdefault(found.address, found.id)) != found.id:
                 raise Refused(
                     f"two different daemons ({other}, {found.id}) answered at {found.address}; "

@@ -165,9 +165,11 @@ class PeerRpc:
 
     async def on_state(self, connection: Connection, request: methods.Empty) -> methods.PeerState:
         """Return this peer's state. A joining peer first waits for it, to save the caller polling."""
-        if self._pool.identity.role == "invited":
+        own: list[methods.Notice] = []
+        if self._pool.identity.role == "invited":  # The caller only waits for the join.
             await self._pool.member.member_list.arrives(self._pool.peer_id, JOINING_S)
-        own = await self._machine.notices()
+        else:
+            own = await self._machine.notices()
         store = self._pool.member.store
         index, term = store.last_applied
         status = store.status()

@@ -46,7 +46,7 @@ from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.peers.token_join import TokenJoin
 from gd2raft.process import installed
 from gd2raft.replication.null_log import NoLog
-from gd2raft.rest.backend import BrickFacts, Compacted, RequestContext, SizeInfo, Watch
+from gd2raft.rest.backend import BrickFacts, Compacted, PeerReports, RequestContext, SizeInfo, Watch
 from gd2raft.rest.recovery_backend import Recovery
 from gd2raft.store.interface import Compacted as StoreCompacted
 from gd2raft.store.interface import NoQuorum, StoreError
@@ -167,31 +167,28 @@ class DaemonApi:
     def cluster_status(self) -> Mapping[str, Any]:
         return cluster_status(self._pool.member)
 
-    async def full_disks(self) -> frozenset[str]:
+    async def peer_reports(self) -> PeerReports:
         member = self._pool.member
-        unknown = not member.store.status().leader  # Only a leader knows who is online.
-        voters = [
-            p
-            for p in (member.known_voters() if member.replicates else ())
-            if p != self.peer_id and (unknown or p in member.online())
-        ]
-        full = await asyncio.gather(*(self._peers.disk_full(p) for p in voters))
-        mine = {self.peer_id} if member.store.status().disk_full else set()
-        return frozenset(mine | {p for p, is_full in zip(voters, full, strict=True) if is_full})
-
-    async def notices(self) -> Sequence[Mapping[str, str]]:
-        """Collect health notices from online peers, or in a large pool from the voters only."""
-        member = self._pool.member
-        others = set(member.online())
-        if len(others) > ASKED_MAX:
-            others &= {member.store.status().leader, *member.known_voters()}
-        asked = sorted(others - {self.peer_id})
-        theirs = await asyncio.gather(*(self._peers.notices(p) for p in asked))
-        ours = [*await self._machine.notices(), *member.notices()]
+        status, online = member.store.status(), member.online()
+        voters = set(member.known_voters() if member.replicates else ())
+        asked = online if len(online) <= ASKED_MAX else online & {status.leader, *voters}
+        if not status.leader:  # Only a leader knows who is online.
+            asked |= voters
+        others = sorted(asked - {self.peer_id})
+        ours, answers = await asyncio.gather(
+            self._machine.notices(), asyncio.gather(*map(self._peers.report, others))
+        )
+        ours += member.notices()
         if not member.replicates:
             ours += await etcd_notices(member.store)
-        found = dict.fromkeys((n.code, n.peer_id, n.what) for ns in (ours, *theirs) for n in ns)
-        return [{"code": code, "peer": peer, "what": what} for code, peer, what in found]
+        states = {peer: state for peer, state in zip(others, answers, strict=True) if state}
+        full = {peer for peer, state in states.items() if state.disk_full and peer in voters}
+        notices = [*ours, *(notice for state in states.values() for notice in state.notices)]
+        found = dict.fromkeys((n.code, n.peer_id, n.what) for n in notices)
+        return PeerReports(
+            full_disks=frozenset(full | {self.peer_id} if status.disk_full else full),
+            notices=[{"code": code, "peer": peer, "what": what} for code, peer, what in found],
+        )
 
     def https_authority(self) -> str:
         try:

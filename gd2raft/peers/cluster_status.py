@@ -24,6 +24,8 @@ def cluster_status(member: Member) -> dict[str, Any]:
     glusterds = set((takeover.of(view.reader) or takeover.Takeover()).glusterds)
     known = member.known_voters() if member.replicates else ()
     voters = [p.id for p in peers if p.id in known] or list(known)
+    # Nearly all peers have the same steps, and finding the version among them is slow.
+    versions = {steps: feature_levels.version_of(steps) for steps in {p.steps for p in peers}}
     return {
         **(
             {"store": "raft"}
@@ -55,7 +57,7 @@ def cluster_status(member: Member) -> dict[str, Any]:
                 "name": p.name,
                 "zone": p.zone or p.id,
                 "online": p.id in online,
-                "version": "glusterd" if p.id in glusterds else feature_levels.version_of(p.steps),
+                "version": "glusterd" if p.id in glusterds else versions[p.steps],
                 "role": role_of(p.id, status.leader, known)
                 if member.replicates or p.id == status.leader
                 else "follower",

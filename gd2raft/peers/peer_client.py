@@ -36,8 +36,7 @@ from gd2raft.store.interface import StoreError
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader, StepCall
 
 ALIVE_S, ALIVE_AT_ONCE_S = 2.0, 0.1
-DISK_S = 1.0
-NOTICES_S = 1.0
+REPORT_S = 1.0
 STEP_PATIENCE_S = 1.0
 """Time for which a step retries its connection. A newly invited peer may have just refused one."""
 COMMAND_REFUSED = "command"
@@ -235,18 +234,9 @@ class PeerClient:
         """Return the peer's state, or None if it does not answer in time."""
         return await self._try(peer_id, methods.PEER_STATE, methods.Empty(), timeout_s)
 
-    async def disk_full(self, peer_id: str) -> bool:
-        """Return whether the peer's state disk is full. False if it does not answer in time."""
-        state = await self.state(peer_id, DISK_S)
-        return state is not None and state.disk_full
-
-    async def notices(self, peer_id: str) -> list[methods.Notice]:
-        """Return the peer's health notices, or an empty list if it does not answer in time.
-
-        They concern its own machine and, if it is the leader, other peers.
-        """
-        state = await self.state(peer_id, NOTICES_S)
-        return state.notices if state else []
+    async def report(self, peer_id: str) -> methods.PeerState | None:
+        """Return the peer's state for a health report, which does not wait long for any peer."""
+        return await self.state(peer_id, REPORT_S)
 
     async def reach(
         self, peer_id: str, query: methods.ReachQuery, timeout_s: float

@@ -14,6 +14,7 @@ import msgspec
 import structlog
 
 from gd2raft.config import Config
+from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.wording import counted
 from gd2raft.peers import store_backend
@@ -196,16 +197,15 @@ def why_not(pool: PoolMembership, pool_id: str = "") -> str:
     identity, view = pool.identity, pool.view()
     if identity.pool_id == pool_id and identity.role == "invited":
         return ""
-    if volumes := view.volumes():
-        return (
-            f"it has {counted(len(volumes), 'volume')} ({', '.join(v.name for v in volumes[:3])})"
-        )
+    if volumes := view.reader.list(model.VOLUMES):
+        names = ", ".join(key.removeprefix(model.VOLUMES) for key, _ in volumes[:3])
+        return f"it has {counted(len(volumes), 'volume')} ({names})"
     if found := devices.all_devices(view):
         return (
             f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}); "
             "run `gd2 device remove` there first"
         )
-    if (peers := len(view.peers())) > 1:
+    if (peers := len(pool.member.members())) > 1:
         return f"it is in another pool, which has {peers} peers ({identity.pool_id})"
     last_member = identity.role == "member" and view.peer(identity.peer_id) is not None
     if identity.role != "founder" and not last_member:

@@ -101,6 +101,15 @@ class BrickFacts(msgspec.Struct, frozen=True, kw_only=True):
     block_size: int = 0
 
 
+class PeerReports(msgspec.Struct, frozen=True, kw_only=True):
+    """The problems that peers report about their machines, and the leader about other peers."""
+
+    full_disks: frozenset[str]
+    """The ids of the voters, and of this peer, if the disk of their log is full."""
+    notices: Sequence[Mapping[str, str]]
+    """Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`."""
+
+
 class Answered(msgspec.Struct, frozen=True, kw_only=True):
     """A peer's reply to a query about a volume, or the reason why there was no reply.
 
@@ -243,18 +252,10 @@ class Api(Protocol):
         """
         ...
 
-    async def full_disks(self) -> frozenset[str]:
-        """Query this peer and the online voters, and return the ids of those with a full log disk.
+    async def peer_reports(self) -> PeerReports:
+        """Query the online peers once each, or only the voters in a large pool.
 
-        Never raises. A peer that replies too slowly is assumed to have space.
-        """
-        ...
-
-    async def notices(self) -> Sequence[Mapping[str, str]]:
-        """Collect the problems that peers report about their machines and the leader about peers.
-
-        Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`. Peers that reply
-        too slowly are skipped. Never raises.
+        Never raises. A peer that replies too slowly is assumed to have nothing to report.
         """
         ...
 

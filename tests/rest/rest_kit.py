@@ -34,7 +34,15 @@ from gd2raft.daemon.event_loop import Loop
 from gd2raft.daemon.registry import commands, registry
 from gd2raft.features.quota.commands.limit import QuotaSetLimit
 from gd2raft.features.quota.commands.remove import QuotaRemove
-from gd2raft.rest.backend import Answered, BrickFacts, Compacted, Limits, RequestContext, SizeInfo
+from gd2raft.rest.backend import (
+    Answered,
+    BrickFacts,
+    Compacted,
+    Limits,
+    PeerReports,
+    RequestContext,
+    SizeInfo,
+)
 from gd2raft.rest.server import RestServer
 from gd2volgen.tables import option_table
 
@@ -169,14 +177,10 @@ class MemoryApi:
 
     group_files: dict[str, dict[str, str]] = {}
 
-    async def full_disks(self) -> frozenset[str]:
-        return self.full
+    async def peer_reports(self) -> PeerReports:
+        return PeerReports(full_disks=self.full, notices=self.noticed)
 
     full: frozenset[str] = frozenset()
-
-    async def notices(self) -> list[dict[str, str]]:
-        return self.noticed
-
     noticed: list[dict[str, str]] = []
 
     async def unreachable(self) -> list[Any]:

@@ -105,18 +105,23 @@ class NetworkChecks:
 
     async def _read_only(self, checks: Sequence[Check]) -> list[str]:
         """Return a warning for each checked brick that `health` would report as read-only."""
-        view, me = self._pool.view(), self._pool.peer_id
+        view = self._pool.view()
         found = (reachability.find_brick(view, c.volume, c.target) for c in checks if c.volume)
         bricks = list(filter(None, found))
         peers = list({brick.peer_id for brick in bricks})
-        asked = (self._machine.notices() if p == me else self._peers.notices(p) for p in peers)
-        told = dict(zip(peers, await asyncio.gather(*asked), strict=True))
+        told = dict(zip(peers, await asyncio.gather(*map(self._notices, peers)), strict=True))
         return [
             f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
             "disk is remounted read-write"
             for b in bricks
             if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
         ]
+
+    async def _notices(self, peer_id: str) -> list[methods.Notice]:
+        if peer_id == self._pool.peer_id:
+            return await self._machine.notices()
+        state = await self._peers.report(peer_id)
+        return state.notices if state else []
 
     def _online(self) -> list[str]:
         """Return the online peers: this peer, then the voters, then the rest in random order."""

@@ -178,9 +178,8 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
     """Collect this peer's observations of the pool and the reports of other peers."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
-    disks_full, notices, failing, pending, facts = await asyncio.gather(
-        api.full_disks(),
-        api.notices(),
+    reports, failing, pending, facts = await asyncio.gather(
+        api.peer_reports(),
         failing_parts(call),
         pending_heals(call),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
@@ -193,11 +192,11 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),
-        online=online | disks_full,  # Peers with a full disk have just replied.
+        online=online | reports.full_disks,  # Peers with a full disk have just replied.
         asked=online if len(online) <= findings.ASKED_MAX else {api.peer_id},
         quorum_lost_at=quorum_lost_at,
-        disks_full=disks_full,
-        notices=[Notice(n["code"], n["peer"], n["what"]) for n in notices],
+        disks_full=reports.full_disks,
+        notices=[Notice(n["code"], n["peer"], n["what"]) for n in reports.notices],
         bricks_down=dict.fromkeys(health_checks.reset_bricks(view), "") | down,
         failing=failing,
         voter_ids=status["voters"],

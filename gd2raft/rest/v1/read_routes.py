@@ -5,7 +5,6 @@ They read this peer's copy of the state and change nothing.
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
 
 from gd2raft.commands import lookup
@@ -178,10 +177,10 @@ async def get_global_options(call: Call) -> Reply:
 @ROUTES.add("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
 async def get_cluster_status(call: Call) -> Reply:
     """Show the voters, the leader and the quorum as this peer sees them."""
-    full, notices = await asyncio.gather(call.api.full_disks(), call.api.notices())
-    status = {**call.api.cluster_status(), "notices": notices}
+    reports = await call.api.peer_reports()
+    status = {**call.api.cluster_status(), "notices": reports.notices}
     page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
-    status["peers"] = [{**peer, "disk-full": peer["id"] in full} for peer in page]
+    status["peers"] = [{**peer, "disk-full": peer["id"] in reports.full_disks} for peer in page]
     if wants_page(call):
         status["learners"] = sorted({peer["id"] for peer in page} & {*status["learners"]})
     return Reply(body=status, headers=headers)
