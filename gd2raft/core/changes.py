@@ -66,16 +66,33 @@ class Listener(NamedTuple):
 
 
 def tell(listeners: Iterable[Listener], changes: Changes | None) -> None:
-    """Call the listeners that the changes concern.
-
-    Every peer runs this for every change and usually no listener matches, so that case must be
-    fast.
-    """
+    """Call the listeners that the changes concern, in order."""
     for listen, about, kinds in listeners:
         if changes is None:
             listen(None)
         elif not kinds.isdisjoint(changes.kinds) and (events := changes.under(*about)):
             listen(events)
+
+
+class Listeners:
+    """Listeners by the kinds of key that they watch.
+
+    Every peer runs `tell` for every change, so its cost must not grow with the number of features.
+    """
+
+    def __init__(self, listeners: Iterable[Listener]) -> None:
+        self._all = tuple(listeners)
+        self._positions: dict[str, list[int]] = {}
+        for position, listener in enumerate(self._all):
+            for kind in listener.kinds:
+                self._positions.setdefault(kind, []).append(position)
+
+    def tell(self, changes: Changes | None) -> None:
+        if changes is None:
+            tell(self._all, None)
+        else:
+            found = {at for kind in changes.kinds for at in self._positions.get(kind, ())}
+            tell([self._all[at] for at in sorted(found)], changes)
 
 
 class OwnVolumes:

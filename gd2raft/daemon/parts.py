@@ -20,7 +20,7 @@ from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.addresses import host_of, hosts_of
-from gd2raft.core.changes import Changes, Listener, OwnVolumes, tell, volumes_in
+from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes, volumes_in
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import throughput
@@ -435,7 +435,7 @@ class Parts:
             lambda: pool.view().bricks_of(pool.peer_id).volumes,
             (*self.controllers.own_volume_listeners(), self.restored.on_events),
         )
-        self._listeners = [
+        listeners = [
             *self.controllers.listeners(),
             Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
@@ -449,7 +449,8 @@ class Parts:
             Listener.of(self.observer.on_events, *Observer.about),
         ]
         if watches := self.features.watches:
-            self._listeners.append(Listener.of(self.gluster.features_changed, *watches))
+            listeners.append(Listener.of(self.gluster.features_changed, *watches))
+        self._listeners = Listeners(listeners)
         self.workers: list[Worker] = [
             self.restored,
             self.gluster,
@@ -523,7 +524,7 @@ class Parts:
 
     def _state_changed(self, changes: Changes | None) -> None:
         """Notify the listeners, bricks and clients of a change. None means anything changed."""
-        tell(self._listeners, changes)
+        self._listeners.tell(changes)
         if changes is not None and not (self.gluster.cares(changes) or self.volfiles.wanted):
             return
         names = None if changes is None else volumes_in(changes, self.pool.view)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.core.changes import Changes, OwnVolumes
+from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes
 from gd2raft.core.kv import Event
 
 pytestmark = pytest.mark.fast
@@ -15,6 +15,20 @@ def test_events_of_several_kinds_keep_their_order() -> None:
     changes = Changes([Event(1, key, b"") for key in keys])
     assert [e.key for e in changes.under("volumes/", "peers/")] == [keys[0], keys[1], keys[3]]
     assert [e.key for e in changes.under("peers/")] == ["peers/b", "peers/a"]
+
+
+def test_each_concerned_listener_is_called_once_and_in_order() -> None:
+    calls = []
+
+    def listener(*about: str) -> Listener:
+        return Listener.of(lambda events: calls.append(about), *about)
+
+    watched = [("volumes/", "peers/"), ("txn/",), ("options/groups/",), ("peers/",)]
+    listeners = Listeners(listener(*about) for about in watched)
+    listeners.tell(Changes([Event(1, k, b"") for k in ("peers/a", "options/global", "volumes/v")]))
+    assert calls == [watched[0], watched[3]]
+    listeners.tell(None)
+    assert calls[2:] == watched
 
 
 def test_a_peer_is_notified_of_a_volume_from_its_first_brick_until_it_loses_the_last() -> None:
