@@ -18,10 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from bench.common import report
+from bench.peers import peers_report
 from bench.rig.sides import NotDone
 
 ROOT = Path(__file__).resolve().parents[2]
 EXPERIMENTS = "memory,rest,commands,spread,lists,leader"
+PUBLISHED = f"{EXPERIMENTS},storm,detach"
+"""With --write-docs, this code's run also fills its column of the table of many peers."""
 FULL_PEERS, QUICK_PEERS = 1000, 100
 ROWS = {
     "form_s": "form the pool, s",
@@ -33,14 +36,27 @@ ROWS = {
     "idle_cores": "cores used at rest",
     "memory_gib": "memory, GiB",
 }
+GOALS_COMMIT = "5cbd5c9"
+"""The last commit before TLS and health checks. The goals are ratios to it, with FULL_PEERS."""
+GOALS = {
+    "form_s": 1.5,
+    "join_ms": 2.0,
+    "start_ms": 1.25,
+    "spread_p99_ms": 1.1,
+    "leader_kill_s": 1.25,
+    "cluster_status_ms": 1.5,
+    "idle_cores": 1.25,
+}
 
 
 def compare(options: argparse.Namespace) -> int:
     try:
         with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
             _unpack(options.against, Path(directory))
-            theirs = _measure(Path(directory), options.against, options)
-        ours = _measure(ROOT, "this code", options)
+            theirs = _measure(Path(directory), options.against, EXPERIMENTS, options)
+        ours = _measure(
+            ROOT, "this code", PUBLISHED if options.write_docs else EXPERIMENTS, options
+        )
     except NotDone as error:
         print(f"bench peers: {error}", file=sys.stderr)
         return 1
@@ -50,12 +66,21 @@ def compare(options: argparse.Namespace) -> int:
         [text, f"{ours[name]:.3g}", f"{theirs[name]:.3g}", f"{ratios[name]:.2f}"]
         for name, text in ROWS.items()
     ]
+    if options.against.startswith(GOALS_COMMIT) and options.peers == FULL_PEERS:
+        goals = ["goal", *(_verdict(name, ratios[name]) for name in ROWS)]
+        rows = [[*row, goal] for row, goal in zip(rows, goals, strict=True)]
     report.show(rows)
     if options.write_docs:
+        peers_report.keep(ours)
         report.write_section(
             "peers-against",
             "Many peers, against an earlier commit",
-            [f"Each side ran once, with {options.peers} real daemons on one machine."],
+            [
+                f"Each side ran once, with {options.peers} real daemons on one machine, and with "
+                "its own version of the benchmark.",
+                "The join, the leader's death and the status are single samples.",
+                f"`--quick` uses {QUICK_PEERS} peers and takes about six minutes.",
+            ],
             report.markdown(rows),
             repeat=f"peers --against {options.against} --peers {options.peers}",
         )
@@ -67,6 +92,11 @@ def compare(options: argparse.Namespace) -> int:
             )
         )
     return 0
+
+
+def _verdict(name: str, ratio: float) -> str:
+    goal = GOALS.get(name)
+    return "" if goal is None else f"{goal:g} {'met' if ratio <= goal else 'MISSED'}"
 
 
 def _unpack(commit: str, directory: Path) -> None:
@@ -81,9 +111,11 @@ def _unpack(commit: str, directory: Path) -> None:
         archive.extractall(directory)
 
 
-def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, Any]:
+def _measure(
+    root: Path, side: str, experiments: str, options: argparse.Namespace
+) -> dict[str, Any]:
     print(f"bench peers: measuring {side} with {options.peers} peers", file=sys.stderr)
-    command = [sys.executable, "-m", "bench", "peers", "--json", "--only", EXPERIMENTS]
+    command = [sys.executable, "-m", "bench", "peers", "--json", "--only", experiments]
     command += ["--peers", str(options.peers), "--seed", str(options.seed)]
     command += ["--folder", str(options.folder.resolve())] if options.folder else []
     path = os.pathsep.join(map(str, (root, root / "cli", root / "volgen")))

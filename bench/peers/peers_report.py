@@ -48,6 +48,13 @@ FITTED = ("form_s", "create_ms", "start_ms", "set_ms", "packets_per_create")
 EXTRAPOLATED = (100, 1000)
 
 
+def keep(found: Result) -> None:
+    """Store the result of a run in docs/plots, and write the section again."""
+    path = report.DOCS / "plots" / f"{found['name']}-{found['peers']}.json"
+    path.write_text(json.dumps(found, indent=1) + "\n")
+    write_docs()
+
+
 def write_docs() -> None:
     """Write the section of docs/benchmarks.md from all kept results."""
     kept, rivals = _results("peers"), _results("glusterd")

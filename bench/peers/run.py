@@ -24,7 +24,7 @@ from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
 from bench.peers import against, rivals
 from bench.peers.experiments import BEHIND, EXPERIMENTS, Experiments, ours
-from bench.peers.peers_report import write_docs
+from bench.peers.peers_report import keep, write_docs
 from bench.peers.rivals import Rivals
 from bench.rig.sides import NotDone
 
@@ -179,10 +179,7 @@ def main(words: list[str]) -> int:
             file=sys.stderr,
         )
     elif options.write_docs:
-        (report.DOCS / "plots" / f"{found['name']}-{options.peers}.json").write_text(
-            json.dumps(found, indent=1) + "\n"
-        )
-        write_docs()
+        keep(found)
     if options.json:
         print(json.dumps(found))
     return 1 if "failed" in found else 0

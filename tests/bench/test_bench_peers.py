@@ -4,6 +4,7 @@ true.
 
 from __future__ import annotations
 
+import argparse
 import contextlib
 import importlib.machinery
 import importlib.util
@@ -23,7 +24,7 @@ from bench.common import arguments, kernel, report
 from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
-from bench.peers import peers_report, rivals, run
+from bench.peers import against, peers_report, rivals, run
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
 
@@ -395,6 +396,33 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
         assert sum(found[f"{name}_by_peer"]) == pytest.approx(found[name], rel=0.02), name
     assert not os.listdir(tmp_path)
     assert not left_of(tmp_path)
+
+
+@pytest.mark.fast
+def test_an_unknown_commit_is_refused_before_anything_is_measured(capsys) -> None:
+    assert against.compare(argparse.Namespace(against="no-such-commit")) == 1
+    assert "cannot read commit no-such-commit" in capsys.readouterr().err
+
+
+@pytest.mark.real
+@pytest.mark.timeout(600)
+@long_only
+def test_a_small_pool_is_compared_with_an_earlier_commit() -> None:
+    command = [
+        sys.executable,
+        "-m",
+        "bench",
+        "peers",
+        "--against",
+        "HEAD",
+        "--peers",
+        "8",
+        "--json",
+    ]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)
+    found = json.loads(done.stdout.splitlines()[-1])
+    ratios = {name: found[name] / found["theirs"][name] for name in against.ROWS}
+    assert found["ours_over_theirs"] == ratios and min(ratios.values()) > 0
 
 
 @pytest.mark.real
