@@ -167,6 +167,9 @@ def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
     print(shown)
     peer.gd2_done("volume", "stop", "small")
     assert re.search(r"^small +stopped .* 35%", peer.gd2_done("status").out, re.M)
+    peer.gd2_done("volume", "set", "small", "features.shard", "on")
+    assert "cut off" in peer.gd2_done("volume", "reset", "small").err
+    assert "cut off" not in peer.gd2_done("volume", "reset", "small").err
     pool.remove("small")
     subprocess.run(["umount", "--lazy", disk], check=True)
 

@@ -151,12 +151,24 @@ async def _after_option_change(
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
         volume_tls.pending(volume),
-        _without_sharding(volume) if has_option(request, SHARD) else "",
+        _without_sharding(volume) if has_option(request, SHARD) and not _shards(volume) else "",
     ]
 
 
+async def _before_reset(context: FeatureContext, request: VolumeReset, _: float) -> list[str]:
+    """Warn if resetting all options turns off sharding, which is no longer visible afterwards."""
+    volume = context.view().volume(request.volume)
+    if not request.all or volume is None or not _shards(volume):
+        return []
+    return list(filter(None, [_without_sharding(volume)]))
+
+
+def _shards(volume: model.Volume) -> bool:
+    return bool(truth(volume.options.get(SHARD, "off")))
+
+
 def _without_sharding(volume: model.Volume) -> str:
-    if volume.state is model.VolumeState.CREATED or truth(volume.options.get(SHARD, "off")):
+    if volume.state is model.VolumeState.CREATED:
         return ""
     return (
         f"without {SHARD}, {UNSHARDED}; if files were written with sharding on, run "
@@ -176,4 +188,5 @@ ENTRIES = (
     Admission(requests=(VolumeCreate,), warnings=_after_create),
     Admission(requests=(VolumeExpand,), warnings=_after_expand),
     Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
+    Admission(requests=(VolumeReset,), wait=_before_reset),
 )
