@@ -275,31 +275,40 @@ def test_renames_and_deletions_that_were_made_during_reboots_reach_the_secondary
         until("health reports the gap", lambda: "has skipped changes" in health(primary))
 
 
-def overwrite_a_changelog(primary: Site, mount: Path) -> None:
+def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
     """Change an option while files are created, until the brick closes two changelogs at once."""
     htime = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs/htime")
     (index,) = htime.iterdir()
     values, numbers = itertools.cycle(("15", "16")), itertools.count()
     deadline = time.monotonic() + WAIT_S
+
+    def overwritten() -> int:
+        names = [name for name in index.read_text().split("\0") if "CHANGELOG" in name]
+        return len(names) - len(set(names))
+
+    before = overwritten()
     with ThreadPoolExecutor() as pool:
-        names: list[str] = []
-        while len(names) == len(set(names)):
+        while overwritten() == before:
             assert time.monotonic() < deadline
             option = ("performance.io-thread-count", next(values))
             change = pool.submit(primary.gluster, "volume", "set", "v", *option)
             while not change.done():
-                (mount / f"busy{next(numbers)}").touch()
+                (mount / f"{prefix}{next(numbers)}").touch()
                 time.sleep(0.05)
             change.result()
-            names = [name for name in index.read_text().split("\0") if "CHANGELOG" in name]
 
 
 @long
-def test_an_overwritten_changelog_is_reported_and_a_resync_repairs_the_copy() -> None:
+def test_an_overwritten_changelog_is_sent_or_else_reported_and_repaired_by_a_resync() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
+        for attempt in range(3):
+            overwrite_a_changelog(primary, here, f"running{attempt}-")
+        trees.until_equal(here, there)
+        assert session(primary)["problems"] == []
+
         primary.gd2("georep", "pause", "v")
-        overwrite_a_changelog(primary, here)
+        overwrite_a_changelog(primary, here, "busy")
         primary.gd2("georep", "resume", "v")
         until("health reports it", lambda: "GEOREP_INCOMPLETE" in health(primary))
         until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)

@@ -9,19 +9,24 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import ctypes
 import logging
 import os
 import select
 import shutil
 import socket
 import struct
+import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import BinaryIO
 
 CHANGELOGS = ".glusterfs/changelogs"
 INDEX_ENTRY_BYTES_MAX, BATCH_FILES_MAX = 4200, 1000
-CONNECT_S, POLL_S = 10.0, 0.05
+CONNECT_S, POLL_S, HOLD_S, CLOCK_TICK_S = 10.0, 0.05, 1.0, 0.01
+RECENT_FILES, OVERWRITTEN_MAX = 3, 100
+IN_CREATE = 0x100
 ENTRY_OPERATIONS = {
     b"3": (b"MKNOD", 4),
     b"4": (b"MKDIR", 4),
@@ -122,6 +127,52 @@ def read_mark(brick: str, xattr_prefix: str) -> int:
         return 0
 
 
+class Rescue:
+    """Keeps the brick's latest changelogs open, so that they can be read after an overwrite.
+
+    A brick closes its changelog whenever an option changes. If it has already closed one in that
+    second, the new file replaces the old one.
+    """
+
+    def __init__(self, brick: str) -> None:
+        self._path = f"{brick}/{CHANGELOGS}/CHANGELOG"
+        self._lock = threading.Lock()
+        self._recent: list[BinaryIO] = []
+        self._overwritten: list[tuple[os.stat_result, bytes]] = []
+
+    def run(self) -> None:
+        """Hold each changelog as soon as it is created. Without inotify, short ones are missed."""
+        libc = ctypes.CDLL(None)
+        events = libc.inotify_init1(os.O_CLOEXEC)
+        libc.inotify_add_watch(events, os.fsencode(os.path.dirname(self._path)), IN_CREATE)
+        while True:
+            self.hold()
+            if select.select([events] if events >= 0 else [], [], [], HOLD_S)[0]:
+                os.read(events, 4096)
+
+    def hold(self) -> None:
+        """Open the changelog that the brick is writing, and save those that have lost their name."""
+        with self._lock, contextlib.suppress(FileNotFoundError):
+            for file in list(self._recent):
+                if not (status := os.fstat(file.fileno())).st_nlink:
+                    self._recent.remove(file)
+                    with file:
+                        if (content := file.read()).partition(b"\n")[2]:
+                            self._overwritten.append((status, content))
+            del self._overwritten[:-OVERWRITTEN_MAX]
+            current = os.stat(self._path)
+            if not any(os.path.samestat(current, os.fstat(f.fileno())) for f in self._recent):
+                self._recent.append(open(self._path, "rb"))  # noqa: SIM115
+            if len(self._recent) > RECENT_FILES:
+                self._recent.pop(0).close()
+
+    def overwritten(self, since: float, until: float) -> list[tuple[os.stat_result, bytes]]:
+        """Return the changelogs that were overwritten between two times, oldest first."""
+        self.hold()
+        with self._lock:
+            return [old for old in self._overwritten if since <= old[0].st_ctime <= until]
+
+
 class Reader:
     """Has the functions of gsyncd's module libgfchangelog.
 
@@ -140,6 +191,7 @@ class Reader:
         self._brick, self._socket_path, self._xattr_prefix = brick, socket_path, xattr_prefix
         self._limit, self._no_history = limit, no_history
         self._socket = socket.socket(socket.AF_UNIX)
+        self.rescue = Rescue(brick)
         self._work = self._index = self._history_index = Path()
         self._next = self._history_next = self._history_end = 0
         self._versions: dict[int, set[tuple[int, int]]] = {}
@@ -214,20 +266,27 @@ class Reader:
         with open(f"{self._brick}/{CHANGELOGS}/{day}/{name}", "rb") as file:
             closed = index.names_at(moment).count(name)
             status, versions = os.fstat(file.fileno()), self._versions.setdefault(moment, set())
-            if (version := (status.st_ino, status.st_mtime_ns)) not in versions:
-                versions.add(version)
-                self._publish(name, file.read())
+            if _version(status) not in versions:
+                found = self.rescue.overwritten(moment, status.st_ctime + CLOCK_TICK_S)
+                found.append((status, file.read()))
+                new = {_version(s): content for s, content in found if _version(s) not in versions}
+                versions.update(new)
+                self._publish(name, list(new.values()))
         while len(versions) < closed:
             versions.add((0, len(versions)))
             logging.error("the brick has overwritten the first %s, moving on", name)
 
-    def _publish(self, name: str, changelog: bytes) -> None:
+    def _publish(self, name: str, changelogs: list[bytes]) -> None:
         with (self._work / name).open("wb") as file:
             try:
-                file.writelines(decode(changelog))
+                file.writelines(line for each in changelogs for line in decode(each))
             except ValueError as error:
                 logging.error("cannot read all of %s, because %s, moving on", name, error)
         self._batch.append(file.name)
+
+
+def _version(status: os.stat_result) -> tuple[int, int]:
+    return status.st_ino, status.st_mtime_ns
 
 
 def _now() -> int:

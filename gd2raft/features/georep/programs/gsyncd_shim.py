@@ -28,6 +28,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import types
 import uuid
@@ -271,6 +272,7 @@ def read_changelogs_directly(role: Role, notes: Notes) -> None:
 
     def register_with_notes(*arguments: object) -> None:
         register(*arguments)
+        threading.Thread(target=reader.rescue.run, daemon=True).start()
         notes.update(registered=int(time.time()), attempts=0, error="")
 
     reader.register = register_with_notes
