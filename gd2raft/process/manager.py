@@ -72,7 +72,7 @@ class ProcessManager:
             slots=asyncio.Semaphore(timing.starts_at_once),
             log=log,
             terminate=terminate,
-            ports_taken=self._ports_of_others,
+            others=self._ports_of_others,
             changed=self._changed,
             done=self._done,
         )
@@ -367,9 +367,9 @@ class ProcessManager:
         supervisor = self._supervisors.get(key)
         return supervisor is None or supervisor.as_wanted() or supervisor.problem() is not None
 
-    def _ports_of_others(self, key: str) -> set[int]:
+    def _ports_of_others(self, key: str) -> dict[int, int]:
         return {
-            k.handle.line.port
+            k.handle.pid: k.handle.line.port
             for k in self._supervisors.values()
             if k.key != key and k.handle is not None
         }

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 
 from gd2raft.process.command_line import CommandLine, parse_command_line
@@ -45,12 +45,13 @@ def xlators_of(pid: int) -> set[str]:
     return {name.decode() for name in re.findall(rb"/xlator/([\w/-]+)\.so", maps)}
 
 
-def running() -> Iterator[tuple[int, CommandLine]]:
+def running(skipped: Container[int] = ()) -> Iterator[tuple[int, CommandLine]]:
     """Yield every glusterfs and glusterfsd of our user, whichever daemon started it."""
     for name in os.listdir("/proc"):
         if (
             name.isascii()
             and name.isdigit()
+            and int(name) not in skipped
             and _may_be_gluster(name)
             and (line := command_line_of(int(name)))
         ):
@@ -74,25 +75,20 @@ def _may_be_gluster(pid: str) -> bool:
         os.close(descriptor)
 
 
-def pids_where(fits: Callable[[CommandLine], bool]) -> Iterator[int]:
-    """Yield the pids whose command line `fits` accepts."""
-    return (pid for pid, line in running() if fits(line))
-
-
 def bricks() -> Iterator[tuple[int, CommandLine]]:
     """Yield the processes that serve a brick."""
     return ((pid, line) for pid, line in running() if line.brick_name.startswith("/"))
 
 
-def pids_of_pid_file(pid_file: str) -> list[int]:
-    """Return the processes that were started with this pid file.
+def pids_of_pid_file(pid_file: str, skipped: Container[int]) -> list[int]:
+    """Return the processes that were started with this pid file, apart from the `skipped` ones.
 
     The file's content is only a hint, because it may be missing, corrupt or name another process.
     """
     claimed = read_pid_file(pid_file)
     if claimed and (line := command_line_of(claimed)) and line.pid_file == pid_file:
-        return [claimed]
-    return list(pids_where(lambda line: line.pid_file == pid_file))
+        return [] if claimed in skipped else [claimed]
+    return [pid for pid, line in running(skipped) if line.pid_file == pid_file]
 
 
 def read_pid_file(path: str) -> int:

@@ -27,7 +27,7 @@ T = TypeVar("T")
 class Resources:
     """The resources of all supervisors, and their callbacks into the manager.
 
-    `ports_taken(key)` returns the ports of all other processes.
+    `others(key)` returns the port of every other process, by its pid.
     """
 
     places: Places
@@ -37,7 +37,7 @@ class Resources:
     slots: asyncio.Semaphore
     log: Log
     terminate: Terminate
-    ports_taken: Callable[[str], set[int]]
+    others: Callable[[str], dict[int, int]]
     changed: Callable[[str, bool], None]
     done: Callable[[str], None]
     executor: Executor | None = None
@@ -58,9 +58,10 @@ class Resources:
         After a timeout the thread continues, and `abandon` receives its process. A retry adopts
         that process if it is still running.
         """
-        taken = self.ports_taken(launch.key)
+        others = self.others(launch.key)
+        taken, other_pids = set(others.values()), {*others, *shared_pids}
         future = self.in_thread(
-            lambda: spawn(launch, self.places, port, taken, self.ports, shared_pids)
+            lambda: spawn(launch, self.places, port, taken, self.ports, other_pids)
         )
         try:
             async with asyncio.timeout(self.timing.spawn_s):

@@ -56,16 +56,15 @@ def spawn(
     preferred_port: int,
     taken: Collection[int],
     ports: PortRange,
-    shared_pids: Collection[int] = (),
+    other_pids: Collection[int] = (),
 ) -> Spawned:
     """Start or adopt the process. Raises Refusal, or OSError from the file system or exec.
 
-    The processes `shared_pids` are never adopted, because they serve other bricks too.
+    The processes `other_pids` serve other bricks or services, so they are never adopted. Their
+    command lines are not even read, because a boot would read each one again for every later brick.
     """
-    if (running := find_running(launch)) is not None:
-        if running.pid not in shared_pids:
-            return running
-        os.close(running.pidfd)
+    if (running := find_running(launch, other_pids)) is not None:
+        return running
     if launch.foreign:
         return _spawn_program(launch)
     if launch.sign_in_name.startswith("/"):
@@ -94,11 +93,11 @@ def _spawn_program(launch: Launch) -> Spawned:
     return Spawned(*programs.start(launch, line, _execute), offset)
 
 
-def find_running(launch: Launch) -> Spawned | None:
+def find_running(launch: Launch, other_pids: Collection[int]) -> Spawned | None:
     """Return a matching process that an earlier daemon started or that we lost track of."""
     if launch.foreign:
         return adopted(*program) if (program := programs.find(launch.pid_file)) else None
-    for pid in procfs.pids_of_pid_file(launch.pid_file):
+    for pid in procfs.pids_of_pid_file(launch.pid_file, other_pids):
         if (held := open_verified(pid, lambda line: line.pid_file == launch.pid_file)) is not None:
             return adopted(pid, *held)
     return None

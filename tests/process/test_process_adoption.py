@@ -17,7 +17,7 @@ from waiting import until
 from gd2raft.process import Timing
 from gd2raft.process.command_line import Places, launch_of
 from gd2raft.process.ports import PortRange
-from gd2raft.process.spawn import spawn
+from gd2raft.process.spawn import find_running, spawn
 
 pytestmark = pytest.mark.real
 
@@ -153,6 +153,7 @@ def test_a_spawn_takes_over_what_runs_already_also_without_a_pid_file(tmp_path: 
             )
             os.close(held.pidfd)
             assert held.adopted and held.pid == pid and r.processes() == [pid]
+            assert find_running(launch_of(brick, places), other_pids={pid}) is None
             pid_file.unlink(missing_ok=True)
 
     play(tmp_path, test)
