@@ -2,7 +2,8 @@
 
 Each side has one peer with the same started replica 3 volumes, and all bricks are on that peer. A
 cold boot kills every process, empties the run directories and starts the daemon. Only one side runs
-at a time. Both are measured with a process for each brick and with cluster.brick-multiplex on.
+while it is measured. Both are measured with a process for each brick and with
+cluster.brick-multiplex on.
 """
 
 from __future__ import annotations
@@ -18,6 +19,8 @@ import sys
 import time
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,9 +34,13 @@ from gd2raft.gluster import multiplexing
 from gd2raft.process.shared_process import FILES_PER_BRICK
 from gd2raft.sunrpc.portmap import port_of_brick
 
+TITLE = "Many started volumes, against glusterd"
 SIZES = (24, 200)
 REPLICA = 3
-BOOT_S = 900.0
+STEP_S = 120.0
+"""The time allowed for one command, or for the next brick to come online."""
+RUN_DIRECTORY = "/run/gd2raft"
+"""The package's default. Like glusterd's run directory, it is in a tmpfs."""
 SETTLE_S = 2.0
 MIB_PER_BRICK, THREADS_PER_BRICK = 12, 20
 MODES = {"separate": "off", "multiplexed": "on"}
@@ -65,30 +72,53 @@ class Side:
         self.host = host
         self._ours = ours.Peer(host) if label == "gd2raft" else None
         self._bricks: list[str] = []
+        self._mode = "separate"
+        self._last = ""  # The name of the last volume.
 
     def fill(self, volumes: int) -> None:
+        """Create the volumes and run each brick once, because its first start formats it."""
         self._start_daemon()
-        wait_for(f"{self.label} answers", lambda: self._gluster("pool", "list", check=False))
+        wait_for(
+            f"{self.label} answers", lambda: self._gluster("pool", "list", check=False), every=0.2
+        )
         self._gluster("volume", "set", "all", MULTIPLEX, "on")
         self._gluster("volume", "set", "all", BRICKS_PER_PROCESS, str(bricks_per_process()))
-        for number in range(volumes):
-            paths = [f"{self.host.folder}/bricks/v{number}-{n}" for n in range(REPLICA)]
+        # With multiplexing, glusterd sleeps for 2 s whenever it starts a volume's bricks.
+        self._gluster("volume", "set", "all", MULTIPLEX, MODES[self._mode])
+        # Both daemons start volumes in the order of their names, and boot() waits in that order.
+        for name in (f"v{number:04}" for number in range(volumes)):
+            paths = [f"{self.host.folder}/bricks/{name}-{n}" for n in range(REPLICA)]
             bricks = [f"{self.host.address}:{path}" for path in paths]
-            self._gluster("volume", "create", f"v{number}", "replica", "3", *bricks, "force")
-            self._gluster("volume", "start", f"v{number}")
+            self._gluster("volume", "create", name, "replica", "3", *bricks, "force")
+            if self._ours is not None:
+                self._gluster("volume", "start", name)
             self._bricks += paths
+            self._last = name
+        if self._ours is None:
+            self._start_all_of_glusterd()
+
+    def _start_all_of_glusterd(self) -> None:
+        """Mark the volumes as started in glusterd's files, which is faster than `volume start`."""
+        self._kill_everything()
+        for info in self.host.folder.glob("lib/vols/*/info"):
+            info.write_text(info.read_text().replace("\nstatus=0\n", "\nstatus=1\n"))
+        self.boot()
 
     def power_off(self, *, next_mode: str) -> None:
-        self._gluster("volume", "set", "all", MULTIPLEX, MODES[next_mode])
+        if next_mode != self._mode:
+            self._gluster("volume", "set", "all", MULTIPLEX, MODES[next_mode])
+            self._mode = next_mode
+        self._kill_everything()
 
+    def _kill_everything(self) -> None:
         def is_empty() -> bool:
             if pids := [str(pid) for pid in self.host.processes() if pid != 1]:
                 self.host.run(["kill", "-9", *pids], check=False)
             return not pids and not self.host.listening()
 
         wait_for(f"no process of {self.label} runs", is_empty, every=0.1)
-        for directory in self.host.path("/run/gluster"), self.host.folder / "gd2/run":
-            shutil.rmtree(directory, ignore_errors=True)
+        for directory in "/run/gluster", RUN_DIRECTORY:
+            shutil.rmtree(self.host.path(directory), ignore_errors=True)
         self.host.path("/run/gluster").mkdir(exist_ok=True)
 
     def boot(self) -> Boot:
@@ -96,28 +126,37 @@ class Side:
         began = time.monotonic()
         self._start_daemon()
         for brick in self._bricks:
-            wait_for(f"{brick} has a port", lambda b=brick: self._port_of(b), BOOT_S, every=0.05)  # type: ignore[misc]
-        # The status takes long with many volumes, so the time of the last query is left out.
-        asked = time.monotonic()
-        while self._online() != len(self._bricks):
-            if (asked := time.monotonic()) > began + BOOT_S:
-                raise NotDone(f"the bricks of {self.label} are not online after {BOOT_S:g} s")
-        wait_for(f"{self.label} can heal every brick", self._is_healing, BOOT_S, every=0.5)
+            wait_for(f"{brick} has a port", lambda b=brick: self._port_of(b), STEP_S, every=0.05)  # type: ignore[misc]
+        online_at = self._wait_until_online()
+        wait_for(f"{self.label} can heal every brick", self._is_healing, STEP_S, every=0.5)
         time.sleep(SETTLE_S)
-        return Boot(asked - began, self._mib(), count([self.host], BRICK))
+        return Boot(online_at - began, self._mib(), count([self.host], BRICK))
+
+    def _wait_until_online(self) -> float:
+        """Return when the first query began that found all bricks online.
+
+        The status of all volumes takes long, so it is requested only once the last one is online.
+        """
+        deadline = time.monotonic() + STEP_S
+        while (asked := time.monotonic()) < deadline:
+            if self._online(self._last) == REPLICA and self._online("all") == len(self._bricks):
+                return asked
+            time.sleep(0.05)
+        raise NotDone(f"the bricks of {self.label} have ports but are not all online")
 
     def _start_daemon(self) -> None:
         if self._ours is not None:
-            self._ours.start()
+            config = self._ours.folder / "gd2raft.toml"
+            self._ours.launch([str(ours.binary()), "--config", config, "--rundir", RUN_DIRECTORY])
         else:
             self._glusterd = self.host.popen(["glusterd", "--no-daemon"])
 
     def _port_of(self, brick: str) -> int:
         with self.host.network():
-            return asyncio.run(port_of_brick(self.host.address, brick, timeout_s=BOOT_S))
+            return asyncio.run(port_of_brick(self.host.address, brick, timeout_s=STEP_S))
 
-    def _online(self) -> int:
-        text = self._gluster("volume", "status", "all", "--xml", check=False)
+    def _online(self, volume: str) -> int:
+        text = self._gluster("volume", "status", volume, "--xml", check=False)
         nodes = ElementTree.fromstring(text).iter("node") if text else ()
         return sum(
             n.findtext("status") == "1" and n.findtext("path") in self._bricks for n in nodes
@@ -139,7 +178,7 @@ class Side:
 
     def _gluster(self, *words: str, check: bool = True) -> str:
         command = ["gluster", "--mode=script", *words]
-        done = self.host.run(command, check=check, timeout_s=BOOT_S)
+        done = self.host.run(command, check=check, timeout_s=STEP_S)
         return "" if done.returncode else done.stdout
 
 
@@ -149,23 +188,34 @@ def bricks_per_process() -> int:
     return min(multiplexing.DEFAULT_LIMIT, files // FILES_PER_BRICK)
 
 
-def measure(volumes: int, rounds: int, folder: Path | str | None) -> Results:
+def measure(volumes: int, rounds: int, folder: Path | str | None) -> Iterator[Results]:
+    """Yield the results so far whenever both sides have booted in one mode."""
     results: Results = defaultdict(list)
     modes = [mode for _ in range(rounds) for mode in MODES]
-    with Rig(2, folder=folder) as rig:
+    began = time.monotonic()
+
+    def tell(what: str) -> None:
+        print(f"  {volumes} volumes, {time.monotonic() - began:.0f} s: {what}", file=sys.stderr)
+
+    def prepare(side: Side) -> None:
+        side.fill(volumes)
+        side.power_off(next_mode=modes[0])
+        tell(f"{side.label} is prepared")
+
+    # The rig closes first, which stops a preparation that is still running.
+    with ThreadPoolExecutor() as threads, Rig(2, folder=folder) as rig:
         sides = [Side("glusterd", rig.hosts[0]), Side("gd2raft", rig.hosts[1])]
-        for side in sides:
-            side.fill(volumes)
-            side.power_off(next_mode=modes[0])
-        for mode, following in zip(modes, [*modes[1:], modes[0]], strict=True):
+        list(threads.map(prepare, sides))
+        for mode, following in zip(modes, [*modes[1:], modes[-1]], strict=True):
             for side in sides:
                 boot = side.boot()
+                tell(f"{mode}, {side.label}: {boot}")
                 side.power_off(next_mode=following)
-                print(f"  {volumes} volumes, {mode}, {side.label}: {boot}", file=sys.stderr)
                 if (boot.brick_processes == REPLICA * volumes) != (mode == "separate"):
                     raise NotDone(f"{side.label} ran {boot.brick_processes} processes when {mode}")
                 results[volumes, mode, side.label].append(boot)
-    return results
+            yield results
+        tell("removing the bricks")
 
 
 def ratios(results: Results) -> dict[str, float]:
@@ -204,6 +254,10 @@ def method(rounds: int) -> list[str]:
     return [
         "Each side is one peer with all three bricks of every started replica 3 volume. The sides "
         f"alternate. The table shows the median and the range (rounds: {rounds}).",
+        "glusterd's volumes are marked as started in its files, to shorten the preparation. "
+        "On both sides, every brick has run once before the first measured boot.",
+        "With multiplexing, glusterd sleeps for 2 s for each volume while it waits for the volume's "
+        "first brick to sign in. That is most of its boot time in this mode.",
         "A cold boot starts the daemon after all processes were killed and the run directories were "
         "emptied. It ends when the port mapper knows every brick and `gluster volume status` shows "
         "all of them online. The page cache stays warm.",
@@ -230,12 +284,12 @@ def main(words: list[str]) -> int:
     results: Results = {}
     with ended_by_signals():
         for volumes in options.volumes:
-            results |= measure(volumes, options.rounds, options.folder)
-    rows = table(results)
-    report.show(rows)
-    if options.write_docs:
-        title = "Many started volumes, against glusterd"
-        report.write_section("multiplex", title, method(options.rounds), report.markdown(rows))
+            for so_far in measure(volumes, options.rounds, options.folder):
+                results |= so_far
+                if options.write_docs:  # At once, so that a later failure does not lose it.
+                    body = report.markdown(table(results))
+                    report.write_section("multiplex", TITLE, method(options.rounds), body)
+    report.show(table(results))
     if options.json:
         boots = [
             {"volumes": volumes, "mode": mode, "side": label, **boot._asdict()}

@@ -33,7 +33,8 @@ def test_medians_are_compared_with_their_goals() -> None:
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 @long_only
 def test_both_sides_boot_in_both_modes(tmp_path: Path) -> None:
-    found = {key[1:]: boots[0].brick_processes for key, boots in measure(2, 1, tmp_path).items()}
+    *_, results = measure(2, 1, tmp_path)
+    found = {key[1:]: boots[0].brick_processes for key, boots in results.items()}
     assert found == {
         (mode, side): processes
         for mode, processes in (("separate", 6), ("multiplexed", 1))
