@@ -38,6 +38,10 @@ def refusals(text: str) -> dict[str, str]:
 
     An error line contains no address, so it is attributed to the handshake that began last.
 
+    A client that distrusts the brick sends an alert and resets the connection. A busy brick sees
+    the reset first and logs nothing, so a handshake without an outcome has failed too. That is
+    certain only until a client is accepted, because handshakes can overlap.
+
     >>> begins = "[socket.c:4287:ssl_setup_connection_params] ... for peer 10.0.0.2:49149\n"
     >>> refusals(begins + "SSL routines::tlsv1 alert unknown ca")
     {'10.0.0.2': 'distrusts'}
@@ -45,13 +49,16 @@ def refusals(text: str) -> dict[str, str]:
     {}
     """
     found: dict[str, str] = {}
+    begun_since_accept: set[str] = set()
     client = ""
     for line in text.splitlines():
         if begun := _BEGINS.search(line):
             found.pop(client := canonical(begun[1]), None)
+            begun_since_accept.add(client)
         elif _ACCEPTED in line:
             found.pop(client, None)
+            begun_since_accept.clear()
             client = ""
         elif client and (cause := next((c for said, c in _CAUSES.items() if said in line), "")):
             found.setdefault(client, cause)
-    return found
+    return dict.fromkeys(begun_since_accept, "broke-off") | found

@@ -52,6 +52,11 @@ NEW_FILES = (
 TLS_REFUSALS = {
     "no-files": ("it presented no certificate", NEW_FILES),
     "distrusts": ("its glusterfs.ca does not contain the bricks' authority", NEW_FILES),
+    "broke-off": (
+        "its glusterfs.ca probably does not contain the bricks' authority, because it broke off "
+        "the handshake. The client's log has the exact reason",
+        NEW_FILES,
+    ),
     "distrusted": (
         "its certificate comes from another authority, was revoked, or is expired or not yet valid "
         "according to the peer's clock",
