@@ -16,6 +16,7 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import State
 from gd2raft.core.transactions.transaction import Propose, TransactionMachine
+from gd2raft.rest.heketi import schemas as heketi
 
 pytestmark = pytest.mark.fast
 
@@ -208,6 +209,9 @@ def test_the_clone_of_a_thin_volume_holds_on_to_the_pool_of_its_source() -> None
     held = [copy.space for copy in disk_copies.of_peer(pool.view(), peer_id(1))]
     assert held == [devices.space_key(brick.device, brick.id)] * 2
     assert volume_of(pool, "d").capacity == 0 and len(spaces(pool)) == 1
+    source, clone = (heketi.volume(pool.view(), volume_of(pool, n), peer_id(1)) for n in "vd")
+    assert (clone.size, clone.bricks[0].size) == (source.size, source.bricks[0].size)
+    assert clone.size > 0
     devices.check(model.View(pool.state))
 
 

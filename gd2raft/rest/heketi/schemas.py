@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 import msgspec
+from msgspec.structs import replace
 
+from gd2raft.commands.sizing import bytes_of
 from gd2raft.core import model
-from gd2raft.core.storage import devices, heketi
+from gd2raft.core.storage import devices, disk_copies, heketi
 from gd2raft.core.storage.devices import hex_of
 
 KIB, GIB = 1 << 10, 1 << 30
@@ -288,7 +290,21 @@ def brick(volume: model.Volume, found: model.Brick) -> Brick:
     )
 
 
+def _with_sizes(view: model.View, found: model.Volume) -> model.Volume:
+    """Give a clone on LVM the sizes of the bricks whose thin pools it shares."""
+
+    def sized(each: model.Brick) -> model.Brick:
+        copy = None if each.device else disk_copies.under(view, each)
+        space = model.read(view.reader, copy.space, devices.Space) if copy and copy.space else None
+        return replace(each, size=space.size) if space else each
+
+    if not found.origin or (resized := found.with_bricks(sized)) == found:
+        return found
+    return replace(resized, capacity=bytes_of(resized.subvols))
+
+
 def volume(view: model.View, found: model.Volume, cluster_id: str) -> Volume:
+    found = _with_sizes(view, found)
     sizing = found.sizing or model.Sizing()
     hosts = list(dict.fromkeys(map(view.brick_host, found.bricks())))
     return Volume(
