@@ -400,8 +400,19 @@ CODES = (
         "The file system of a brick on a device, of a clone or of an activated snapshot cannot be "
         "mounted, or its mount hangs. The peer's other bricks do not wait for it.",
         "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
-        "mounted. If the disk is lost, run `gd2 device set DEVICE failed`.",
+        "mounted. If the disk of a device is lost, run `gd2 device set DEVICE failed`. If a "
+        "snapshot's copy is lost, deactivate the snapshot and activate it again, or delete it.",
         "ssh {peer} dmesg",
+    ),
+    Code(
+        "DISK_COPY_LOST",
+        Severity.WARNING,
+        "A snapshot's copy of a brick is no longer on its disk, or that disk is missing. The "
+        "snapshot has less redundancy, and it lacks files if no other brick has them. The copy's "
+        "peer checks once a minute.",
+        "If the disk is only disconnected, reconnect and mount it. Otherwise take a new snapshot, "
+        "and delete the damaged one with `gd2 snapshot delete SNAPSHOT`.",
+        "gd2 snapshot status",
     ),
     Code(
         "THIN_POOL_FULL",

@@ -171,6 +171,8 @@ def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Po
     until(
         lambda: "/snaps/" in findings(first).get("SERVICE_OFFLINE", ""), "health reports the brick"
     )
+    assert findings(first)["SERVICE_OFFLINE"].startswith("snapshot mon: brick /run/")
+    assert "`gd2 snapshot activate mon force` starts" in str(first.get("/v1/health"))
     gluster(first, "snapshot", "activate", "mon", "force")
     assert online(first, "mon") == [True] * 3
     assert len(snapshot_mounts(first)) == 1
@@ -277,7 +279,11 @@ def test_other_types_of_volume_are_served_and_restored(
     pool[0].must("POST", "/v1/snapshots/s/restore", {"force": "disperse" in shape})
     pool[0].must("POST", f"/v1/volumes/{name}/start")
     assert read(pool, name) == wanted
+    if "disperse" in shape:
+        lost = until(lambda: findings(pool[0])["DISK_COPY_LOST"], "health reports the lost copy")
+        assert f"snapshot s has lost its copy of brick {DISK}/coded2/brick" in lost
     clear(pool, name)
+    assert "DISK_COPY_LOST" not in findings(pool[0])
 
 
 def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
@@ -305,7 +311,8 @@ def test_a_schedule_catches_up_on_a_missed_run_and_auto_delete_frees_the_oldest(
     first = pool[0]
     volume(pool, "timed", (0,)).detach()
     first.must("POST", "/v1/volumes/timed/stop")
-    first.gd2_done("snapshot", "schedule", "timed", "--daily", "2", "--weekly", "1")
+    said = first.gd2_done("snapshot", "schedule", "timed", "--daily", "2", "--weekly", "1")
+    assert "will fail" not in said.err
     assert "not started" in until(lambda: findings(first).get("SNAPSHOT_MISSED"), "it is reported")
     first.must("POST", "/v1/volumes/timed/start")
     (group,) = until(lambda: first.get("/v1/snapshots"), "the run is repeated", 60)

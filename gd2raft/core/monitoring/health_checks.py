@@ -21,7 +21,7 @@ from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security import exposure, volume_authority, volume_tls
 from gd2raft.core.security.rest_options import plain_http
-from gd2raft.core.storage import devices
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
 from gd2raft.core.volumes import jobs
@@ -167,8 +167,9 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
             if code in BY_NAME and peer_id not in seen.asked and (code, peer_id) not in told:
                 yield Finding(code, condition.why, About.PEER, _name(view, peer_id), peer_id)
         elif code == "SERVICE_OFFLINE":
-            what = f"{name} on peer {host}{why}"
-            yield Finding(code, what, About.SERVICE, name, peer_id, since=condition.since)
+            owner, do = _owner_and_advice(view, peer_id, name)
+            what = f"{owner}{name} on peer {host}{why}"
+            yield Finding(code, what, About.SERVICE, name, peer_id, since=condition.since, do=do)
         elif code == "CERTIFICATE_ENDS":
             what = f"the certificate of volume {volume} on peer {host}: {condition.why}"
             yield Finding(code, what, About.VOLUME, volume, peer_id, volume, condition.since)
@@ -177,6 +178,17 @@ def _of_conditions(view: model.View, said: Said, seen: Seen) -> Iterator[Finding
             brick = brick_name(view, found) if found else f"{host}:{name}"
             what = f"volume {volume}: brick {brick}{_OF_BRICKS[code]}{why}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
+
+
+def _owner_and_advice(view: model.View, peer_id: str, service: str) -> tuple[str, str]:
+    """Describe a process that serves a disk copy. Starting the volume would not restart it."""
+    copies = disk_copies.of_peer(view, peer_id) if service.startswith("/") else []
+    if (copy := next((each for each in copies if each.path == service), None)) is None:
+        return "", ""
+    return f"{copy.owner}: brick ", (
+        "Read the brick's log on that peer. The volume itself is not affected. "
+        f"`gd2 snapshot activate {copy.owner.rpartition(' ')[2]} force` starts the brick."
+    )
 
 
 def _of_split_brains(said: Said) -> Iterator[Finding]:

@@ -70,7 +70,12 @@ class Keeper:
             for copy, text in self._failures.values()
             if self._record(copy.id) == copy
         ]
-        return [*failed, *self.watch.problems]
+        watched = [
+            (code, text)
+            for code, text, copy in self.watch.problems
+            if copy is None or self._record(copy.id) == copy
+        ]
+        return [*failed, *watched]
 
     def changed(self, delay_s: float = GATHER_S) -> None:
         """Start the work that the current records call for."""

@@ -124,9 +124,7 @@ class Thin:
         return Usage(device, found.vg_name, found.lv_size, found.data_percent)
 
     async def copies(self, near: Location) -> list[Location]:
-        return [
-            replace(near, name=each.lv_name) for each in await self._group(near) if each.pool_lv
-        ]
+        return copies_among(await self._list(), near)
 
     async def _list(self) -> list[Volume]:
         volumes = await lvm_report.volumes()
@@ -135,21 +133,21 @@ class Thin:
 
     async def _group(self, location: Location) -> list[Volume]:
         """Return the volumes of the location's group, whatever the group is called now."""
-        if members := _members(await self._list(), location):
-            return members
-        raise DeviceAway(
-            f"LVM does not find volume group {location.group}",
-            hint="reconnect its disk; `vgs` lists the groups that are present",
-        )
+        return _group_among(await self._list(), location)
 
     def _full_name(self, location: Location) -> str:
         """Every operation begins with `locate`, `check` or `exists`, so the names are current."""
         return f"{self._names.get(location.disk, location.group)}/{location.name}"
 
 
-async def filling_pools(locations: Sequence[Location]) -> list[str]:
-    """Describe the pools of these logical volumes that are close to full."""
-    volumes = await lvm_report.volumes()
+def copies_among(volumes: Sequence[Volume], near: Location) -> list[Location]:
+    """Return the thin volumes of the location's group. Raises DeviceAway."""
+    group = _group_among(volumes, near)
+    return [replace(near, name=each.lv_name) for each in group if each.pool_lv]
+
+
+def filling_pools(volumes: Sequence[Volume], locations: Sequence[Location]) -> list[str]:
+    """Describe the pools of these locations that are close to full."""
     groups = ((each, _members(volumes, each)) for each in locations)
     pools = {pool_of(group, each) for each, group in groups if _find(group, each.name)}
     return sorted(describe_pool(pool) for pool in pools if is_filling(pool))
@@ -162,6 +160,15 @@ def is_filling(pool: Volume) -> bool:
 
 def pool_of(group: Sequence[Volume], location: Location) -> Volume:
     return _present(group, replace(location, name=_present(group, location).pool_lv))
+
+
+def _group_among(volumes: Sequence[Volume], location: Location) -> list[Volume]:
+    if members := _members(volumes, location):
+        return members
+    raise DeviceAway(
+        f"LVM does not find volume group {location.group}",
+        hint="reconnect its disk; `vgs` lists the groups that are present",
+    )
 
 
 def _members(volumes: Sequence[Volume], location: Location) -> list[Volume]:

@@ -1,4 +1,4 @@
-"""Looks for thin pools that copies are filling, and for copies on the disks that have no record.
+"""Looks for thin pools that copies are filling, copies without a record, and records without a copy.
 
 The pools of bricks on gd2raft's own devices are checked by devices/lvm_watch.py.
 """
@@ -8,15 +8,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+from typing import NamedTuple
 
 from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import Space
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.devices import lvm_report
 from gd2raft.devices.copies import backends, thin
 from gd2raft.devices.copies.backend import id_in
-from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.membership import Membership
 from gd2raft.tasks import Worker, wait_event
 
@@ -26,8 +28,16 @@ SETTLE_S = 5.0
 REMOVAL = {"btrfs": "btrfs subvolume delete", "loop": "rm", "lvm": "lvremove"}
 
 
+class Problem(NamedTuple):
+    """A health code and its text. A problem with a `copy` ends when that record changes."""
+
+    code: str
+    text: str
+    copy: DiskCopy | None = None
+
+
 class CopyWatch(Worker):
-    """`problems` holds the health code and the text of each finding of the latest check."""
+    """`problems` holds the findings of the latest check."""
 
     task_name = "check of the copies of bricks"
 
@@ -35,7 +45,7 @@ class CopyWatch(Worker):
         self._membership = membership
         self._disks: dict[tuple[str, str], Location] = {}  # Every disk that has had a copy.
         self._wake = asyncio.Event()
-        self.problems: list[tuple[str, str]] = []
+        self.problems: list[Problem] = []
 
     def check_soon(self) -> None:
         self._wake.set()
@@ -54,19 +64,51 @@ class CopyWatch(Worker):
         for copy in copies:
             if copy.location is not None and copy.location.backend in REMOVAL:
                 self._learn(copy.location)
-        on_lvm = [
+        disks = list(self._disks.values())
+        if on_lvm := [disk for disk in disks if disk.backend == "lvm"]:
+            with contextlib.suppress(ProvisionFailed):
+                found += await self._check_lvm(on_lvm, copies)
+        for disk in (disk for disk in disks if disk.backend != "lvm"):
+            try:
+                found += self._compare(disk, await backends.of(disk).copies(disk), copies)
+            except DeviceAway as error:
+                found += self._compare(disk, [], copies, str(error))
+            except (ProvisionFailed, OSError):
+                continue
+        self.problems = found
+
+    async def _check_lvm(self, groups: list[Location], copies: list[DiskCopy]) -> list[Problem]:
+        """Check all volume groups with one listing, because every LVM command reads all disks."""
+        volumes = await lvm_report.volumes()
+        unwatched = [
             copy.location
             for copy in copies
             if copy.location and copy.location.backend == "lvm" and not self._has_brick(copy.space)
         ]
-        with contextlib.suppress(ProvisionFailed):
-            pools = await thin.filling_pools(on_lvm) if on_lvm else []
-            found += [("THIN_POOL_FULL", text) for text in pools]
-        for disk in list(self._disks.values()):
-            with contextlib.suppress(ProvisionFailed, OSError):
-                strays = self._strays(await backends.of(disk).copies(disk))
-                found += [("SPACE_NOT_FREED", _describe(stray)) for stray in strays]
-        self.problems = found
+        found = [Problem("THIN_POOL_FULL", text) for text in thin.filling_pools(volumes, unwatched)]
+        for group in groups:
+            try:
+                found += self._compare(group, thin.copies_among(volumes, group), copies)
+            except DeviceAway as error:
+                found += self._compare(group, [], copies, str(error))
+        return found
+
+    def _compare(
+        self, disk: Location, present: list[Location], before: list[DiskCopy], why: str = ""
+    ) -> list[Problem]:
+        """Compare the listing of a disk with the records. `before` has those from before it.
+
+        The keeper reports the copies that it cannot mount or delete.
+        """
+        found = [Problem("SPACE_NOT_FREED", _describe(stray)) for stray in self._strays(present)]
+        names = {each.name for each in present}
+        for copy in before:
+            location = None if copy.mounted or copy.leaving else copy.location
+            if location and _key(location) == _key(disk) and location.name not in names:
+                cause = why or f"{_where(location)} no longer exists"
+                text = f"{copy.owner} has lost its copy of brick {copy.source} ({cause})"
+                found.append(Problem("DISK_COPY_LOST", text, copy))
+        return found
 
     def _copies(self) -> list[DiskCopy]:
         return disk_copies.of_peer(self._membership.view(), self._membership.peer_id)
@@ -76,7 +118,7 @@ class CopyWatch(Worker):
         return space is not None and not space.leaving
 
     def _learn(self, location: Location) -> None:
-        self._disks[location.backend, location.disk or location.group] = location
+        self._disks[_key(location)] = location
 
     async def _learn_disks_of_bricks(self) -> None:
         """Find the disks that may hold copies, although the records may have been lost."""
@@ -98,12 +140,19 @@ class CopyWatch(Worker):
         return [each for id, each in named if id and id not in known and id.encode() not in pending]
 
 
+def _key(location: Location) -> tuple[str, str]:
+    return location.backend, location.disk or location.group
+
+
+def _where(location: Location) -> str:
+    return {
+        "btrfs": f"/{location.name} in the btrfs file system {location.disk}",
+        "lvm": f"{location.group}/{location.name}",
+    }.get(location.backend, location.name)
+
+
 def _describe(stray: Location) -> str:
-    where = {
-        "btrfs": f"/{stray.name} in the btrfs file system {stray.disk}",
-        "lvm": f"{stray.group}/{stray.name}",
-    }.get(stray.backend, stray.name)
     return (
-        f"{where} is a copy of a brick that belongs to no snapshot or volume; if it is not needed, "
-        f"remove it with `{REMOVAL[stray.backend]}`"
+        f"{_where(stray)} is a copy of a brick that belongs to no snapshot or volume; if it is not "
+        f"needed, remove it with `{REMOVAL[stray.backend]}`"
     )

@@ -18,6 +18,8 @@ from gd2raft.core.plan import NotFound
 from gd2raft.core.volumes import heal_sources
 from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.core.wording import counted, some
+from gd2raft.devices.copies import backends
+from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import bricks, records
@@ -25,6 +27,7 @@ from gd2raft.features.snapshot.commands import activation, restore
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
+from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
 from gd2raft.gluster.diagnostics.query import Answer, Query
 
 R = TypeVar("R", SnapshotActivate, SnapshotRestore)
@@ -39,6 +42,21 @@ async def _online(context: FeatureContext, volume: model.Volume, _: object) -> A
 
 
 BRICKS_ONLINE = Query("bricks-online", _online)
+
+
+async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
+    """Return why no snapshot can be taken of this peer's bricks, by brick id."""
+    reasons = {}
+    for brick in context.bricks(volume):
+        try:
+            location = (await backends.detect(brick.path)).location
+            await backends.of(location).check(location)
+        except ProvisionFailed as error:
+            reasons[brick.id] = f"{error}; {error.hint}" if error.hint else str(error)
+    return reasons
+
+
+UNSUITABLE_BRICKS = Query("snapshot-unsuitable-bricks", _unsuitable)
 
 
 async def prepared(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
@@ -111,6 +129,19 @@ async def _after_create(context: FeatureContext, request: SnapshotCreate) -> lis
     return warnings
 
 
+async def _after_schedule(context: FeatureContext, request: SnapshotSchedule) -> list[str]:
+    view = context.view()
+    volume = lookup.volume(view, request.volume)
+    reasons = await _merged(context, volume, UNSUITABLE_BRICKS.name, {}, volume.peer_ids())
+    if not (unsuitable := [brick for brick in volume.bricks() if brick.id in reasons]):
+        return []
+    names = [brick_name(view, brick) for brick in unsuitable]
+    return [
+        f"the schedule is stored, but its snapshots will fail until these bricks can be copied: "
+        f"{some(names)}. Brick {names[0]}: {reasons[unsuitable[0].id]}"
+    ]
+
+
 def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
     """Describe what a restore does besides replacing the files."""
     volume = lookup.volume(view, snapshot.volume)
@@ -177,6 +208,7 @@ ENTRIES = (
     Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
+    Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),
         warnings=_after_change_of_bricks,
