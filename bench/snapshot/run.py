@@ -69,8 +69,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--rounds",
         type=common.count,
-        default=7,
-        help="snapshots per volume on LVM; the other back ends get three times as many (default: 7)",
+        default=11,
+        help="snapshots per volume on LVM; the other back ends get three times as many (default: 11)",
     )
     parser.add_argument(
         "--files", type=common.count, default=20_000, help="on the large brick (default: 20000)"

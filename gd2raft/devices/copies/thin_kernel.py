@@ -2,13 +2,25 @@
 
 from __future__ import annotations
 
+import asyncio
+import fcntl
 import re
+import struct
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.devices.lvm_watch import FULL_PERCENT
-from gd2raft.devices.run_command import ProvisionFailed, run
 
+CONTROL = "/dev/mapper/control"
+TABLE_STATUS, NO_FLUSH = 0xC138FD0C, 1 << 11
+"""The ioctl of <linux/dm-ioctl.h> behind `dmsetup status --noflush`, and its flag."""
+BUFFER_BYTES = 1024  # With a larger buffer, fcntl.ioctl would block all threads.
+STATUS_S = 2.0
+
+# These are struct dm_ioctl with only its version, sizes, flags and name, and struct dm_target_spec.
+_HEADER, _TARGET = struct.Struct("=I8xII8xI16x128s136x"), struct.Struct("=QQ8x16s")
+_THREAD = ThreadPoolExecutor(1, thread_name_prefix="thin-pool")  # Only this thread can hang.
 _NAME = re.compile(r"((?:[^-]|--)+)-((?:[^-]|--)+)")
 _UUID = re.compile(r"LVM-(.{6})(.{4})(.{4})(.{4})(.{4})(.{4})(.{6}).{32}")
 _HEALTHY = re.compile(r"\d+ \d+ thin-pool \d+ (\d+)/(\d+) (\d+)/(\d+) \S+ rw \S+ \S+ -(?: .*)?")
@@ -44,10 +56,23 @@ def _identity(device: Path) -> tuple[str, str]:
 
 async def has_room(pool: str) -> bool:
     """Return whether the pool is known to be healthy and not close to full."""
+    status = asyncio.get_running_loop().run_in_executor(_THREAD, _status, pool)
     try:
-        return shows_room(await run(("dmsetup", "status", "--noflush", pool)))
-    except ProvisionFailed:
+        return shows_room(await asyncio.wait_for(status, STATUS_S))
+    except OSError:  # This includes the timeout.
         return False
+
+
+def _status(name: str) -> str:
+    """Return the status line of a device with one target, as `dmsetup status` prints it."""
+    buffer = bytearray(BUFFER_BYTES)
+    _HEADER.pack_into(buffer, 0, 4, BUFFER_BYTES, _HEADER.size, NO_FLUSH, name.encode())
+    with open(CONTROL, "r+b", buffering=0) as control:
+        fcntl.ioctl(control, TABLE_STATUS, buffer)
+    target = buffer[_HEADER.unpack_from(buffer)[2] :]
+    start, length, kind = _TARGET.unpack_from(target)
+    kind, details = (text.partition(b"\0")[0].decode() for text in (kind, target[_TARGET.size :]))
+    return f"{start} {length} {kind} {details}"
 
 
 def shows_room(status: str) -> bool:
