@@ -37,13 +37,22 @@ def missing_packages() -> list[str]:
 
 
 def run_in_guest(
-    directory: Path, command: Sequence[str | Path], *, disks: int = 0, timeout_s: float = 240.0
+    directory: Path,
+    command: Sequence[str | Path],
+    *,
+    disks: int = 0,
+    timeout_s: float = 240.0,
+    pinned: bool = False,
 ) -> subprocess.CompletedProcess[str]:
     """Boot a guest, run the command as root in the current directory, and cut the power.
 
     `directory` holds the guest's disks. The command finds `disks` empty ones as /dev/ubdb,
     /dev/ubdc and so on. Its standard error is merged into its standard output.
+
+    Each system call and page fault in a guest switches between two of this machine's processes. A
+    `pinned` guest keeps them on one CPU, which makes programs start two to three times faster.
     """
+    pinning = ["taskset", "--cpu-list", str(_current_cpu())] if pinned else []
     exchange = directory / "exchange"
     shutil.rmtree(exchange, ignore_errors=True)
     exchange.mkdir(parents=True)
@@ -51,7 +60,7 @@ def run_in_guest(
     (exchange / "output").touch()
     with (exchange / "console").open("wb") as console:
         kernel = subprocess.Popen(
-            _boot_command(exchange, _images(directory, disks)),
+            [*pinning, *_boot_command(exchange, _images(directory, disks))],
             stdin=subprocess.DEVNULL,
             stdout=console,
             stderr=console,
@@ -105,6 +114,11 @@ def _boot_command(exchange: Path, images: Sequence[Path]) -> list[str]:
         *(f"{image.name}={image}" for image in images),
         *(f"init={INIT}", f"EXCHANGE={exchange}"),
     ]
+
+
+def _current_cpu() -> int:
+    """Return the CPU that the scheduler has chosen for this process, which is usually a free one."""
+    return int(Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[36])
 
 
 def _failure(exchange: Path, what: str) -> AssertionError:

@@ -439,6 +439,7 @@ class Parts:
             *self.controllers.listeners(),
             Listener.of(secret_change.on_events, secret_rotation.CHANGES, secret_rotation.DUE),
             Listener.of(self.undo_worker.on_events, model.LEFTOVERS, model.TRANSACTIONS),
+            Listener.of(lambda _: self.gluster.changed(()), model.LEFTOVERS),
             Listener.of(self.storage.on_events, model.DEVICES, model.SPACES, model.COPIES),
             Listener.of(self.rest.on_events, heketi.OPERATIONS),
             Listener.of(self.glusterd_files.on_events, *keeper.GlusterdFiles.about),

@@ -302,6 +302,14 @@ class Storage:
             if not space.leaving and space.path in claims and claims[space.path].fsid
         ]
 
+    def mount_lock(self, path: str) -> asyncio.Lock:
+        """Return the lock that keeps the daemon from mounting the brick at `path` in the background."""
+        for brick in self._in_use():
+            if brick.path == path:
+                return self._busy.setdefault(brick.storage.brick, asyncio.Lock())
+        clones = (copy.id for copy in self.copies.copies() if copy.path == path)
+        return self.copies.lock(next(clones, path))
+
     async def _mount(self, part: MakeStorage) -> None:
         async with self._locked(part):
             await self._provisioner(part.provisioner).mount(part)

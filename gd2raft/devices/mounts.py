@@ -13,6 +13,11 @@ UMOUNT_S = 20.0
 
 async def mount(words: Words, directory: str) -> None:
     """Create the mount point and run the mount command. Raises ProvisionFailed."""
+    make_point(directory)
+    await run(words)
+
+
+def make_point(directory: str) -> None:
     try:
         os.makedirs(directory, mode=0o755, exist_ok=True)
     except OSError as error:
@@ -20,16 +25,15 @@ async def mount(words: Words, directory: str) -> None:
             f"the brick's mount point {directory} can't be created: {error.strerror}",
             hint="check that the disk that holds it is not full or read-only",
         ) from error
-    await run(words)
 
 
-async def unmount(directory: str) -> None:
+async def unmount(directory: str, *, keep_point: bool = False) -> None:
     """Unmount a brick and remove its mount point. Raises ProvisionFailed if it is in use."""
     if is_mounted(directory):
         await run(command_lines.umount(directory), UMOUNT_S)
     try:
         # A read-only file system refuses to remove even a missing directory.
-        if os.path.lexists(directory):
+        if not keep_point and os.path.lexists(directory):
             os.rmdir(directory)
     except FileNotFoundError:
         pass

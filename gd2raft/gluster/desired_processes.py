@@ -17,8 +17,10 @@ import msgspec
 import structlog
 
 import gd2volgen
+from gd2raft.commands.disk_copies import RESTORE_BRICK
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
+from gd2raft.core.transactions.phases import Leftover
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import multiplexing
 from gd2raft.gluster.attacher import can_attach
@@ -134,6 +136,8 @@ class DesiredProcesses:
                 services.append(rebalance)
             if part.heal is not None:
                 services.append(part.heal)
+        if bricks and (half_restored := self._half_restored(view)):
+            bricks = [spec for spec in bricks if spec.brick_path not in half_restored]
         if bricks and self._misplaced():
             log.warning(
                 "bricks are not started because the pool has this address recorded for another "
@@ -142,6 +146,14 @@ class DesiredProcesses:
             )
             bricks = []
         return bricks, services + self._inherited_heals(view)
+
+    def _half_restored(self, view: model.View) -> set[str]:
+        """Return the bricks whose contents the undo of a restore is still going to exchange."""
+        prefix = model.leftovers_prefix(self._membership.peer_id)
+        undos = (
+            undo for left in model.read_all(view.reader, prefix, Leftover) for undo in left.undo
+        )
+        return {undo.arguments["path"] for undo in undos if undo.kind == RESTORE_BRICK.name}
 
     def _starting_parts(self, view: model.View) -> list[_Part]:
         """Return the parts of the volumes that are being started, as they will be afterwards."""

@@ -22,6 +22,7 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 FLUSH_S = 60.0
+LITTLE_KIB = 1024
 
 
 class Note(msgspec.Struct, frozen=True):
@@ -48,9 +49,16 @@ async def prepare(context: StepContext, wanted: MakeCopy) -> Facts:
             f"brick {brick} cannot be copied for {copy.owner}: {error}", hint=error.hint
         ) from error
     await in_thread(notes.write, context, copy.id, Note(source, target, mount))
-    if mount:
+    if mount and not (source.backend == "lvm" and _little_is_unwritten()):
         await run(command_lines.flush(mount), FLUSH_S)  # This leaves less to do in the pause.
     return {}
+
+
+def _little_is_unwritten() -> bool:
+    """Return whether the whole machine has so little to write that lvcreate's own flush is quick."""
+    with open("/proc/meminfo") as file:
+        sizes = [line.split()[1] for line in file if line.startswith(("Dirty:", "Writeback:"))]
+    return bool(sizes) and sum(map(int, sizes)) < LITTLE_KIB
 
 
 async def _source_of(wanted: MakeCopy) -> tuple[Location, str]:
@@ -133,14 +141,19 @@ async def restore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
     is_clone = any(copy.path == wanted.path for copy in context.storage.copies.copies())
     exchange = await restore.prepare(wanted.path, wanted.parent, name, scratch, is_clone)
     await in_thread(notes.write, context, wanted.replaced, exchange)
-    async with context.storage.copies.lock(wanted.parent.id):
+    async with (
+        context.storage.mount_lock(wanted.path),
+        context.storage.copies.lock(wanted.parent.id),
+    ):
         await restore.apply(exchange, wanted.parent)
     return {"location": msgspec.to_builtins(exchange.old)}
 
 
 async def unrestore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
     if (exchange := notes.read(context, wanted.replaced, restore.Exchange)) is not None:
-        await restore.undo(exchange)
+        # After a crash, the daemon is mounting whatever has the brick's name at the same time.
+        async with context.storage.mount_lock(wanted.path):
+            await restore.undo(exchange)
         await in_thread(notes.remove, context, wanted.replaced)
     return {}
 

@@ -6,6 +6,7 @@ slow in a guest, so the tests share the daemon. Each has its own disks.
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 from collections.abc import Callable, Iterator
@@ -16,8 +17,11 @@ import pytest
 from kit.disks import ThinVolumes
 from kit.machine import Loopback
 from kit.peer import Peer
-from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill, midway
+from kit.snapshots import Scenario, checksums, fill
+from kit.traps import WITH_TRAPS, Points
 from kit.waiting import until
+
+from gd2raft.devices.copies import thin_kernel
 
 MIB, GIB = 1 << 20, 1 << 30
 WAIT_S = 90.0
@@ -51,7 +55,7 @@ def new_disk(number: int, size: int) -> str:
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
     """It is never stopped, because the guest's power is cut."""
     peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
-    quick = "import gd2raft.devices.manager as m; m.RETRY_S = 2.0; pause.PAUSE_S = 40.0"
+    quick = "from gd2raft.devices import manager, pause; manager.RETRY_S, pause.PAUSE_S = 2.0, 40.0"
     peer.altered(f"{WITH_TRAPS}\n{quick}", after_imports=True)
     eventually(peer.start().answers, "the daemon answers")
     return peer
@@ -103,9 +107,12 @@ def brick_of(peer: Peer, volume: str) -> Any:
 def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> None:
     scenario = Scenario(ThinVolumes(peer, new_disk(7, 2 * GIB), "own"), "own", poll_s=0.05)
     scenario.snapshot_clone_reboot_and_restore()
-    points = everywhere("die") if LONG else midway("fail")
-    scenario.interrupt_each_command(points)
+    # The restore fails after it has activated one brick's copy. The other brick's exchange is undone.
+    scenario.interrupt_each_command(
+        Points("fail", "step diskcopy.take 1|attach 1|remove 1", once=True)
+    )
 
+    assert asyncio.run(thin_kernel.has_room("own-pool-tpool")), "the kernel's status is understood"
     scenario.post("snapshots", volname="own", snapname="last")
     occupy(scenario.disks.shared[0] / "big", 760 * MIB, chunk=64 << 10)
     said = peer.call("POST", "/v1/snapshots", {"volname": "own", "snapname": "more"}).message

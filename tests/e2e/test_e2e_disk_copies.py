@@ -8,7 +8,8 @@ from collections.abc import Iterator
 import pytest
 from kit.disks import LoopDevices, Subvolumes, shell
 from kit.pool import MakePool, Pool, open_pool
-from kit.snapshots import WITH_TRAPS, Scenario, checksums, everywhere, fill, midway
+from kit.snapshots import Scenario, checksums, fill
+from kit.traps import WITH_TRAPS, Points, arm, disarm, everywhere, midway, on_disks
 from kit.waiting import until
 from searches import long_only
 
@@ -22,7 +23,8 @@ def scenario(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Scenario]:
     with open_pool(2, tmp_path_factory.mktemp("p"), "namespaces") as pool:
-        pool[0].altered(WITH_TRAPS, after_imports=True)
+        for peer in pool.peers:
+            peer.altered(WITH_TRAPS, after_imports=True)
         yield Scenario(BACKENDS[request.param](pool.start().form().peers), "v")
 
 
@@ -32,8 +34,8 @@ def test_snapshots_are_one_instant_and_can_be_cloned_and_restored_after_a_reboot
     scenario.snapshot_clone_reboot_and_restore()
 
 
-def test_a_command_that_fails_at_any_point_leaves_nothing_behind(scenario: Scenario) -> None:
-    scenario.interrupt_each_command(everywhere("fail"))
+def test_a_command_whose_disk_operation_fails_leaves_nothing_behind(scenario: Scenario) -> None:
+    scenario.interrupt_each_command(on_disks("fail"))
 
 
 def test_a_daemon_that_dies_in_a_command_leaves_nothing_behind(scenario: Scenario) -> None:
@@ -41,8 +43,12 @@ def test_a_daemon_that_dies_in_a_command_leaves_nothing_behind(scenario: Scenari
 
 
 @long_only
-def test_a_daemon_that_dies_at_any_point_leaves_nothing_behind(scenario: Scenario) -> None:
-    scenario.interrupt_each_command(everywhere("die"))
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize(("how", "peer"), [("die", 0), ("fail", 0), ("die", 1)])
+def test_an_interruption_at_any_point_leaves_nothing_behind(
+    scenario: Scenario, how: str, peer: int
+) -> None:
+    scenario.interrupt_each_command(everywhere(how, peer))
 
 
 def test_a_clone_of_a_volume_can_be_snapshotted_and_restored_itself(scenario: Scenario) -> None:
@@ -82,6 +88,9 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
     pool.made("memory")
     said = refusal("memory")
     assert peer.brick("memory") in said and "(tmpfs on none) cannot make snapshots" in said
+    said = peer.gd2_done("snapshot", "schedule", "memory", "--daily", "1").err
+    assert peer.brick("memory") in said and "will fail" in said and "(tmpfs on none)" in said
+    peer.gd2_done("snapshot", "schedule", "memory", "off")
 
     shell(peer, f"fallocate -l 7000M {disk}/big; sync -f {disk}")
     assert "% full" in refusal("good")
@@ -129,3 +138,41 @@ def test_a_new_snapshot_stays_mounted_while_it_is_being_activated(make_pool: Mak
     assert "a mounted copy is unmounted" not in peer.log.read_text()
     peer.must("POST", "/v1/snapshots/s/deactivate")
     assert "a mounted copy is unmounted" in peer.log.read_text()
+
+
+SLOW_UNDO = """
+import asyncio
+undo = restore.undo
+
+async def slow_undo(exchange):
+    await asyncio.sleep(2)
+    await undo(exchange)
+    keeper.log.info("the restore is undone")
+
+restore.undo = slow_undo
+"""
+
+
+@long_only
+def test_a_peer_that_died_in_a_restore_undoes_it_before_its_brick_starts(
+    make_pool: MakePool,
+) -> None:
+    pool: Pool = make_pool(2, "namespaces")
+    first, second = pool.peers
+    second.altered(WITH_TRAPS + SLOW_UNDO, after_imports=True)
+    scenario = Scenario(Subvolumes(pool.start().form().peers), "v")
+    scenario.post("snapshots", volname="v", snapname="s")
+    with scenario.mounted("v") as root:
+        current = fill(root, 20)
+    scenario.post("volumes/v/stop")
+    arm(second, Points("die", "rename 2"), ())
+    assert first.call("POST", "/v1/snapshots/s/restore").status >= 400
+    assert disarm(second) and second.ended() == 9
+    scenario.post("volumes/v/start")
+
+    earlier = len(second.log.read_text())
+    second.start().ready()
+    pool.online("v")
+    before_the_brick = second.log.read_text()[earlier:].partition("process online")[0]
+    assert "the restore is undone" in before_the_brick
+    assert scenario.brick_checksums() == current

@@ -30,14 +30,21 @@ def guest_is_installed() -> None:
 def run_cases(tmp_path: Path, cases: Path, chosen: str = "", disks: int = 0) -> None:
     without_plugins = ["PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", sys.executable, "-m", "pytest"]
     options = ["--noconftest", "-pno:cacheprovider", "--basetemp=/tmp/lvm", "--tb=short", "-vv"]
+    options += ["--durations=0", "-rP"]
     command = [f"GD2_LONG={LONG}", *without_plugins, *options, "-k", chosen, cases]
-    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=GUEST_S)
+    done = run_in_guest(tmp_path, command, disks=disks, timeout_s=GUEST_S, pinned=True)
     print(done.stdout)
     assert done.returncode == 0, "tests failed in the guest: see the captured output"
 
 
 def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
     run_cases(tmp_path, CASES, os.environ.get("GD2_LVM_TESTS", ""))
+
+
+@pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1")
+@pytest.mark.parametrize("how", ["die", "fail"])
+def test_an_interruption_at_any_point_leaves_nothing_behind(tmp_path: Path, how: str) -> None:
+    run_cases(tmp_path, CASES.with_name("interruptions_in_guest.py"), how)
 
 
 @pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1")

@@ -3,6 +3,9 @@
 Usually the copy is mounted at `mount`, and the brick is a directory in it. If the brick is deeper or
 higher in its file system than the path suggests, the copy is mounted out of sight below `mount`, and
 the brick directory is bound to the path.
+
+The directory `mount` is created before a copy is attached, and removed after it is detached. After a
+crash, it therefore shows that a logical volume may still be active.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from msgspec.structs import replace
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import mounts
 from gd2raft.devices.copies import backends
+from gd2raft.devices.run_command import DeviceAway
 from gd2raft.mount_table import is_mounted
 
 HIDDEN = ".gd2-root"
@@ -27,6 +31,7 @@ async def mount(copy: DiskCopy, location: Location) -> None:
     direct = replace(copy, location=location).natural_path == copy.path
     root = copy.mount if direct else f"{copy.mount}/{HIDDEN}"
     if not is_mounted(root):
+        mounts.make_point(root)
         await mounts.mount((*await backends.of(location).attach(location), root), root)
     if copy.mark:
         brick = f"{root}/{location.subdir}"
@@ -40,11 +45,13 @@ async def unmount(copy: DiskCopy, location: Location, *, detach: bool = True) ->
     if not (copy.mount and os.path.lexists(copy.mount)):
         return
     if not is_mounted(copy.mount):
-        await mounts.unmount(copy.path)
+        await mounts.unmount(copy.path, keep_point=copy.path == copy.mount)
         await mounts.unmount(f"{copy.mount}/{HIDDEN}")
-    await mounts.unmount(copy.mount)
     if detach:
-        await backends.of(location).detach(location)
+        await mounts.unmount(copy.mount, keep_point=True)
+        with contextlib.suppress(DeviceAway):
+            await backends.of(location).detach(location)
+    await mounts.unmount(copy.mount)
     if os.path.basename(copy.mount).startswith("brick"):
         with contextlib.suppress(OSError):  # Other bricks of the volume may still be mounted there.
             os.rmdir(os.path.dirname(copy.mount))

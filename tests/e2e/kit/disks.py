@@ -7,6 +7,7 @@ are mounted below /run/gluster. LVM works only in a guest.
 from __future__ import annotations
 
 import os
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -62,8 +63,8 @@ class Disks:
         found = {str(path) for root in self.shared for path in root.glob("deeper/*")}
         for peer in self.peers:
             listed = shell(peer, f"{self._listing(peer)}; cut -d ' ' -f 2 /proc/mounts")
-            own = set(listed.splitlines()) - self._inherited[peer]
-            found |= {f"{peer}:{line.strip()}" for line in own}
+            own = Counter(line for line in listed.splitlines() if line not in self._inherited[peer])
+            found |= {f"{peer}:{line.strip()} ({count})" for line, count in own.items()}
         return found
 
     def lose_mounts(self, peer: Peer) -> None:

@@ -8,66 +8,19 @@ import http.client
 import itertools
 import os
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from gd2raft.devices.pause import is_stopped
 
+from . import traps
 from .disks import NEIGHBOUR, Disks
-from .peer import Peer
+from .peer import Answer, Peer
 from .pool import Mount
+from .traps import Points
 from .waiting import until
 
 WAIT_S = 120.0
-TRAP = "trap"
-WITH_TRAPS = """
-import os, pathlib, sys
-from gd2raft.devices import pause, run_command
-from gd2raft.devices.copies import backends, directories, keeper, mounting, restore
-keeper.GATHER_S = keeper.RETRY_S = 0.5
-
-def trap(owner, name):
-    work = getattr(owner, name)
-    async def trapped(*arguments, **named):
-        result = await work(*arguments, **named)
-        file = pathlib.Path(sys.argv[-1]).with_name("trap")
-        left, how = file.read_text().split() if file.exists() else (-1, "")
-        if int(left) > 0:
-            file.write_text(f"{int(left) - 1} {how}")
-        elif how:
-            file.unlink()
-            if how == "die":
-                os._exit(9)
-            raise run_command.ProvisionFailed(f"trapped after {name}")
-        return result
-    setattr(owner, name, trapped)
-
-for backend in backends.BACKENDS.values():
-    for name in ("duplicate", "settle"):
-        trap(backend, name)
-for owner, names in (
-    (pause.Pauses, ["pause"]),
-    (mounting, ["mount", "unmount"]),
-    (restore, ["_unmount", "_rename", "_mount"]),
-    (directories, ["copy"]),
-    (backends, ["remove"]),
-):
-    for name in names:
-        trap(owner, name)
-"""
-"""Makes a daemon fail or die after the number of disk operations that the file TRAP gives."""
-
-Points = Callable[[str], Iterable[tuple[int, str]]]
-"""Yields after how many operations to interrupt a request, and whether to "fail" or "die"."""
-
-
-def everywhere(how: str) -> Points:
-    return lambda path: zip(itertools.count(), itertools.repeat(how))
-
-
-def midway(how: str) -> Points:
-    """Interrupt a create in its pause, a restore in its exchange and a delete before its end."""
-    return lambda path: [(3 if path.endswith("/restore") else 0, how)]
 
 
 def checksums(root: Path) -> dict[str, str]:
@@ -103,7 +56,7 @@ def ordered_writer(directory: Path, pause_s: float) -> Iterator[list[int]]:
 
 
 class Scenario:
-    """The first peer must run WITH_TRAPS. `poll_s` is the interval of waits and of the writer."""
+    """The peers must run with traps. `poll_s` is the interval of waits and of the writer."""
 
     def __init__(self, disks: Disks, volume: str, poll_s: float = 0.002) -> None:
         self.disks, self.volume, self.poll_s = disks, volume, poll_s
@@ -141,11 +94,16 @@ class Scenario:
             mount.detach()
 
     def brick_checksums(self, volume: str = "") -> dict[str, str]:
-        found, peers = {}, {peer.address: peer for peer in self.disks.peers}
-        for subvol in self.peer.get(f"/v1/volumes/{volume or self.volume}")["subvols"]:
-            for brick in subvol["bricks"]:
-                found |= checksums(peers[brick["host"]].machine.seen(Path(brick["path"])))
-        return found
+        bricks = self._bricks(volume or self.volume)
+        return {name: found for brick in bricks for name, found in checksums(brick).items()}
+
+    def _bricks(self, volume: str) -> list[Path]:
+        peers = {peer.address: peer for peer in self.disks.peers}
+        return [
+            peers[brick["host"]].machine.seen(Path(brick["path"]))
+            for subvol in self.peer.get(f"/v1/volumes/{volume}")["subvols"]
+            for brick in subvol["bricks"]
+        ]
 
     def snapshot_clone_reboot_and_restore(self) -> None:
         volume = self.volume
@@ -191,57 +149,79 @@ class Scenario:
 
     def interrupt_each_command(self, points: Points) -> None:
         """Interrupt create, restore and delete. Each one either happens or leaves no trace."""
-        volume, peer = self.volume, self.peer
-        with self.mounted(volume) as root:
-            old = fill(root)
-        create = {"volname": volume, "snapname": "cut"}
+        with self.mounted(self.volume) as root:
+            old = fill(root, 20)
+        self._interrupt_create(points)
+        self.post(f"volumes/{self.volume}/stop")
+        self._interrupt_restore(points, old)
+        self.post(f"volumes/{self.volume}/start")
+        self._interrupt_delete(points)
+
+    def _interrupt_create(self, points: Points) -> None:
+        create = {"volname": self.volume, "snapname": "cut"}
         for _ in self._interrupted(points, "POST", "/v1/snapshots", create):
             assert "'cut'" not in self.snapshots()
             self.wait_for_contents(self.bare)
             assert not any(map(is_stopped, self._brick_processes()))
-        with self.mounted(volume) as root:
-            new = fill(root)
-        self.post(f"volumes/{volume}/stop")
 
-        before = self.disks.contents()
-        for _ in self._interrupted(points, "POST", "/v1/snapshots/cut/restore"):
+    def _interrupt_restore(self, points: Points, old: dict[str, str]) -> None:
+        before, new = self.disks.contents(), self._change_bricks()
+        for answer in self._interrupted(points, "POST", "/v1/snapshots/cut/restore"):
             self.wait_for_contents(before)
             found = self.brick_checksums()
-            assert found in (old, new)
-            if found == old:  # Only the deletion of the replaced data was interrupted.
-                break
+            assert found in (old, new), "only some bricks were restored"
+            if answer is not None:
+                committed = answer.status < 300 or "is committed" in answer.message
+                assert committed == (found == old), answer.message
+            if points.once:
+                return
+            if found == old:  # The interruption came after the commit.
+                new = self._change_bricks()
         self.wait_for_contents(before)
         assert self.brick_checksums() == old
 
-        self.post(f"volumes/{volume}/start")
+    def _interrupt_delete(self, points: Points) -> None:
         self.post("snapshots/cut/activate")
         for _ in self._interrupted(points, "DELETE", "/v1/snapshots/cut"):
+            assert "'cut'" not in self.snapshots()
             self.wait_for_contents(self.bare)
-            peer.must("POST", "/v1/snapshots", create)
+            if points.once:
+                return
+            self.post("snapshots", volname=self.volume, snapname="cut")
             self.post("snapshots/cut/activate")
         self.wait_for_contents(self.bare)
 
+    def _change_bricks(self) -> dict[str, str]:
+        """Overwrite the files on the bricks of the stopped volume, and return their checksums."""
+        for brick in self._bricks(self.volume):
+            for file in brick.glob("f*"):
+                file.write_bytes(os.urandom(100))
+        return self.brick_checksums()
+
     def _interrupted(
         self, points: Points, method: str, path: str, body: object = None
-    ) -> Iterator[None]:
-        """Yield after each interrupted attempt has been dealt with, and end with a whole one."""
-        peer, trap = self.peer, self.peer.folder / TRAP
-        for count, (number, how) in enumerate(points(path)):
-            trap.write_text(f"{number} {how}")
+    ) -> Iterator[Answer | None]:
+        """Yield the answer to each interrupted attempt once it has been finished or undone.
+
+        The answer is None if the first peer's daemon died. The last attempt is not interrupted.
+        """
+        peer, tried = self.disks.peers[points.peer], list[str]()
+        while True:
+            traps.arm(peer, points._replace(pattern="") if points.once and tried else points, tried)
+            answer = None
             with contextlib.suppress(OSError, http.client.HTTPException):
-                answer = peer.call(method, path, body, timeout_s=WAIT_S)
-            if trap.exists():
-                trap.unlink()
-                assert count and answer.status < 300, answer.message
+                answer = self.peer.call(method, path, body, timeout_s=2 * WAIT_S)
+            if not (point := traps.disarm(peer)):
+                assert answer is not None and answer.status < 300, answer and answer.message
+                assert tried, f"{method} {path} was never interrupted"
                 return
-            print(f"{method} {path} was interrupted at point {number} ({how})")
-            if how == "die":
+            tried.append(point)
+            print(f"{method} {path} is interrupted ({points.how}) after: {point}", flush=True)
+            if points.how == "die":
                 peer.ended()
                 self.wait(peer.start().answers, "the daemon answers")
             self.wait(self._is_idle, "the command is finished or undone")
-            yield
-        answer = peer.call(method, path, body, timeout_s=2 * WAIT_S)
-        assert answer.status < 300, answer.message
+            yield answer
 
     def _is_idle(self) -> bool:
         status = self.peer.status
