@@ -65,8 +65,10 @@ def test_a_request_has_for_an_old_leader_just_the_fields_that_it_knows(release: 
             continue
         for type_ in structs_in(command.request):
             required = [field.name for field in msgspec.structs.fields(type_) if field.required]
-            sent = msgspec.json.decode(encoded(type_(**dict.fromkeys(required))))
             fields = [field for _, field in sorted(known.get(type_.__name__, {}).items())]
+            # A record that omits its defaults sends the old fields only if they have other values.
+            given = fields if type_.__struct_config__.omit_defaults else []
+            sent = msgspec.json.decode(encoded(type_(**dict.fromkeys(required + given))))
             assert list(sent) == fields, (
                 f"{type_.__name__} of {name}: put a new field at the end, with a default, and mark it "
                 "ADDED (gd2raft/core/transactions/requests.py)"
