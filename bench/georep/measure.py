@@ -12,13 +12,15 @@ from pathlib import Path
 from bench.georep import machine, sessions, trees
 from bench.georep.sites import GD2RAFT, Site
 from bench.rig.namespaces import Host
-from bench.rig.sides import wait_for
+from bench.rig.sides import NotDone, wait_for
 
 FILE_BYTES = 4096
 ARRIVAL_S, POLL_S = 180.0, 0.05
 LAG_WINDOW_S = 31.0
 """About two of GlusterFS's rollover intervals, so that writes meet every phase of the cycle."""
 SETTLE_S = 5.0
+STALLED_S, RESTARTS_MAX = 40.0, 5
+"""A working session of glusterd delivers a file within about 21 s."""
 DAY_S = 86400
 
 
@@ -30,6 +32,7 @@ class Pair:
         self.source = self.copy = ""
         self.setup_s: list[float] = []
         self.lag_s: list[float] = []
+        self.restarts = 0
         self.differences: list[str] = []
         self.idle: dict[str, float] = {}
         if primary.daemon != GD2RAFT:
@@ -54,6 +57,28 @@ class Pair:
         wait_for(what, lambda: self.has("first", content), ARRIVAL_S, every=POLL_S)
         self.setup_s.append(time.monotonic() - began)
 
+    def warm_up(self) -> None:
+        """Wait until the worker follows the changelogs, and restart it if it has stalled.
+
+        A race in the brick often keeps a stock worker from ever receiving one. The first file
+        proves nothing, because the crawl that a worker begins with may deliver it.
+        """
+        arrived = 0
+        while arrived < 2:
+            name = f"warm-up{self.restarts}.{arrived}"
+            has = partial(self.has, name, self.write(name))
+            what = f"{self.label}: the session follows the changelogs"
+            try:
+                wait_for(what, has, STALLED_S, every=POLL_S)
+                arrived += 1
+            except NotDone:
+                if self.primary.daemon == GD2RAFT or self.restarts == RESTARTS_MAX:
+                    raise
+                self.restarts, arrived = self.restarts + 1, 1
+                self.stop()
+                self._stock_session().gluster("start")
+                wait_for(what, has, ARRIVAL_S, every=POLL_S)
+
     def stop(self) -> None:
         """Stop the latest session, so that it does not disturb the next one."""
         if self.source:
@@ -75,9 +100,8 @@ class Pair:
 
 def lag(pairs: Sequence[Pair], writes: int) -> None:
     """Write files at even intervals on all primaries, and record when each has arrived."""
-    for pair, content in [(pair, pair.write("warm-up")) for pair in pairs]:
-        what = f"{pair.label}: the session has finished its first crawl"
-        wait_for(what, partial(pair.has, "warm-up", content), ARRIVAL_S, every=POLL_S)
+    for pair in pairs:
+        pair.warm_up()
     began, written = time.monotonic(), 0
     pending: dict[tuple[Pair, str], tuple[bytes, float]] = {}
 

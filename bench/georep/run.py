@@ -101,6 +101,7 @@ def table(*pairs: Pair) -> list[list[str]]:
         ["", *(pair.label for pair in pairs)],
         ["set-up until the first file has arrived, s", *(spread(p.setup_s) for p in pairs)],
         ["lag of a write, s", *(spread(p.lag_s) for p in pairs)],
+        ["restarts of a stalled worker before that", *(str(p.restarts) for p in pairs)],
         ["paths that differ", *(str(len(p.differences)) for p in pairs)],
         *([title, *(f"{p.idle[key]:.2f}" for p in pairs)] for key, title in IDLE_ROWS.items()),
     ]
@@ -139,10 +140,10 @@ def facts(options: argparse.Namespace, load: float) -> list[str]:
         "files arrive empty) and `start`. Its ssh login for root is prepared beforehand and not timed.",
         f"The lag runs from closing a 4 KiB file until its contents are on the secondary's brick. "
         f"Both sides write {options.writes} files at the same moments, spread over "
-        f"{measure.LAG_WINDOW_S:g} s.",
+        f"{measure.LAG_WINDOW_S:g} s. If glusterd's worker has stalled, it is restarted beforehand.",
         "The trees are compared by contents, owners, modes and links after renames, deletes and "
         "overwrites.",
-        f"The idle sessions are measured for {options.idle:g} s. The bricks and gsyncd are the same "
-        "programs on both sides, so those rows show the cost of gd2raft's shorter intervals: a "
+        f"The idle sessions are measured for {options.idle:g} s. The bricks are the same "
+        "program on both sides, so their rows show the cost of gd2raft's shorter intervals: a "
         "changelog rollover every 3 s instead of 15 s, and a check for changes every 1 s instead of 5 s.",
     ]
