@@ -32,6 +32,8 @@ PROGRAM = """
 import sys
 from gd2raft.main import main
 status = main(sys.argv[1:])
+from gd2raft.daemon.registry import registry
+registry()  # A start that succeeds also loads the features.
 print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name for name in sys.modules if name.startswith(("aiohttp.", "gd2raft."))}))
 """
 
