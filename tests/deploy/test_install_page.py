@@ -89,7 +89,7 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @when_changed(
-    "8bae5b5308ef290b",
+    "d2032c29fa93b961",
     "requirements.lock",
     "docs/install-bundle.md",
     "gd2raft/daemon/systemd.py",
