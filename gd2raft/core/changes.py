@@ -27,10 +27,11 @@ class Changes:
 
     def __init__(self, events: Sequence[Event]) -> None:
         self.events = events
-        self.kinds: dict[str, list[Event]] = {}
-        """The events by the first path segment of their keys."""
+        self._by_kind: dict[str, list[Event]] = {}
         for event in events:
-            self.kinds.setdefault(event.key.partition("/")[0], []).append(event)
+            self._by_kind.setdefault(event.key.partition("/")[0], []).append(event)
+        self.kinds = set(self._by_kind)
+        """The first path segments of the changed keys."""
 
     def under(self, *prefixes: str) -> list[Event]:
         """Return, in order, the events whose key starts with one of the prefixes.
@@ -40,7 +41,7 @@ class Changes:
         kinds = _kinds(prefixes).intersection(self.kinds)
         if not kinds:
             return []
-        events = self.events if len(kinds) > 1 else self.kinds[next(iter(kinds))]
+        events = self.events if len(kinds) > 1 else self._by_kind[next(iter(kinds))]
         return [event for event in events if event.key.startswith(prefixes)]
 
 

@@ -190,6 +190,14 @@ class DaemonApi:
             notices=[{"code": code, "peer": peer, "what": what} for code, peer, what in found],
         )
 
+    # Extensions can reach these two released methods through `Call.api`.
+
+    async def full_disks(self) -> frozenset[str]:
+        return (await self.peer_reports()).full_disks
+
+    async def notices(self) -> Sequence[Mapping[str, str]]:
+        return (await self.peer_reports()).notices
+
     def https_authority(self) -> str:
         try:
             return (self._config.state / service_tls.FOLDER / "ca.pem").read_text()

@@ -15,6 +15,7 @@ def test_events_of_several_kinds_keep_their_order() -> None:
     changes = Changes([Event(1, key, b"") for key in keys])
     assert [e.key for e in changes.under("volumes/", "peers/")] == [keys[0], keys[1], keys[3]]
     assert [e.key for e in changes.under("peers/")] == ["peers/b", "peers/a"]
+    assert changes.kinds == {"peers", "volumes", "txn"}
 
 
 def test_each_concerned_listener_is_called_once_and_in_order() -> None:
