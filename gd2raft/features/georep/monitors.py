@@ -43,6 +43,9 @@ UNPRIVILEGED_RSYNC = " ".join(
 is repeated ten times. GlusterFS's own forced command cannot pass a wildcard to the remote rsync.
 """
 
+LAUNCH_FORMAT = 2
+"""Increase this when Launch or turns.Turn changes, so that an upgrade restarts running workers."""
+
 
 class Launch(msgspec.Struct, kw_only=True):
     """What programs/gsyncd_shim.py needs.
@@ -152,7 +155,9 @@ class Monitor:
         bricks = [(brick.id, brick.path, brick.reset) for brick in self.volume.bricks()]
         session, rollover_s = self.session, records.rollover_s(self.volume)
         facts = (fixed, bricks, session.key, session.position, session.started, rollover_s)
-        return hashlib.sha256(msgspec.json.encode(facts, order="sorted")).hexdigest()[:16]
+        return hashlib.sha256(
+            msgspec.json.encode((LAUNCH_FORMAT, facts), order="sorted")
+        ).hexdigest()[:16]
 
     def command(self, *words: str) -> tuple[str, ...]:
         """Return the command line that runs gsyncd for this session."""
