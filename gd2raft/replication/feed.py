@@ -234,8 +234,8 @@ class Feed(Worker):
 
         The other followers receive them when they catch up.
 
-        `unfinished` means that the entries belong to a running transaction and are of little use
-        before it ends. They are held back so that each peer wakes up once per transaction instead
+        `unfinished` means that the entries can wait, usually because they belong to a running
+        transaction. They are held back so that each peer wakes up once per transaction instead
         of once per commit. They are held for at most HOLD_S and never delay a finished transaction.
 
         `awaited` entries are sent at once, because their commit is answered only after they arrive.

@@ -53,8 +53,8 @@ TLS_REFUSALS = {
     "no-files": ("it presented no certificate", NEW_FILES),
     "distrusts": ("its glusterfs.ca does not contain the bricks' authority", NEW_FILES),
     "broke-off": (
-        "its glusterfs.ca probably does not contain the bricks' authority, because it broke off "
-        "the handshake. The client's log has the exact reason",
+        "it closed the connection during the handshake, probably because its glusterfs.ca does not "
+        "contain the bricks' authority. The client's log has the exact reason",
         NEW_FILES,
     ),
     "distrusted": (

@@ -141,7 +141,8 @@ class SessionStatus(msgspec.Struct, frozen=True):
             yield Problem(code=INCOMPLETE, what=what)
         if names := [each.name for each in self.bricks if each.report.missed]:
             what = (
-                f"has skipped changes that only {names[0]} recorded, while that brick was offline"
+                "has skipped changes, because the only brick that had recorded them, "
+                f"{names[0]}, was offline when they were due to be sent"
             )
             yield Problem(code=INCOMPLETE, what=self._about(what), do=LEFTOVERS)
 
