@@ -18,13 +18,10 @@ from pathlib import Path
 from typing import Any
 
 from bench.common import report
-from bench.peers import peers_report
 from bench.rig.sides import NotDone
 
 ROOT = Path(__file__).resolve().parents[2]
 EXPERIMENTS = "memory,rest,commands,spread,lists,leader"
-PUBLISHED = f"{EXPERIMENTS},storm,detach"
-"""With --write-docs, this code's run also fills its column of the table of many peers."""
 FULL_PEERS, QUICK_PEERS = 1000, 100
 ROWS = {
     "form_s": "form the pool, s",
@@ -53,10 +50,8 @@ def compare(options: argparse.Namespace) -> int:
     try:
         with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
             _unpack(options.against, Path(directory))
-            theirs = _measure(Path(directory), options.against, EXPERIMENTS, options)
-        ours = _measure(
-            ROOT, "this code", PUBLISHED if options.write_docs else EXPERIMENTS, options
-        )
+            theirs = _measure(Path(directory), options.against, options)
+        ours = _measure(ROOT, "this code", options)
     except NotDone as error:
         print(f"bench peers: {error}", file=sys.stderr)
         return 1
@@ -71,7 +66,6 @@ def compare(options: argparse.Namespace) -> int:
         rows = [[*row, goal] for row, goal in zip(rows, goals, strict=True)]
     report.show(rows)
     if options.write_docs:
-        peers_report.keep(ours)
         report.write_section(
             "peers-against",
             "Many peers, against an earlier commit",
@@ -111,11 +105,9 @@ def _unpack(commit: str, directory: Path) -> None:
         archive.extractall(directory)
 
 
-def _measure(
-    root: Path, side: str, experiments: str, options: argparse.Namespace
-) -> dict[str, Any]:
+def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, Any]:
     print(f"bench peers: measuring {side} with {options.peers} peers", file=sys.stderr)
-    command = [sys.executable, "-m", "bench", "peers", "--json", "--only", experiments]
+    command = [sys.executable, "-m", "bench", "peers", "--json", "--only", EXPERIMENTS]
     command += ["--peers", str(options.peers), "--seed", str(options.seed)]
     command += ["--folder", str(options.folder.resolve())] if options.folder else []
     path = os.pathsep.join(map(str, (root, root / "cli", root / "volgen")))

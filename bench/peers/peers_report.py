@@ -5,6 +5,7 @@ in docs/plots. Measures nothing.
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import Any
 
 from bench.common import report
@@ -48,10 +49,13 @@ FITTED = ("form_s", "create_ms", "start_ms", "set_ms", "packets_per_create")
 EXTRAPOLATED = (100, 1000)
 
 
+def result_path(name: str, peers: int) -> Path:
+    return report.DOCS / "plots" / f"{name}-{peers}.json"
+
+
 def keep(found: Result) -> None:
     """Store the result of a run in docs/plots, and write the section again."""
-    path = report.DOCS / "plots" / f"{found['name']}-{found['peers']}.json"
-    path.write_text(json.dumps(found, indent=1) + "\n")
+    result_path(found["name"], found["peers"]).write_text(json.dumps(found, indent=1) + "\n")
     write_docs()
 
 
@@ -100,7 +104,18 @@ def _runs(runs: list[Result], subject: str, wanted: tuple[tuple[str, str], ...])
     for name, text in wanted:
         if any(found.get(name) is not None for found in runs):
             rows.append([text, *(_cell(found.get(name)) for found in runs)])
-    return [about, "", report.markdown(rows), ""]
+    return [about, "", report.markdown(rows), "", *_partial_runs(runs)]
+
+
+def _partial_runs(runs: list[Result]) -> list[str]:
+    """Return the lines that say how to repeat the runs that left out experiments."""
+    lines = []
+    for found in runs:
+        if skipped := ",".join(found.get("left_out", ())):
+            shared = found.get("per_process", 1)
+            sharing = f"--per-process {shared} " if shared > 1 else ""
+            lines += [f"The run with {found['peers']} peers used `{sharing}--skip {skipped}`.", ""]
+    return lines
 
 
 def _beside(rivals: list[Result]) -> list[str]:

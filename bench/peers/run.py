@@ -23,8 +23,8 @@ from bench.common import arguments, report
 from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
 from bench.peers import against, rivals
-from bench.peers.experiments import BEHIND, EXPERIMENTS, Experiments, ours
-from bench.peers.peers_report import keep, write_docs
+from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
+from bench.peers.peers_report import keep, result_path, write_docs
 from bench.peers.rivals import Rivals
 from bench.rig.sides import NotDone
 
@@ -71,7 +71,22 @@ def measured(options: argparse.Namespace) -> dict[str, Any] | None:
     return (
         experiments.found
         | failed
+        | {"left_out": left_out(options)}
         | {"commit": report.commit(), "date": date, "machine": report.machine()}
+    )
+
+
+def left_out(options: argparse.Namespace) -> list[str]:
+    """Return the experiments that --only and --skip exclude."""
+    chosen = arguments.chosen(EXPERIMENTS, options.only, options.skip, ALWAYS)
+    return [name for name in EXPERIMENTS if name not in chosen]
+
+
+def would_lose_results(options: argparse.Namespace) -> bool:
+    """Return whether the run lacks an experiment that the published run of this size has."""
+    kept = result_path("glusterd" if options.glusterd else "peers", options.peers)
+    return kept.exists() and bool(
+        {*left_out(options)} - {*json.loads(kept.read_text()).get("left_out", ())}
     )
 
 
@@ -151,10 +166,10 @@ def main(words: list[str]) -> int:
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
     if only and only <= skip:
         parser.error("--skip leaves nothing of --only")
-    kept = report.DOCS / "plots" / f"peers-{options.peers}.json"
-    if options.write_docs and (options.only is not None or skip) and kept.exists():
+    if options.write_docs and would_lose_results(options):
         parser.error(
-            f"--write-docs would put a part of a run in the place of {kept.name}: delete that first, or make whole runs"
+            f"--write-docs would replace the results for {options.peers} peers with fewer "
+            "experiments; use the command under their table, or make whole runs"
         )
     if reason := refusal(options):
         print(f"bench peers: {reason}", file=sys.stderr)

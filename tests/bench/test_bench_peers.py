@@ -193,7 +193,28 @@ def test_a_limit_of_the_kernel_is_set_back_when_the_last_benchmark_that_needs_it
     assert not list(tmp_path.glob("*.json"))
 
 
+@pytest.fixture
+def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A manual of the test's own, with a whole run of 30 peers and a partial run of 2,000."""
+    monkeypatch.setattr(report, "DOCS", tmp_path)
+    (tmp_path / "plots").mkdir()
+    peers_report.result_path("peers", 30).write_text("{}")
+    peers_report.result_path("peers", 2000).write_text('{"left_out": ["fast", "thirty"]}')
+
+
 @pytest.mark.fast
+@pytest.mark.usefixtures("published")
+@pytest.mark.parametrize(
+    ("peers", "skip", "loses"),
+    [(2000, "thirty,fast", False), (2000, "fast", False), (2000, "rest", True), (5, "rest", False)],
+)
+def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, skip, loses) -> None:
+    options = argparse.Namespace(peers=peers, only=None, skip=skip, glusterd=False)
+    assert run.would_lose_results(options) == loses
+
+
+@pytest.mark.fast
+@pytest.mark.usefixtures("published")
 @pytest.mark.parametrize(
     ("words", "why"),
     [
@@ -272,6 +293,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
                 "commit": "c",
                 "machine": "m",
                 "version": "10.3",
+                "left_out": ["behind", "thirty"] if n == 1000 else [],
             }
             (tmp_path / "plots" / f"{name}-{n}.json").write_text(json.dumps(found))
     peers_report.write_docs()
@@ -285,6 +307,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
         "at 1000, extrapolated" in page
         and "| create, ms | 20 + 1 n² | 0 % | 10020 | 1000020 |" in page
     )
+    assert "The run with 1000 peers used `--skip behind,thirty`." in page
     assert (tmp_path / "plots" / "peers.svg").exists()
 
 
