@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence, Sized
 from pathlib import Path
 from typing import Any
 
@@ -207,7 +207,8 @@ class PoolSwitch:
             ours = self.pool.is_open and self.pool.member.store is store
             if ours and (self.pool.member.feed.is_followed or store.is_voter):
                 self.pool.member.followers.leave_out_gone()
-                unfinished = len(entries) == 1 and self._can_wait(store.last_events)
+                members = self.pool.member.members
+                unfinished = len(entries) == 1 and can_wait(store.last_events, members)
                 if unfinished or len(entries) > 1:
                     store.flush_commit()
                 self.pool.member.feed.publish(
@@ -217,17 +218,6 @@ class PoolSwitch:
                 copy.applied()
             if not self._hint_waits:  # Otherwise `_kept` records it later.
                 self._note_committed(store, hint)
-
-    def _can_wait(self, events: Sequence[Event]) -> bool:
-        """Return whether uninvolved peers can receive this change together with a later one.
-
-        Events and health findings follow a command or a failure. In a large pool they would wake
-        every peer a second time.
-        """
-        return leaves_open(events) or (
-            all(event.key.startswith((model.EVENTS, conditions.FOUND)) for event in events)
-            and len(self.pool.member.members()) > LARGE_POOL
-        )
 
     def _note_committed(self, store: RaftStore, hint: CommitHint) -> None:
         """Record the commit index once the log is durable up to it on this peer's disk.
@@ -432,6 +422,18 @@ class PoolSwitch:
         return await self._dependencies.connections.dial(
             address, expect_peer_id=peer_id, timeout_s=2.0
         )
+
+
+def can_wait(events: Sequence[Event], members: Callable[[], Sized]) -> bool:
+    """Return whether uninvolved peers can receive this change together with a later one.
+
+    Events and health findings follow a command or a failure. In a large pool they would wake
+    every peer a second time.
+    """
+    return leaves_open(events) or (
+        all(event.key.startswith((model.EVENTS, conditions.FOUND)) for event in events)
+        and len(members()) > LARGE_POOL
+    )
 
 
 def leaves_open(events: Sequence[Event]) -> bool:

@@ -9,10 +9,12 @@ from typing import Any
 import pytest
 from memberships import KnownPool
 
+from gd2raft.core import model
 from gd2raft.core.kv import Event
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
 from gd2raft.core.pool.membership import FAN_OUT
-from gd2raft.peers.pool_switch import leaves_open
+from gd2raft.peers.pool_switch import can_wait, leaves_open
 from gd2raft.replication import fan_out
 from gd2raft.replication.feed import (
     BATCH_BYTES,
@@ -318,6 +320,15 @@ async def test_what_is_committed_in_a_transaction_goes_out_together_at_its_end(
     assert line.entries == [[1, 2, 3]] and not feed.held_back()
     feed.publish(source.add())
     assert line.entries[1:] == [[4]]
+
+
+def test_only_a_large_pool_holds_back_events_and_findings_and_never_a_configuration_change() -> (
+    None
+):
+    reports = [Event(1, f"{prefix}1", b"{}") for prefix in (model.EVENTS, conditions.FOUND)]
+    assert can_wait(reports, lambda: range(LARGE_POOL + 1))
+    assert not can_wait(reports, lambda: range(LARGE_POOL))
+    assert not can_wait([*reports, Event(1, "volumes/v", b"{}")], lambda: range(LARGE_POOL + 1))
 
 
 def test_a_transaction_goes_on_as_long_as_the_newest_change_has_put_its_record() -> None:
