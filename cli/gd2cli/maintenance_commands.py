@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 POLL_S, POLL_MAX_S = 0.2, 5.0
+LINES_MAX = 6
 HAND_OVER_S = 120
 WAIT_S = 24 * 3600
 STUCK_S = 300.0
@@ -174,12 +175,21 @@ def _poll(get: Callable[[], Answer], field: str, deadline: float) -> Iterator[An
         yield (answer := get())
         if time.monotonic() >= deadline:
             return
-        lines = [clean(item["what"]) for item in answer.data[field]]
+        lines = _shortened([clean(item["what"]) for item in answer.data[field]])
         for line in (line for line in lines if line not in shown):
             print(f"waiting: {line}", file=sys.stderr, flush=True)
         shown = lines
         time.sleep(interval_s)
         interval_s = min(POLL_MAX_S, interval_s * 1.1)
+
+
+def _shortened(lines: list[str]) -> list[str]:
+    """Reduce a long list to one line, because a peer with many volumes would fill the screen.
+
+    >>> _shortened(["a", "b"]), _shortened(list("abcdefg"))
+    (['a', 'b'], ['a (and 6 more)'])
+    """
+    return lines if len(lines) <= LINES_MAX else [f"{lines[0]} (and {len(lines) - 1} more)"]
 
 
 def _pending(answer: Answer) -> str:
