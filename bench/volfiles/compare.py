@@ -321,8 +321,8 @@ INTENDED: tuple[Deviation, ...] = (
         parts=True,
     ),
     Deviation(
-        "rest.plain-http is an option of gd2raft alone",
-        lambda words, theirs, ours, before: ours.accepted and "rest.plain-http" in words,
+        "the rest.* options exist only in gd2raft",
+        lambda words, theirs, ours, before: ours.accepted and "option : rest." in theirs.text,
     ),
     Deviation(
         "a directory that is not empty cannot replace a brick, because self-heal would trust its contents; glusterd accepts it",

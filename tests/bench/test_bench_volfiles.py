@@ -63,6 +63,9 @@ def test_only_what_is_listed_may_differ() -> None:
         is None
     )
     assert intended(("start", "v"), no, yes, Before()) is None
+    for name, is_ours in (("rest.metrics", True), ("rest.plain-http", True), ("auth.x", False)):
+        unknown = Outcome(False, f"volume set: option : {name} does not exist")
+        assert bool(intended(("set", "all", name, "on"), unknown, yes, Before())) == is_ours
     dead = Outcome(
         False,
         "volume-start is committed, but its effect isn't complete yet: /b does not come online",
