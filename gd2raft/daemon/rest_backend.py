@@ -56,7 +56,7 @@ from gd2raft.store.raft import snapshot
 from gd2raft.tasks import loop_time, wait_event
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.results import unavailable
-from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S, expected
+from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S
 from gd2volgen.tables import option_table_of
 
 CATCH_UP_S = 10.0
@@ -222,9 +222,7 @@ class DaemonApi:
             raise Unavailable(str(error), hint="try another peer") from error
 
     async def wait_revision(self, revision: int, timeout_s: float) -> None:
-        member = self._pool.member
-        await expected(member.store, revision, member.expedite)
-        await member.store.wait_revision(revision, timeout_s=timeout_s)
+        await self._pool.member.wait_revision(revision, timeout_s)
 
     async def linearizable(self, timeout_s: float) -> int:
         member = self._pool.member

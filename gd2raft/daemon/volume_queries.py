@@ -55,7 +55,7 @@ class VolumeQueries:
         self.add(
             Query(
                 volfile_delivery.QUERY,
-                partial(volfile_delivery.answer, gluster),
+                partial(volfile_delivery.answer, gluster, self._wait_revision),
                 volfile_delivery.Wanted,
                 members_only=True,
             ),
@@ -72,6 +72,9 @@ class VolumeQueries:
         for query in queries:
             if self._queries.setdefault(query.name, query) is not query:
                 raise BadExtension(f"two queries are named {query.name!r}; rename one")
+
+    async def _wait_revision(self, revision: int, timeout_s: float) -> None:
+        await self._pool.member.wait_revision(revision, timeout_s)
 
     async def ask(
         self,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
 import msgspec
 
@@ -32,10 +33,14 @@ class Delivered(msgspec.Struct, frozen=True):
 
 
 async def answer(
-    gluster: Reconciler, context: FeatureContext, volume: model.Volume, wanted: Wanted
+    gluster: Reconciler,
+    wait_revision: Callable[[int, float], Awaitable[None]],
+    _: FeatureContext,
+    volume: model.Volume,
+    wanted: Wanted,
 ) -> Delivered:
     try:
-        await context.store.wait_revision(wanted.revision, timeout_s=CATCH_UP_S)
+        await wait_revision(wanted.revision, CATCH_UP_S)
     except TimeoutError:
         raise QueryFailed(
             "the peer has not received the change yet, and will apply it as soon as it does"
@@ -43,7 +48,7 @@ async def answer(
     await gluster.notify(volume.name)
     if (server := gluster.server) is None:
         return Delivered()
-    late_bricks, *_ = await asyncio.gather(
+    late_bricks, *_others = await asyncio.gather(
         server.await_applied(f"brick/{volume.name}", BRICKS_S),
         server.await_applied(CLIENT_GROUP + volume.name, CLIENTS_S),
         server.await_applied(f"shd/{volume.name}", CLIENTS_S),

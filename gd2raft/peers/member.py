@@ -60,6 +60,7 @@ from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
+from gd2raft.transaction.wait_for_revision import expected
 
 CURRENT_RETRY_S = 0.5
 
@@ -440,6 +441,11 @@ class Member:
         """Fetch committed entries now, because a local operation is waiting for them."""
         if self.replicates and not self.votes():
             self.missed.fetch()
+
+    async def wait_revision(self, revision: int, timeout_s: float) -> None:
+        """Wait for a committed revision, and fetch it if it is late. Raises TimeoutError."""
+        await expected(self.store, revision, self.expedite)
+        await self.store.wait_revision(revision, timeout_s=timeout_s)
 
     def votes(self) -> bool:
         return self.store.status().role != "learner"
