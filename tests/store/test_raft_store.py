@@ -19,7 +19,7 @@ import pytest
 from gd2raft.core.kv import Commit, Operation, Put
 from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft import batch
-from gd2raft.store.raft.disk import AHEAD_BYTES, RealAppendFile, RealDisk
+from gd2raft.store.raft.disk import AHEAD_BYTES, STALLED_S, RealAppendFile, RealDisk
 from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError, WalCorrupt
 from gd2raft.store.raft.log import NOOP, OPERATIONS, Entry, HardState, command
 from gd2raft.store.raft.raft_store import RaftStore
@@ -112,6 +112,36 @@ def test_a_minority_refuses_writes_at_once_and_still_reads(tmp_path: Path) -> No
         pool.heal()
         await leader.wait_revision(result.revision, timeout_s=T)
         assert leader.get("lost") is None and leader.get("won") is not None
+
+    scene(tmp_path, body)
+
+
+def test_a_leader_logs_that_it_lost_its_majority(tmp_path, caplog):
+    async def body(pool):
+        await pool.form("a", "b", "c")
+        leader = await pool.leader()
+        caplog.clear()
+        pool.isolate(leader.peer)
+        await until(lambda: "most voters did not answer in time" in caplog.text)
+        assert leader.status().role != "leader"
+
+    scene(tmp_path, body)
+
+
+def test_a_slow_flush_is_logged_with_its_duration(tmp_path, caplog, monkeypatch):
+    flush = os.fdatasync
+
+    def stalled(descriptor):
+        time.sleep(STALLED_S + 0.1)
+        flush(descriptor)
+
+    async def body(pool):
+        (store,) = await pool.form("a")
+        with monkeypatch.context() as patch:
+            patch.setattr(os, "fdatasync", stalled)
+            await store.commit(put("k"), timeout_s=T)
+        slow = [record.ms for record in caplog.records if "was slow" in record.message]
+        assert max(slow) > 1000 * STALLED_S
 
     scene(tmp_path, body)
 

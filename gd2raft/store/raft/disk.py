@@ -15,6 +15,7 @@ import contextlib
 import errno
 import fcntl
 import functools
+import logging
 import os
 import threading
 import time
@@ -39,6 +40,11 @@ REMEMBERED = 16
 
 A single stall counts as at most COUNTED_S_MAX, so it takes several stalls to change the mode.
 """
+
+STALLED_S = 0.5
+"""A flush that takes this long is logged. It is half of the silence that starts an election."""
+
+logger = logging.getLogger(__name__)
 
 
 Appended = Callable[["int | Exception"], None]
@@ -291,7 +297,14 @@ class RealAppendFile:
         try:
             return self._append(data, after_sync, sync)
         finally:
-            self._paces[sync].note(time.perf_counter() - began)
+            took_s = time.perf_counter() - began
+            self._paces[sync].note(took_s)
+            if sync and took_s > STALLED_S:
+                logger.warning(
+                    "flushing the Raft log was slow, which delays commands and can cause an "
+                    "election; check the load on the state disk",
+                    extra={"ms": round(1000 * took_s)},
+                )
 
     def _append(self, data: Sequence[bytes], after_sync: bytes, sync: bool) -> int:
         often, self._synced_before = sync and self._synced_before, sync

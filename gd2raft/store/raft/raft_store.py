@@ -639,6 +639,11 @@ class RaftStore:
     def _follow_role(self, core: RaftCore) -> None:
         if self._was_leader and not core.is_leader:
             self._fail_proposals("this peer is no longer the leader")
+            if not core.election.hears_majority(self.now(), self.settings.election_min_s):
+                logger.warning(
+                    "this peer is no longer the leader, because most voters did not answer in "
+                    "time; check their daemons, their state disks and the network"
+                )
         self._was_leader = core.is_leader
         self._wake()
 
