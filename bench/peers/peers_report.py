@@ -73,7 +73,7 @@ def write_docs() -> None:
         "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in docs/plots/peers-N.json, and `--report` rebuilds this section from them.", "",
         *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
         *(_beside(rivals) if rivals else []),
-        "The plot shows the longest series of each daemon.", "", "![Many peers](plots/peers.svg)",
+        "The plot shows the longest series of each daemon. Dashed lines are extrapolations.", "", "![Many peers](plots/peers.svg)",
     ]  # fmt: skip
     report.replace_section(report.DOCS / "benchmarks.md", "peers", "\n".join(lines))
 
