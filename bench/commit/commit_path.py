@@ -155,7 +155,7 @@ def _plot(parts: list[float], floor: tuple[float, float]) -> None:
         )
         axes.bar_label(bars, ["", f"{sync + trip:.0f}"], padding=3)
         names = [f"{who}: {what}" for who, _, what in PARTS]
-        axes.set_yticks(range(len(PARTS) + 1), [*names, "floor: fdatasync and one round trip"])
+        axes.set_yticks(range(len(PARTS) + 1), [*names, "floor: fdatasync and two round trips"])
         axes.invert_yaxis()
         axes.set(xlabel="microseconds since the request", xlim=(0, 1.08 * starts[-1]))
         axes.legend(loc="upper right")
@@ -167,7 +167,8 @@ def main(words: list[str]) -> int:
     options = parser.parse_args(words)
     with tempfile.TemporaryDirectory(prefix="bench-commit-") as folder:
         parts, counted = _measure(Path(folder))
-        floor = run.measure_floor(Path(folder))
+        sync, trip = run.measure_floor(Path(folder))
+    floor = (sync, 2 * trip)  # One round trip reaches the leader, and one reaches a follower.
     total, least = sum(parts), 1000 * sum(floor)
     rows = [
         ["", "µs"],
