@@ -62,7 +62,6 @@ def kind_of(seed: int) -> Any:
 
 
 def live(seed: int) -> Life:
-    logging.disable(logging.CRITICAL)
     try:
         kind = kind_of(seed)
         one = kind.run(seed, peers=(kind if kind is simrestores else sim).peers_of(seed))
@@ -75,7 +74,6 @@ def seeds_until_found(bug: str, first: int = 0) -> tuple[str, int | None, str]:
     """(bug, how many seeds were needed, None when PLANTED_SEEDS_MAX were not enough; by what it was
     noticed).
     """
-    logging.disable(logging.CRITICAL)
     for count in range(1, PLANTED_SEEDS_MAX + 1):
         seed = first + count - 1
         try:
@@ -94,7 +92,7 @@ def main(words: list[str]) -> int:
     )
     seeds = range(options.seed, options.seed + options.runs)
     known = kept(options.keep, seeds) if options.keep else {}
-    with ProcessPoolExecutor(options.jobs) as pool:
+    with ProcessPoolExecutor(options.jobs, initializer=logging.disable) as pool:
         began = time.monotonic()
         left = [seed for seed in seeds if seed not in known]
         lives = [
