@@ -101,7 +101,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
 
         def turned_away(why: str) -> None:
             assert client.run(mount).returncode != 0
-            health_says(peer, "MOUNT_FAILED", f"client {client.address} was rejected: {why}")
+            health_says(peer, "MOUNT_FAILED", f"client {client.address} was rejected: ", why)
 
         turned_away("it presented no certificate")
         foreign = fill(Order("a company", "services", ("its own",), client.address))
@@ -109,9 +109,9 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         for end, text in zip(("key", "pem", "ca"), foreign, strict=True):
             client.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
             if end != "key":
-                turned_away(
-                    "its glusterfs.ca" if end == "ca" else "its certificate comes from another"
-                )
+                # The brick sees either the client's alert or only the closed connection.
+                distrusts = "its glusterfs.ca does not contain the bricks' authority"
+                turned_away(distrusts if end == "ca" else "its certificate comes from another")
         certify(client, peer)
         run_well(client, mount)
         run_well(client, ["cp", "/etc/hostname", target / "file"])
