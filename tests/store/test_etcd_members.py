@@ -50,14 +50,15 @@ async def test_a_member_that_stands_still_is_left_for_another(three: EtcdServers
     pool = new_pool()
     async with opened(three.endpoints, pool) as store:
         await store.commit(one("k", b"1"), timeout_s=T)
-        stopped = three.endpoints.index(f"http://{store._gateway._name(store._gateway.watched)}")
+        watched = store._gateway.watched
+        stopped = three.endpoints.index(f"http://{store._gateway._name(watched)}")
         three.kill(stopped, signal.SIGSTOP)
         async with opened(
             [url for n, url in enumerate(three.endpoints) if n != stopped], pool, "b"
         ) as other:
             done = await other.commit(one("k", b"2"), timeout_s=T)
-            assert store.revision < done.revision, "the watch is silent"
             assert await store.linearizable(timeout_s=T) == done.revision == store.revision
+            assert store._gateway.watched != watched
         three.kill(stopped, signal.SIGCONT)
 
 
