@@ -93,8 +93,14 @@ def test_a_directory_at_its_hard_quota_is_reported_until_the_limit_is_raised(poo
     peer, root = pool[0], filled(pool, "q", replica=3)
     for words in ("enable", "limit-usage /dir 1MB", "limit-usage / 1GB"):
         peer.gd2_done("volume", "quota", "q", *words.split())
-    with contextlib.suppress(OSError):
-        (root / "dir/large").write_bytes(b"x" * (2 << 20))
+
+    def written() -> bool:
+        # Just after `quota enable`, the bricks have been seen to refuse a create with EINVAL.
+        with contextlib.suppress(OSError):
+            (root / "dir/large").write_bytes(b"x" * (2 << 20))
+        return (root / "dir/large").exists()
+
+    until(written, "the bricks create the file", every=0.3)
     assert "directory /dir has reached" in reported(peer, "QUOTA_EXCEEDED")["what"]
     peer.gd2_done("volume", "quota", "q", "limit-usage", "/dir", "100MB")
     assert "QUOTA_EXCEEDED" not in findings(peer)
