@@ -32,7 +32,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
 
-LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0", 5: "0.7.0"}
+LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0", 5: "0.7.0", 6: "0.9.0"}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
@@ -59,6 +59,10 @@ Feature = Literal[
     "disk-copies",
     "snapshots",
     "geo-replication",
+    "brick-generations",
+    "drained-snapshots",
+    "volume-check",
+    "site-check",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -103,6 +107,14 @@ FEATURES: Mapping[Feature, int] = {
     "snapshots": 5,
     # An older daemon would not replicate its bricks, and would not protect the changelog options.
     "geo-replication": 5,
+    # An older daemon would start a brick that was rolled back, and would not remember generations.
+    "brick-generations": 6,
+    # An older daemon would copy a dispersed brick while writes are in flight.
+    "drained-snapshots": 6,
+    # An older daemon would not examine its bricks.
+    "volume-check": 6,
+    # An older daemon would not compare the two sites of a geo-replication session.
+    "site-check": 6,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
@@ -133,8 +145,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
-    >>> marks("0.7.0")
-    ('feature-level=5', 'version=0.7.0')
+    >>> marks("0.9.0")
+    ('feature-level=6', 'version=0.9.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
