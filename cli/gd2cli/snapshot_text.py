@@ -39,7 +39,8 @@ def listing(groups: list[Body], paint: Paint) -> str:
 
 
 def _remark(info: Body) -> str:
-    return str(info["description"]) or ", ".join(info["periods"])
+    remark = str(info["description"]) or ", ".join(info["periods"])
+    return f"(may be corrupt) {remark}".rstrip() if info.get("warning") else remark
 
 
 def details(snapshots: list[Body]) -> str:
@@ -57,6 +58,7 @@ def _details(info: Body) -> str:
         "Schedule": ", ".join(info["periods"]),
         "Clients paused": f"{info['pause-ms']:.0f} ms" if info["pause-ms"] else "",
         "Bricks without a copy": ", ".join(info["missing-bricks"]),
+        "Warning": info.get("warning"),
         "Status": "activated" if info["active"] else "deactivated",
         "Mount as": mount_source(info) if info["active"] else "",
     }

@@ -4,9 +4,9 @@ Each function returns the given plan with more steps and changes. The caller pro
 requires the feature level "disk-copies". The steps are implemented in steps/copy_steps.py.
 
 `take` pauses the processes of all bricks before it copies the first one. The copies therefore look
-as if all peers had lost power at the same moment. The replicate and disperse xlators recover from
-that, because no phase of a write reaches any brick before the previous phase has reached all of
-them. Each brick continues as soon as its own copy exists.
+as if all peers had lost power at the same moment. The replicate xlator recovers from that. The
+disperse xlator does not, because a write that has reached only some fragments of a stripe destroys
+the whole stripe. Each brick continues as soon as its own copy exists.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import msgspec
 from gd2raft.commands import new_bricks
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
-from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, StepKind, View, put
+from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, Refused, StepKind, View, put
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
 
@@ -125,6 +125,18 @@ def new(
         mark=mark,
         mounted=mounted,
     )
+
+
+def check_can_be_copied(volume: model.Volume) -> None:
+    """Refuse to copy the bricks of a volume while clients could be writing to a disperse set."""
+    if volume.kind == "disperse" and volume.state is model.VolumeState.STARTED:
+        raise Refused(
+            f"volume {volume.name} is dispersed and started, so a copy of its bricks could contain "
+            "corrupt data",
+            hint=f"stop the volume and run `gd2 volume clone {volume.name} NAME`, or copy its "
+            "files through a mount",
+            code="writes-in-flight",
+        )
 
 
 def take(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:

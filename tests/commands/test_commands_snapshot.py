@@ -69,8 +69,6 @@ def test_snapshots_wait_for_all_peers_to_be_upgraded_and_for_a_rebalance() -> No
         (3, REPLICA_3, (1,), (2,), False),
         (3, ARBITER, (2,), (), True),
         (3, ARBITER, (0,), (1,), False),
-        (3, DISPERSE, (0,), (), True),
-        (3, DISPERSE, (0,), (1,), False),
         (6, REPLICA_3, (0, 3), (), True),
         (6, REPLICA_3, (0,), (3, 4), True),
     ],
@@ -230,3 +228,9 @@ def test_a_peer_with_part_of_a_snapshot_is_detached_only_when_it_is_lost() -> No
     )
     do(pool, "snapshot-delete", snapshot="s")
     assert findings(pool) == []
+
+
+def test_a_started_dispersed_volume_is_not_copied() -> None:
+    pool = started(3, **DISPERSE)
+    assert refusal(pool, "snapshot-create", **CREATE, force=True).code == "writes-in-flight"
+    assert refusal(pool, "volume-clone", volume="v", name="c").code == "writes-in-flight"

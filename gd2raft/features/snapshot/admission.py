@@ -25,6 +25,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import bricks, records
 from gd2raft.features.snapshot.commands import activation, restore
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
+from gd2raft.features.snapshot.commands.clone import SnapshotClone
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
@@ -145,7 +146,8 @@ async def _after_schedule(context: FeatureContext, request: SnapshotSchedule) ->
 def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
     """Describe what a restore does besides replacing the files."""
     volume = lookup.volume(view, snapshot.volume)
-    effects = [
+    effects = [snapshot.warning] if snapshot.warning else []
+    effects += [
         f"option {name} changes from {current or 'its default'} to {restored or 'its default'}"
         for name, current, restored in restore.option_changes(snapshot, volume)
     ]
@@ -192,6 +194,16 @@ async def _before_restore(
         return []
 
 
+async def _before_use(
+    context: FeatureContext, request: SnapshotActivate | SnapshotClone, timeout_s: float
+) -> list[str]:
+    try:
+        warning = records.lookup(context.view(), request.snapshot).warning
+    except NotFound:
+        return []
+    return [warning] if warning else []
+
+
 async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list[str]:
     view = context.view()
     volume = lookup.volume(view, request.volume)
@@ -208,6 +220,7 @@ ENTRIES = (
     Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
+    Admission(requests=(SnapshotActivate, SnapshotClone), wait=_before_use),
     Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),

@@ -123,13 +123,14 @@ async def _info(call: Call) -> Values:
             "vol-status": info.snapinfo.state.value,
             **_room(call, info.parentname),
         }
+        remark = "; ".join(filter(None, (info.description, info.warning)))
         own = {
             "snapname": info.name,
             "snap-id": info.id,
             "snap-time": info.created_at.strftime("%Y-%m-%d %H:%M:%S %z"),
             "snap-status": "In-use",
             "vol-count": "1",
-            **({"snap-desc": info.description} if info.description else {}),
+            **({"snap-desc": remark} if remark else {}),
             **_below("vol1", served),
         }
         found |= _below(f"snap{number}", own)

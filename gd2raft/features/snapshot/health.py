@@ -34,6 +34,15 @@ LOST = Code(
     "Take a new snapshot, and delete the damaged one.",
     "gd2 snapshot list {volume}",
 )
+UNSAFE = Code(
+    "SNAPSHOT_UNSAFE",
+    Severity.WARNING,
+    "A snapshot of a dispersed volume was taken by glusterd or by gd2raft before 0.9.0, which did "
+    "not wait for writes in flight. Files that were being written may contain corrupt data, even "
+    "in parts that had been synced, and reading them gives no error.",
+    "Verify the files that you take from such a snapshot. Delete it when you have a newer backup.",
+    "gd2 snapshot list {volume}",
+)
 
 
 def _missed(view: model.View) -> Iterator[Finding]:
@@ -65,4 +74,19 @@ def _lost(view: model.View) -> Iterator[Finding]:
         yield Finding(LOST.name, what, About.VOLUME, name, volume=name)
 
 
-CHECKS = (HealthCheck(MISSED, _missed), HealthCheck(LIMIT, _near_limit), HealthCheck(LOST, _lost))
+def _unsafe(view: model.View) -> Iterator[Finding]:
+    unsafe: dict[str, list[str]] = {}
+    for snapshot in records.all_snapshots(view):
+        if snapshot.warning:
+            unsafe.setdefault(snapshot.volume, []).append(snapshot.name)
+    for name, snapshots in unsafe.items():
+        what = f"these snapshots of volume {name} may contain corrupt data: {some(snapshots, 5)}"
+        yield Finding(UNSAFE.name, what, About.VOLUME, name, volume=name)
+
+
+CHECKS = (
+    HealthCheck(MISSED, _missed),
+    HealthCheck(LIMIT, _near_limit),
+    HealthCheck(LOST, _lost),
+    HealthCheck(UNSAFE, _unsafe),
+)

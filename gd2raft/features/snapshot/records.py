@@ -42,6 +42,7 @@ class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
     quota_limits: The volume's quota records by the last part of their key, or None if there were
         too many to keep.
     periods: For a scheduled snapshot, the periods in which it was the first.
+    drained: No write to a disperse set was in flight when the bricks were copied.
     """
 
     id: str
@@ -55,6 +56,17 @@ class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
     active: bool = False
     quota_limits: dict[str, dict[str, Any]] | None = {}
     periods: tuple[str, ...] = ()
+    drained: bool = False
+
+    @property
+    def warning(self) -> str:
+        """Why the snapshot's data cannot be trusted, or ""."""
+        if self.source.kind != "disperse" or self.drained:
+            return ""
+        return (
+            f"snapshot {self.name} may contain corrupt data in files that were being written, "
+            "because it was taken of a dispersed volume without waiting for writes in flight"
+        )
 
     @property
     def volume(self) -> str:

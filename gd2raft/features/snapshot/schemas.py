@@ -22,6 +22,7 @@ class SnapInfo(Shape, frozen=True, kw_only=True):
     `snapinfo` describes the read-only volume that serves it, under the name of the snapshot.
     `missing-bricks` lists the bricks of which it has no copy. `pause-ms` is the longest time for
     which a brick was paused to take it. `periods` is empty unless a schedule took it.
+    `warning` says why its data may be corrupt, and is normally empty.
     """
 
     id: str
@@ -33,6 +34,7 @@ class SnapInfo(Shape, frozen=True, kw_only=True):
     periods: list[str]
     missing_bricks: list[str]
     pause_ms: float
+    warning: str = ""
     snapinfo: VolumeInfo
 
 
@@ -157,6 +159,7 @@ def snap_info(view: model.View, snapshot: Snapshot) -> SnapInfo:
             brick_name(view, b) for b in snapshot.source.bricks() if b.id not in copies
         ],
         pause_ms=max((copy.pause_ms for copy in copies.values()), default=0.0),
+        warning=snapshot.warning,
         snapinfo=msgspec.structs.replace(info, name=snapshot.name),
     )
 

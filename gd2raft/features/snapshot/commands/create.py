@@ -79,6 +79,7 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
     request.check_body()
     feature_levels.require(view, "snapshots", "some peers run a daemon without volume snapshots")
     volume = lookup.started_volume(view, request.volname)
+    disk_copies.check_can_be_copied(volume)
     name, existing = request.snapname + request.suffix, records.of_volume(view, volume.name)
     scheduled = _schedule_changes(view, volume, request, ids)
     _check_name_is_free(view, name)

@@ -18,7 +18,7 @@ export function show(volume, { snapshots, schedule }) {
     key: s.id,
     cells: [
       [h("strong", {}, wrapped(s.name)), h("div", { class: "quiet" }, s.description), s.active && command(`mount -t glusterfs ${volume.subvols[0].bricks[0].host}:/snaps/${s.name}/${volume.name} /mnt`)],
-      [status(s.active ? "ok" : "", s.active ? "active" : "inactive"), s["missing-bricks"].length > 0 && status("warn", "lacks a brick")],
+      [status(s.active ? "ok" : "", s.active ? "active" : "inactive"), s["missing-bricks"].length > 0 && status("warn", "lacks a brick"), Boolean(s.warning) && status("warn", "may be corrupt")],
       when(s["created-at"]),
       ...(may("operator") ? [buttons(volume, s)] : []),
     ],
