@@ -261,7 +261,7 @@ COMMANDS = {
     "start": Spec(
         _of_session(
             "[resync] [force] [no-wait]",
-            Word("resync", help="Compare all files, and copy those that are missing or differ."),
+            Word("resync", help="Copy the files that are missing or differ in size or time."),
             Word("force", help="Restart the session if it is running or paused."),
             NO_WAIT,
         ),
@@ -338,7 +338,7 @@ COMMANDS = {
             NO_WAIT,
         ),
         "Make the secondary the primary.\n\n"
-        "Run it on the primary for a planned failover, which loses nothing. The primary becomes "
+        "Run it on the primary for a planned failover. The primary becomes "
         "read-only, sends its last changes, and becomes the secondary. If the primary is lost, run "
         "it on the secondary with force. The command then says what may be lost." + WHICH,
         failover,

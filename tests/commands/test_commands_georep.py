@@ -11,6 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.features.georep import records
+from gd2raft.features.georep.commands import sharding
 
 FAR = "77777777-1111-4111-8111-111111111111"
 HOST = {"name": "far1", "peer_id": FAR, "keys": ["ssh-ed25519 " + "A" * 68]}
@@ -113,3 +114,21 @@ def test_deleting_the_volume_leaves_no_record(pool: Pool) -> None:
     pool.do("volume-stop", volume="v1", force=True)
     pool.do("volume-delete", volume="v1")
     assert pool.list(records.PREFIX) == []
+
+
+@pytest.mark.parametrize("fields", [{"options": {records.SHARD: "on"}}, {"group": "virt"}])
+def test_sharding_cannot_be_enabled_during_a_session_from_a_token(
+    pool: Pool, fields: dict[str, Any]
+) -> None:
+    accept(pool)
+    with pytest.raises(Refused, match="arrives empty"):
+        pool.plan("volume-set", volume="v1", **fields)
+
+
+def test_a_sharded_volume_refuses_a_token_and_warns_about_a_root_session(pool: Pool) -> None:
+    pool.do("volume-set", volume="v1", options={records.SHARD: "on"})
+    with pytest.raises(Refused, match="arrives empty"):
+        accept(pool)
+    far = {"secondary": FAR, "remotevol": "w", "remotehosts": [{"host": "far1"}]}
+    pool.do("georep-create", volume="v1", **far)
+    assert "lose a shard" in sharding.warnings(pool.view(), "v1")[0]

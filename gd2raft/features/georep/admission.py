@@ -12,12 +12,13 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup, shrink
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused, View
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import control, host_keys, keys, link, records, status, unsent
-from gd2raft.features.georep.commands import common, create, failover, invite, lifecycle
+from gd2raft.features.georep.commands import common, create, failover, invite, lifecycle, sharding
 from gd2raft.features.georep.commands.failover import GeorepFailback, GeorepFailover
 from gd2raft.features.georep.primary_peer import READY, SETTLE
 from gd2raft.features.georep.workers import GSYNCD_PID
@@ -95,6 +96,7 @@ async def prepare_accept(
     """Redeem the token, after every check that could still refuse the command."""
     keys.parse_token(request.token)
     volume = create.primary_volume(_view(context), request.volume)
+    sharding.refuse_unprivileged(volume)
     await _check_primary(context, volume)
     key = secrets.token_hex(32)
     enrolled = await link.redeem(context, volume, request.token, key)
@@ -180,7 +182,8 @@ async def prepare_failover(context: FeatureContext, request: GeorepFailover) -> 
     if gap := next(found.gaps(), None):
         raise Conflict(
             f"a failover would lose data, because {gap.what}",
-            hint=f"fix the cause, and run `gd2 georep start {session.volume} resync force`",
+            hint=gap.do
+            or f"fix the cause, and run `gd2 georep start {session.volume} resync force`",
             code="secondary-incomplete",
         )
     if session.state == "Started" and (bad := [b for b in found.leading if b.report.cause]):
@@ -240,6 +243,13 @@ async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> 
                 )
 
 
+async def _warn_of_sharding(
+    context: FeatureContext, request: create.GeorepCreate | VolumeSet
+) -> Iterable[str]:
+    view = _view(context)
+    return sharding.warnings(view, common.volume_of(view, request.volume).name)
+
+
 _SETTLED = (
     create.GeorepCreate,
     lifecycle.GeorepStop,
@@ -251,6 +261,7 @@ ADMISSION = (
     Admission(requests=(invite.GeorepInvite, invite.GeorepRevoke), finish=_sync_accounts),
     Admission(requests=(create.GeorepAccept,), prepare=prepare_accept, preview=preview_accept),
     Admission(requests=(lifecycle.GeorepStart,), prepare=prepare_start),
+    Admission(requests=(create.GeorepCreate, VolumeSet), finish=_warn_of_sharding),
     Admission(requests=_SETTLED, finish=_settle),
     Admission(requests=(lifecycle.GeorepDelete,), prepare=_remember_session, finish=_release),
     Admission(requests=(GeorepFailover,), prepare=prepare_failover),

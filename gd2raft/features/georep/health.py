@@ -32,8 +32,8 @@ OBSERVED = (
     Code(
         status.INCOMPLETE,
         Severity.WARNING,
-        "The secondary lacks changes that gsyncd treats as sent. Either a test file did not arrive "
-        "intact, or gsyncd gave up on some files or operations.",
+        "The secondary lacks changes that gsyncd treats as sent. The volume is sharded, a test file "
+        "did not arrive intact, or gsyncd gave up on some files or operations.",
         "Find the cause in the session's gsyncd.log and fix it. Then copy what is missing with "
         "`gd2 georep start VOLUME resync force`.",
         STATUS,

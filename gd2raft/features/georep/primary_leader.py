@@ -71,7 +71,7 @@ class Supervision:
         with contextlib.suppress(CommandError):  # The workers report an unreachable secondary.
             found = await status.gather(context.query_peers, context.view(), session)
             known = found.lag_s is not None and not any(found.gaps())
-            message = link.Describe(found.complete_until if known else None)
+            message = link.Describe(0 if found.sharded else found.complete_until if known else None)
             answer = await link.call(context, link.Login.of(session), message)
             if answer.secondary and answer.secondary.hosts:
                 hosts = merged_hosts(session.hosts, answer.secondary.hosts)

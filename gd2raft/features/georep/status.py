@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
-from gd2raft.features.georep.commands import settings
+from gd2raft.features.georep import records
+from gd2raft.features.georep.commands import settings, sharding
 from gd2raft.features.georep.records import Problem, Session
 from gd2raft.rest.backend import Answered
 
@@ -80,6 +81,7 @@ class SessionStatus(msgspec.Struct, frozen=True):
 
     session: Session
     sets: list[list[BrickStatus]]
+    sharded: bool = False
 
     @property
     def bricks(self) -> list[BrickStatus]:
@@ -132,6 +134,10 @@ class SessionStatus(msgspec.Struct, frozen=True):
 
     def gaps(self) -> Iterator[Problem]:
         """Yield the reasons to believe that the secondary lacks changes which count as sent."""
+        if self.sharded:
+            damage = sharding.damage(self.session.user == "root")
+            what = self._about(f"cannot copy a sharded volume: {damage}")
+            yield Problem(code=INCOMPLETE, what=what, do=sharding.ADVICE)
         if self.session.check == "failed":
             yield Problem(
                 code=INCOMPLETE, what=self._about(f"is broken: {self.session.check_error}")
@@ -174,7 +180,8 @@ def combine(
 
     bricks, size = list(map(of, volume.bricks())), volume.set_size
     sets = [bricks[start : start + size] for start in range(0, len(bricks), size)]
-    return SessionStatus(session, [_with_lag_of_set(copies) for copies in sets])
+    sharded = records.is_on(volume, records.SHARD)
+    return SessionStatus(session, [_with_lag_of_set(copies) for copies in sets], sharded)
 
 
 def _with_lag_of_set(copies: list[BrickStatus]) -> list[BrickStatus]:

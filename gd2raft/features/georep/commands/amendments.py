@@ -16,7 +16,7 @@ from gd2raft.core import plan as plans
 from gd2raft.core.amend import Amend, planned_volume, with_planned_options
 from gd2raft.core.plan import Plan, Refused, View
 from gd2raft.features.georep import records
-from gd2raft.features.georep.commands import common
+from gd2raft.features.georep.commands import common, sharding
 from gd2raft.features.georep.records import Position, StandIn
 
 
@@ -74,6 +74,9 @@ def protect_options(view: View, request: VolumeSet | VolumeReset, plan: Plan) ->
             hint=f"use at least {records.ROLLOVER_MIN_S} seconds",
             code="geo-replication",
         )
+    if not records.is_on(volume, records.SHARD):
+        for session in records.sessions(view, volume.name):
+            sharding.refuse_unprivileged(planned, session.user)
     if lost:
         names = (*lost, records.ROLLOVER)
         kept = {name: volume.options[name] for name in names if name in volume.options}

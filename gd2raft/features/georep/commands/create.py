@@ -9,7 +9,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.features.georep import records
-from gd2raft.features.georep.commands import common, settings
+from gd2raft.features.georep.commands import common, settings, sharding
 from gd2raft.features.georep.records import Host, Position, Session
 
 SESSIONS_MAX = 16
@@ -180,6 +180,7 @@ def _created(view: View, volume: model.Volume, session: Session, ids: Ids) -> Pl
     if view.reader.get(reset := f"{records.RESETS}{volume.name}/{session.secondary_id}"):
         session = replace(session, position=Position(id=ids.uuid()))
         changes += (plan.delete(reset),)
+    sharding.refuse_unprivileged(volume, session.user)
     return replace(common.stored(view, session, *changes), after=(follow_on_peers(volume),))
 
 

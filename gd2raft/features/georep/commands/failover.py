@@ -137,8 +137,8 @@ def plan_promote(view: View, request: GeorepPromote, ids: Ids) -> Plan:
     if not (request.force or request.token):
         raise Refused(
             f"a forced failover may lose data: {possible_loss(secondary.primary, ids.now)}",
-            hint="if the primary still works, run `gd2 georep failover` there, which loses "
-            "nothing. Otherwise add force",
+            hint="if the primary still works, run `gd2 georep failover` there, which sends "
+            "the last changes first. Otherwise add force",
             code="needs-force",
         )
     promotion = secondary.promotion or Promotion(began=ids.now)
@@ -197,7 +197,7 @@ FAILOVER = Command(
     request=GeorepFailover,
     plan=plan_failover,
     route=Route("POST", f"{common.VOLUME_PATH}/failover", 202, "georep-role", ("entry",)),
-    summary="Begin a planned failover, in which the secondary becomes the primary without loss.",
+    summary="Begin a planned failover, in which the secondary becomes the primary after the last changes.",
 )
 FAILBACK = Command(
     name="georep-failback",
