@@ -1,9 +1,8 @@
-"""The one rule for tests marked `real`: they run when this machine can run them, and say why when
-it can't.
+"""Configures every test run: the process, the order of the tests, and the tests marked `real`.
 
-On a developer's machine that is a skip with the reason. In CI (CI=true) it is a failure: there, a
-skip would hide that the main job was never tried. Fixtures belong beside the tests that use them,
-not here.
+A `real` test is skipped on a machine that cannot run it. In CI (CI=true) it fails instead, because
+a skip would hide that the main job was never tested. The tiers are defined in tiers.py. Fixtures
+belong beside the tests that use them.
 """
 
 from __future__ import annotations
@@ -13,7 +12,6 @@ import fcntl
 import gc
 import os
 import random
-import re
 import shutil
 import signal
 import sys
@@ -24,8 +22,8 @@ import hypothesis
 import psutil
 import pytest
 import structlog
+import tiers
 from _pytest.nodes import coerce_node_id
-from _pytest.runner import runtestprotocol
 
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
@@ -36,7 +34,7 @@ def lacking_for_real() -> list[str]:
     path = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
     lacks = []
     if os.geteuid() != 0:
-        lacks.append("root (trusted.* attributes and mounts)")
+        lacks.append("root")
     if not Path("/dev/fuse").exists():
         lacks.append("/dev/fuse")
     if shutil.which("glusterfsd", path=path) is None:
@@ -44,7 +42,8 @@ def lacking_for_real() -> list[str]:
     return lacks
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.register(tiers)
     parser.addoption(
         "--every-order",
         action="store_true",
@@ -63,11 +62,13 @@ def pytest_configure(config: pytest.Config) -> None:
     # all workers together would get as much as a single brick.
     if hasattr(config, "workerinput"):
         os.setsid()
-        config.pluginmanager.import_plugin("admission")
     # The real glusterd runs this Python program dozens of times at each start: bench/rig/namespaces.py.
     os.environ.setdefault("GD2_WITHOUT_GSYNCD", "1")
     hypothesis.settings.register_profile(
-        "shared cores", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+        "shared cores",
+        deadline=None,
+        suppress_health_check=[hypothesis.HealthCheck.too_slow],
+        derandomize=not os.environ.get("GD2_LONG"),
     )
     hypothesis.settings.load_profile("shared cores")
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
@@ -109,14 +110,18 @@ def pytest_collection_finish() -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before pytest-xdist reads the groups
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """For `--dist=loadgroup`, where a worker that is free takes the next group of the list.
+    tiers.select(config, items)
+    if config.getoption("loadgroup", False):
+        order_for_workers(config, items)
 
-    A group is a file, so that its fixtures and caches are made once, or one real test that shares
-    nothing. Most real tests wait, while long and fast ones compute: mixed evenly, they leave no core
-    idle and don't starve each other. Only fast ones are left at the end.
+
+def order_for_workers(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Group and order the tests for `--dist=loadgroup`, where a free worker takes the next group.
+
+    A group is a file, so that its fixtures are built once, or one real test that shares nothing.
+    Real tests mostly wait and the others compute, so they are mixed evenly. Slow groups start
+    early, and only fast ones are left at the end.
     """
-    if not config.getoption("loadgroup", False):
-        return
     groups: dict[str, list[pytest.Item]] = {}
     for item in items:
         name = item.nodeid
@@ -162,47 +167,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     lacks = lacking_for_real()
     if not lacks:
         return
-    reason = f"a real test, and this machine lacks: {', '.join(lacks)}"
+    reason = f"real bricks and mounts need {' and '.join(lacks)}"
     if os.environ.get("CI", "").lower() in ("true", "1"):
         pytest.fail(f"{reason} (CI may not skip it)", pytrace=False)
     pytest.skip(reason)
-
-
-def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-    """In CI a real test that fails is run once more: it shares two cores, ports and daemons with
-    others. What failed twice fails; what failed once is named in the summary, because it has to be
-    looked at too."""
-    if (
-        os.environ.get("CI", "").lower() not in ("true", "1")
-        or item.get_closest_marker("real") is None
-    ):
-        return None
-    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
-    reports = runtestprotocol(item, nextitem=nextitem, log=False)
-    if any(report.failed for report in reports) and not lacking_for_real():
-        first = _cause(next(report for report in reports if report.failed))
-        item._initrequest()  # type: ignore[attr-defined]
-        reports = runtestprotocol(item, nextitem=nextitem, log=False)
-        for report in reports:
-            report.user_properties.append(("failed once", first))
-    for report in reports:
-        item.ihook.pytest_runtest_logreport(report=report)
-    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
-    return True
-
-
-def _cause(report: pytest.TestReport) -> str:
-    """The end of the traceback, and the last elections and warnings in each daemon's log."""
-    lines = [report.longreprtext[-1500:]]
-    elections = "event='(?:role, leader, term or voters changed|raft)'"  # "raft": released daemons
-    for title, log in report.sections:
-        lines += [title, *re.findall(rf".*(?:{elections}|level='(?:warning|error)').*", log)[-8:]]
-    return "\n".join(lines)
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    for report in terminalreporter.stats.get("passed", []):
-        for name, text in report.user_properties if report.when == "call" else ():
-            if name == "failed once":
-                terminalreporter.write_line(f"FAILED ONCE, then passed: {report.nodeid}")
-                terminalreporter.write_line("    " + str(text).strip().replace("\n", "\n    "))

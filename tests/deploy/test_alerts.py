@@ -31,6 +31,7 @@ def promtool(*words: str | Path, given: str = "") -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.system
 @needs_promtool
 def test_the_rules_are_valid_and_alert_when_they_should(tmp_path: Path) -> None:
     promtool("check", "config", FILES / "prometheus.yml")
@@ -45,6 +46,7 @@ def expressions() -> Iterator[str]:
         yield from (target["expr"] for target in panel["targets"])
 
 
+@pytest.mark.system
 @needs_promtool
 def test_the_expressions_of_the_dashboard_are_valid(tmp_path: Path) -> None:
     rules = "".join(
@@ -55,6 +57,7 @@ def test_the_expressions_of_the_dashboard_are_valid(tmp_path: Path) -> None:
     promtool("check", "rules", tmp_path / "rules.yml")
 
 
+@pytest.mark.system
 @needs_promtool
 def test_without_a_leader_the_dashboard_does_not_say_that_all_is_well(tmp_path: Path) -> None:
     told = {"leader": "0", "peers": "3", "peers_online": "3"}

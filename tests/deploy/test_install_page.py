@@ -1,8 +1,5 @@
 """docs/install-bundle.md, typed word for word on a machine with systemd as process 1; and what the page
 says that systemd does.
-
-It runs when the page or what is installed around the packages has changed, or with GD2_LONG=1. In
-every run test_manual.py looks into the wheel, and test_takeover_systemd.py starts the unit.
 """
 
 from __future__ import annotations
@@ -16,7 +13,6 @@ from pathlib import Path
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
-from searches import when_changed
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S, NEWER, STATE, newer
 
@@ -88,13 +84,6 @@ def bricks(machine: SystemdMachine) -> str:
     return machine.type("pgrep -x glusterfsd").out
 
 
-@when_changed(
-    "d2032c29fa93b961",
-    "requirements.lock",
-    "docs/install-bundle.md",
-    "gd2raft/daemon/systemd.py",
-    *(f"docs/deploy/package/{part}" for part in ("install", "bundle.py", "systemd/*")),
-)
 @pytest.mark.real
 @pytest.mark.timeout(600)  # two installations, each compiles all packages
 def test_the_page_installs_upgrades_and_removes_word_for_word_and_systemd_does_what_it_says(

@@ -1,9 +1,4 @@
-"""The .deb on a machine with systemd as process 1.
-
-Every run builds and installs the package, and does the main job with it. The test of upgrade,
-removal, purge and takeover takes minutes, so it runs only when the packaging files have changed, or
-with GD2_LONG=1.
-"""
+"""The .deb on a machine with systemd as process 1: the main job, upgrade, removal and takeover."""
 
 from __future__ import annotations
 
@@ -15,15 +10,10 @@ from pathlib import Path
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
-from searches import when_changed
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 from test_playbook import INSTALL_S
 
-PARTS = ("debian.py", "debian/*", "bundle.py", "systemd/*")
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
-when_packaging_changed = when_changed(
-    "6fc00179c7ebdeaa", "requirements.lock", *(f"docs/deploy/package/{part}" for part in PARTS)
-)
 
 DISK_BYTES, WAIT_S = 1 << 30, 60.0
 PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
@@ -112,7 +102,6 @@ def test_the_installed_package_serves_a_replicated_volume(machine: SystemdMachin
     assert machine.type(BRICKS).out == ""
 
 
-@when_packaging_changed
 def test_the_package_spares_its_own_volumes_and_those_of_glusterd(
     package: Path, machine: SystemdMachine
 ) -> None:

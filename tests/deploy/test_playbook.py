@@ -1,9 +1,7 @@
 """docs/deploy, let loose on machines with roots of their own by ssh: a pool, a volume and a mount
 come out of nothing, are upgraded, and go again.
 
-It takes minutes, so it runs when the playbooks, the installer or the locked Ansible have
-changed, or with GD2_LONG=1. What they rely on has tests of its own: the bundle
-test_install_page.py, the words and JSON of `gd2` tests/released.
+The bundle is tested in test_install_page.py, and the output of `gd2` in tests/released.
 """
 
 from __future__ import annotations
@@ -21,7 +19,6 @@ from pathlib import Path
 import pytest
 from deploy_machines import DEPLOY, ROOT, Machines, machines
 from kit.waiting import until
-from searches import when_changed
 
 from bench.rig.namespaces import Host
 from gd2raft import __version__
@@ -49,13 +46,8 @@ rm /tmp/enough
 echo $n
 """
 RECAP = re.compile(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", re.M)
-PARTS = ("*.yml", "roles/**/*.*", "requirements.lock", ".ansible-lint", "package/install")
 
-pytestmark = [
-    pytest.mark.real,
-    pytest.mark.timeout(SLOW_S),
-    when_changed("270a27aab219059b", *(f"docs/deploy/{part}" for part in PARTS)),
-]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(SLOW_S)]
 
 
 def inventory(bundle: Path) -> dict[str, object]:

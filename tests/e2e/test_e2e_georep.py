@@ -19,7 +19,7 @@ from bench.rig.sides import wait_for
 from gd2raft.features.georep import records, turns
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
-long = pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="set GD2_LONG=1")
+long = pytest.mark.long
 
 WAIT_S = 150.0
 

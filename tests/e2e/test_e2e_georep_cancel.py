@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 from test_e2e_georep import assert_read_only, gsyncd_pids, session, until
 
@@ -13,7 +11,7 @@ from bench.georep.sites import GD2RAFT, sites
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="set GD2_LONG=1"),
+    pytest.mark.long,
 ]
 
 

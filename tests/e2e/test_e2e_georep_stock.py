@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from bench.georep.sessions import StockSession
 from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
-long = pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="long: GD2_LONG=1 runs it")
+long = pytest.mark.long
 
 USER = "geo"
 MARKER = "vols/v/marker.tstamp"

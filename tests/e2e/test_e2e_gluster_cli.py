@@ -35,6 +35,7 @@ def refused(peer: Peer, *words: object) -> Ran:
     return ran
 
 
+@pytest.mark.first
 def test_a_volume_lives_its_life_by_the_gluster_command(pool: Pool) -> None:
     peer, bricks = pool[0], [peer.brick("gv0") for peer in pool.peers]
     assert peer.gluster("volume", "info") == (0, "", "No volumes present\n")

@@ -41,18 +41,18 @@ def test_devices_work_with_the_real_lvm(tmp_path: Path) -> None:
     run_cases(tmp_path, CASES, os.environ.get("GD2_LVM_TESTS", ""))
 
 
-@pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1")
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["die", "fail"])
 def test_an_interruption_at_any_point_leaves_nothing_behind(tmp_path: Path, how: str) -> None:
     run_cases(tmp_path, CASES.with_name("interruptions_in_guest.py"), how)
 
 
-@pytest.mark.skipif(not LONG, reason="takes minutes: GD2_LONG=1")
+@pytest.mark.long
 def test_snapshots_are_taken_over_from_glusterd_and_handed_back(tmp_path: Path) -> None:
     run_cases(tmp_path, CASES.with_name("takeover_in_guest.py"), disks=2)
 
 
-@pytest.mark.skipif(not LONG, reason="boots two more guests: GD2_LONG=1")
+@pytest.mark.long
 def test_a_guest_keeps_its_files_and_disks_over_a_reboot_and_changes_nothing_outside(
     tmp_path: Path,
 ) -> None:

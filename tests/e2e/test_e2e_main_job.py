@@ -12,7 +12,6 @@ import time
 from pathlib import Path
 
 import pytest
-from kit.machine import SETTINGS
 from kit.pool import MakePool, Mount, Pool
 from kit.waiting import until
 from searches import LONG
@@ -25,7 +24,7 @@ slow machine needs.
 """
 
 
-@pytest.fixture(params=sorted(SETTINGS))
+@pytest.fixture(params=[pytest.param("loopback", marks=pytest.mark.first), "namespaces"])
 def setting(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

@@ -6,10 +6,13 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import pytest
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import writing
 from kit.waiting import until
+
+pytestmark = pytest.mark.real
 
 
 def verdict(by: Peer, *words: object) -> dict[str, Any]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
@@ -132,7 +131,7 @@ def test_the_option_creates_mounts_and_deletes_the_volume() -> None:
         assert "1 x 3 = 3" in site.gluster("volume", "info", SHARED).stdout
 
 
-@pytest.mark.skipif(not os.environ.get("GD2_LONG"), reason="long: GD2_LONG=1 runs it")
+@pytest.mark.long
 def test_shared_storage_that_glusterd_made_is_taken_over() -> None:
     with sites(GLUSTERD, peers=[2]) as (site,):
         switch(site, "enable")

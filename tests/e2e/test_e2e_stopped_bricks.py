@@ -14,7 +14,6 @@ from kit.network import defaults, health_says, mounted, reaches_all, replicated
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import pause, until
-from searches import LONG
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -95,7 +94,7 @@ def the_stop_all_script_leaves_nothing_running(pool: Pool, peer: Peer) -> None:
     until(pid_files_are_true, "every process is back")
 
 
-@pytest.mark.skipif(not LONG, reason="the brick waits 30 s before it exits: GD2_LONG=1")
+@pytest.mark.long
 def test_a_brick_that_terminates_itself_after_a_disk_error_is_restarted(
     make_pool: MakePool,
 ) -> None:

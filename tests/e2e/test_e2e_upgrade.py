@@ -1,7 +1,7 @@
 """A pool is upgraded one peer at a time, from every release, while clients write and commands come
 to old and new peers.
 
-Every run takes one release and one order, drawn anew for each commit. `--every-order` goes through all
+A run takes one release and one order, which only a long run draws at random. `--every-order` goes through all
 orders of three and of five peers, from each release. Peers of the same role are interchangeable, so
 an order is one of roles: 3 of three peers, 30 of five.
 """
@@ -292,7 +292,9 @@ LATEST = max(
 )
 
 
-@pytest.mark.parametrize("among", [[LATEST], RELEASES], ids=["latest", "any"])
+@pytest.mark.parametrize(
+    "among", [pytest.param([LATEST], marks=pytest.mark.first), RELEASES], ids=["latest", "any"]
+)
 def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     make_pool: MakePool, program_of: Callable[[Release], Program], among: list[Release]
 ) -> None:
@@ -311,7 +313,8 @@ def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
     assert "format" in late.log.read_text()[log:]
 
 
-@pytest.mark.skipif("not config.getoption('--every-order')", reason="by hand: --every-order")
+@pytest.mark.long
+@pytest.mark.skipif("not config.getoption('--every-order')", reason="--every-order was not given")
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize("order", ORDERS)
 def test_every_order(

@@ -65,6 +65,7 @@ def module(monkeypatch, tmp_path) -> ModuleType:
         "ROOT": ".",
         "TOOLS": ".dev",
         "DOWNLOADS": ".dev/downloads",
+        "RERUN_RECORD": ".dev/rerun",
         "VENV": ".venv",
         "PYTHON": ".venv/bin/python",
         "STAMP": ".venv/stamp",
@@ -319,3 +320,28 @@ def test_building_the_package_installs_nothing_that_only_tests_need(module, monk
     module.cmd_package([])
     module.cmd_bundle([])
     assert installed == ["binutils", "git"]
+
+
+@pytest.mark.parametrize(("failures", "code", "second"), [(1, 0, "passed"), (2, 1, "FAILED AGAIN")])
+def test_a_failed_system_test_runs_again_in_a_new_process_and_blocks_a_release(
+    module, monkeypatch, capfd, failures, code, second
+):
+    module.TOOLS.mkdir()
+    (module.ROOT / "conftest.py").write_text("pytest_plugins = ['tiers']\n")
+    (module.ROOT / "test_it.py").write_text(
+        "import os, pathlib\n"
+        "def test_sound(): pathlib.Path('sound').touch(exist_ok=False)\n"
+        "def test_flaky():\n"
+        "    pathlib.Path(f'pid-{os.getpid()}').touch()\n"
+        f"    assert len(list(pathlib.Path().glob('pid-*'))) > {failures}\n"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tests"))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr(module, "pytest_words", lambda _: [sys.executable, "-m", "pytest"])
+    assert module.run_system_tier([]) == code
+    assert capfd.readouterr().err.endswith(f"FAILED, then {second}: test_it.py::test_flaky\n")
+    with pytest.raises(module.Stop, match=r"had to repeat test_it\.py::test_flaky"):
+        module.cmd_release([])
+    (module.ROOT / "test_it.py").write_text("def test_repaired(): pass\n")
+    assert module.run_system_tier([]) == 0
+    assert not module.RERUN_RECORD.exists()

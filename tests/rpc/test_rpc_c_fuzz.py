@@ -21,6 +21,8 @@ from gd2raft.rpc.codegen import vectors
 from gd2raft.rpc.codegen.schema import Record, Type
 from gd2raft.rpc.errors import FrameError
 
+pytestmark = pytest.mark.system
+
 TIMES = int(os.environ.get("GD2_FUZZ_EXAMPLES", "3" if LONG else "1"))
 VECTORS = committed_vectors()
 SHORT = sorted(((name, kind) for (name, kind), data in VECTORS.items() if len(data) < 2000))

@@ -18,6 +18,8 @@ from gd2raft.rpc.codegen import c_tree, output, schema, vectors, zcbor_tool
 from gd2raft.rpc.fields import Count, Name
 from gd2raft.rpc.service import Method, notification
 
+pytestmark = pytest.mark.system
+
 Small = Annotated[int, Meta(ge=-5, le=1000)]
 Data = Annotated[bytes, Meta(max_length=40)]
 

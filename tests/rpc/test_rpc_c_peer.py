@@ -27,6 +27,8 @@ from gd2raft.rpc.methods import Empty, VolfileQuery
 from gd2raft.rpc.opening import dial
 from gd2raft.rpc.server import RpcServer
 
+pytestmark = pytest.mark.system
+
 VOLFILE = b"volume v-client-0\n    type protocol/client\nend-volume\n"
 
 

@@ -29,6 +29,8 @@ from tests.store.etcd_kit import T, awaited, new_pool, one, opened
 from tests.store.etcd_servers import EtcdServers, etcd_servers, random_places
 from tests.waiting import until
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def etcd(tmp_path: Path) -> Iterator[EtcdServers]:

@@ -17,6 +17,8 @@ from tests.store.etcd_kit import T, awaited, new_pool, one, opened
 from tests.store.etcd_servers import EtcdServers, etcd_servers
 from tests.waiting import until
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def three(tmp_path: Path) -> Iterator[EtcdServers]:

@@ -24,6 +24,8 @@ from tests.store.etcd_kit import T, awaited, new_pool, one, opened
 from tests.store.etcd_servers import EtcdServers, LossyProxy, etcd_servers
 from tests.waiting import until
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:

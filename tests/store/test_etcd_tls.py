@@ -13,6 +13,8 @@ from gd2raft.store.interface import StoreError
 from tests.store.etcd_kit import T, awaited, new_pool, one
 from tests.store.etcd_servers import etcd_servers
 
+pytestmark = pytest.mark.system
+
 
 def certificates(folder: Path) -> dict[str, Path]:
     """A CA, and one certificate for both sides: it names no address, so the client is told not to

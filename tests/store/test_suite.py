@@ -84,6 +84,7 @@ def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:
         yield servers
 
 
+@pytest.mark.system
 class TestEtcd(StoreSuite):
     """With a small history: TestMemory fills one of the usual size."""
 
