@@ -14,11 +14,14 @@ import pytest
 from pool_kit import Pool
 from snapshot_kit import do, names, refusal, started, take, volume
 
+from gd2raft.core import schedules
 from gd2raft.core.kv import Commit
 from gd2raft.core.plan import Ids, Request, make_commit
 from gd2raft.daemon.registry import commands
-from gd2raft.features.snapshot import admission, health, periods, records, scheduler
+from gd2raft.extension import scheduler
+from gd2raft.features.snapshot import admission, health, records
 from gd2raft.features.snapshot.records import Schedule
+from gd2raft.features.snapshot.scheduler import SNAPSHOTS
 from gd2raft.rest.backend import Answered
 
 pytestmark = pytest.mark.fast
@@ -58,7 +61,7 @@ class Leader:
         """Run a new scheduler, as after a change of leader, and sleep as long as it asks."""
 
         async def lead() -> None:
-            own = scheduler.Scheduler(self)  # type: ignore[arg-type]
+            own = scheduler.Scheduler(self, SNAPSHOTS)  # type: ignore[arg-type]
             while self.now < at(end):
                 self.now += await own.reconcile() or 1e9
             self.now = at(end)
@@ -131,7 +134,7 @@ def test_a_run_that_another_leader_has_done_is_refused() -> None:
 
 def test_a_run_that_is_dated_in_the_future_does_not_stop_the_schedule() -> None:
     schedule = Schedule(volume="v", keep={"daily": 1}, taken={"daily": at("2036-01-01")})
-    assert list(periods.due(schedule, at("2026-01-01 12:00"))) == ["daily"]
+    assert list(schedules.due(schedule, at("2026-01-01 12:00"))) == ["daily"]
 
 
 @pytest.mark.parametrize(
@@ -144,8 +147,8 @@ def test_a_run_that_is_dated_in_the_future_does_not_stop_the_schedule() -> None:
 def test_weeks_begin_on_monday_and_months_on_the_first(period: str, ends: list[str]) -> None:
     schedule = Schedule(volume="v", keep={period: 1}, offset_s=23 * 3600)
     for start, end in itertools.pairwise(at(f"{day} 23:00") for day in ends):
-        assert periods.end_of(schedule, period, start) == end
-        assert periods.end_of(schedule, period, end - 1) == end
+        assert schedules.end_of(schedule, period, start) == end
+        assert schedules.end_of(schedule, period, end - 1) == end
 
 
 @pytest.mark.parametrize(

@@ -9,9 +9,10 @@ Keys, below features/snapshot/:
 
 from __future__ import annotations
 
-from typing import Any, Literal, get_args
+from collections.abc import Collection, Sequence
+from typing import Any
 
-from gd2raft.core import model
+from gd2raft.core import model, schedules
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
 from gd2raft.core.plan import NotFound
@@ -26,9 +27,6 @@ LIMITS = f"{PREFIX}limits/"
 SCHEDULES = f"{PREFIX}schedules/"
 
 HARD_LIMIT_MAX = 256
-
-Period = Literal["hourly", "daily", "weekly", "monthly"]
-PERIODS: tuple[Period, ...] = get_args(Period)
 
 
 class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -98,23 +96,16 @@ class Limit(Record, frozen=True, kw_only=True, omit_defaults=True):
     hard_limit: int = HARD_LIMIT_MAX
 
 
-class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
-    """Takes a snapshot of a volume in every period that `keep` lists. Times are in epoch seconds.
+class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True):
+    """Takes a snapshot of a volume in every period that `keep` lists.
 
     keep: The number of snapshots to keep, by period.
-    offset_s: How long after midnight UTC a day begins. Hours begin at the same minute.
-    changed: When the schedule was last set. No run was due before then.
-    taken: The time of the latest snapshot, by period.
-    missed_at, missed: When a run was first missed, and why. The next punctual run clears both.
     """
 
-    volume: str
     keep: dict[str, int]
-    offset_s: int = 0
-    changed: float = 0.0
-    taken: dict[str, float] = {}
-    missed_at: float = 0.0
-    missed: str = ""
+
+    def periods(self) -> Collection[str]:
+        return self.keep
 
 
 KEY_SPACES = (
@@ -194,3 +185,22 @@ def schedule_of(view: model.View, volume: str) -> Schedule | None:
 
 def all_schedules(view: model.View) -> list[Schedule]:
     return model.read_all(view.reader, SCHEDULES, Schedule)
+
+
+def expired(schedule: Schedule, snapshots: Sequence[Snapshot]) -> list[Snapshot]:
+    """Return the snapshots that none of their periods keeps. `snapshots` is ordered oldest first.
+
+    A snapshot that was taken by hand never expires. Neither does one of a period that the schedule
+    no longer has.
+    """
+    kept = {
+        snapshot.id
+        for period, count in schedule.keep.items()
+        for snapshot in [each for each in snapshots if period in each.periods][-count:]
+    }
+    return [
+        snapshot
+        for snapshot in snapshots
+        if snapshot.periods and set(snapshot.periods) <= schedule.keep.keys()
+        if snapshot.id not in kept
+    ]

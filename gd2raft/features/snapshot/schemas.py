@@ -7,10 +7,9 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from gd2raft.core import model
+from gd2raft.core import model, schedules
 from gd2raft.core.findings import brick_name
-from gd2raft.features.snapshot import periods, records
-from gd2raft.features.snapshot.commands.schedule import time_of
+from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import Schedule, Snapshot
 from gd2raft.features.snapshot.volfiles import served
 from gd2raft.rest.schemas import BrickStatus, Shape, VolumeInfo, volume_info
@@ -191,8 +190,8 @@ def schedule_info(schedule: Schedule) -> ScheduleInfo:
         daily=schedule.keep.get("daily", 0),
         weekly=schedule.keep.get("weekly", 0),
         monthly=schedule.keep.get("monthly", 0),
-        at=time_of(schedule.offset_s),
+        at=schedules.time_of(schedule.offset_s),
         last_run=_moment(max(schedule.taken.values())) if schedule.taken else None,
-        next_run=_moment(periods.next_run(schedule, time.time())),
+        next_run=_moment(schedules.next_run(schedule, time.time())),
         missed=schedule.missed,
     )

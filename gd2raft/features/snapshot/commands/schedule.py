@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import re
-
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.schedules import PERIODS, offset_of
 from gd2raft.features.snapshot import records
-from gd2raft.features.snapshot.records import PERIODS, Schedule
+from gd2raft.features.snapshot.records import Schedule
 
 
 class SnapshotSchedule(Request, frozen=True, kw_only=True):
@@ -68,25 +67,6 @@ def _check_counts(view: View, volume: str, keep: dict[str, int]) -> None:
             hint="keep fewer snapshots, or raise snap-max-hard-limit with `gd2 snapshot config`",
             code="bad-schedule",
         )
-
-
-def offset_of(at: str) -> int:
-    """Convert a time of day to seconds, or raise Refused.
-
-    >>> offset_of("02:30"), time_of(9000)
-    (9000, '02:30')
-    """
-    if not (match := re.fullmatch(r"([01]?[0-9]|2[0-3]):([0-5][0-9])", at)):
-        raise Refused(
-            f"{at[:20]!r} is not a time of day",
-            hint="use HH:MM in UTC, for example 02:30",
-            code="bad-schedule",
-        )
-    return int(match[1]) * 3600 + int(match[2]) * 60
-
-
-def time_of(offset_s: int) -> str:
-    return f"{offset_s // 3600:02}:{offset_s // 60 % 60:02}"
 
 
 def plan_unschedule(view: View, request: SnapshotUnschedule, ids: Ids) -> Plan:

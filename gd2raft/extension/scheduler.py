@@ -1,0 +1,136 @@
+"""Carries out a feature's schedules (core/schedules.py) on the leader.
+
+A run that fails is retried until it succeeds. The reason is stored in the schedule, where the
+feature's health check finds it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from typing import Generic, TypeVar
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core import model, plan, schedules
+from gd2raft.core.kv import Expect
+from gd2raft.core.plan import Failed, Refused
+from gd2raft.core.schedules import Schedule
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+
+COMMIT_S = 10.0
+RETRY_S, RETRY_MAX_S = 5.0, 300.0
+SLEEP_MAX_S = 60.0
+"""The longest wait between looks at the clock, which may be set at any time."""
+LATE_S = 900.0
+"""A run counts as missed if it succeeds this much later than planned."""
+SCHEDULES_AT_ONCE = 4
+
+S = TypeVar("S", bound=Schedule)
+
+
+class ScheduledWork(msgspec.Struct, Generic[S], frozen=True, kw_only=True):
+    """One kind of schedule. List its `controller()` in the feature's manifest."""
+
+    name: str
+    """Names the controller, for example "snapshot schedules"."""
+    prefix: str
+    """Every key with this prefix holds one schedule."""
+    type: type[S]
+    run: Callable[[FeatureContext, S, dict[str, float]], Awaitable[None]]
+    """Does or starts the work for the periods that are due (see `schedules.due`).
+
+    It raises Refused or Failed to be retried. The scheduler stores `taken` afterwards, so a change
+    of leader can repeat a run. A command that must run only once stores `taken` itself, and refuses
+    a repetition with the code "already-so".
+    """
+    tidy: Callable[[FeatureContext, S], Awaitable[bool]] | None = None
+    """Runs before and after each run, and returns False to be retried."""
+
+    def controller(self) -> Controller:
+        def create(context: FeatureContext) -> Scheduler[S]:
+            return Scheduler(context, self)
+
+        return Controller(
+            name=self.name,
+            reconcile=lambda context: context.instance(create).reconcile(),
+            watches=(self.prefix,),
+            leader_only=True,
+        )
+
+
+class Scheduler(Generic[S]):
+    def __init__(self, context: FeatureContext, work: ScheduledWork[S]) -> None:
+        self._context = context
+        self._work = work
+        self._slots = asyncio.Semaphore(SCHEDULES_AT_ONCE)
+        self._retries: dict[str, tuple[float, float]] = {}  # By key: when, and the last delay.
+
+    async def reconcile(self) -> float | None:
+        keys = [key for key, _ in self._context.view().reader.list(self._work.prefix)]
+        self._retries = {key: retry for key, retry in self._retries.items() if key in keys}
+        # A failure of one schedule must not leave the commands of the others running unobserved.
+        results = await asyncio.gather(*map(self._tend, keys), return_exceptions=True)
+        delays = []
+        for result in results:
+            if isinstance(result, BaseException):
+                raise result
+            delays.append(min(max(result, 0.1), SLEEP_MAX_S))
+        return min(delays, default=None)
+
+    def _read(self, key: str) -> S | None:
+        return model.read(self._context.view().reader, key, self._work.type)
+
+    async def _tend(self, key: str) -> float:
+        """Do the work that is due for a schedule, and return the seconds until there is more."""
+        retry_at, delay_s = self._retries.get(key, (0.0, RETRY_S / 2))
+        if time.monotonic() < retry_at:
+            return retry_at - time.monotonic()
+        async with self._slots:
+            await self._tidy(key)  # This may make room for the run.
+            done = await self._run(key) and await self._tidy(key)
+        if not done:
+            delay_s = min(2 * delay_s, RETRY_MAX_S)
+            self._retries[key] = time.monotonic() + delay_s, delay_s
+            return delay_s
+        self._retries.pop(key, None)
+        schedule, now = self._read(key), time.time()
+        return schedules.next_run(schedule, now) - now if schedule else SLEEP_MAX_S
+
+    async def _tidy(self, key: str) -> bool:
+        schedule, tidy = self._read(key), self._work.tidy
+        return schedule is None or tidy is None or await tidy(self._context, schedule)
+
+    async def _run(self, key: str) -> bool:
+        """Do the run that is due, if any. Return False if that must be retried."""
+        schedule, now = self._read(key), time.time()
+        if schedule is None or not (due := schedules.due(schedule, now)):
+            return True
+        planned_at = schedules.next_run(schedule, now)
+        try:
+            await self._work.run(self._context, schedule, due)
+        except (Refused, Failed) as error:
+            if error.code != "already-so":
+                await self._note(key, schedule.missed_at or planned_at, error.message, {})
+            return False
+        if now - planned_at <= LATE_S:
+            await self._note(key, 0.0, "", due)
+        else:
+            why = schedule.missed or "the pool was down or had no quorum"
+            await self._note(key, schedule.missed_at or planned_at, why, due)
+        return True
+
+    async def _note(self, key: str, missed_at: float, why: str, done: dict[str, float]) -> None:
+        view = self._context.view()
+        if (item := view.reader.get(key)) is None:
+            return
+        old = model.load(key, item.value, self._work.type)
+        unrecorded = [period for period, at in done.items() if old.taken.get(period, 0.0) == at]
+        taken = old.taken | {p: time.time() for p in unrecorded if p in old.periods()}
+        if (new := replace(old, missed_at=missed_at, missed=why[:1000], taken=taken)) != old:
+            change = plan.put(view, key, new)
+            commit = plan.make_commit(view.reader, (Expect(key, item.modified),), (change,))
+            await self._context.store.commit(commit, timeout_s=COMMIT_S)
