@@ -1,4 +1,4 @@
-"""The option --wait, which follows a rebalance, a brick removal or a heal until it has finished.
+"""The option --wait, which follows a rebalance, a brick removal, a check or a heal to its end.
 
 The work runs in the daemons and in GlusterFS, so interrupting the wait does not affect it.
 """
@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from gd2cli.check_text import progress_text
 from gd2cli.client import Answer
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
 from gd2cli.progress import Bar
@@ -120,6 +121,20 @@ def check_completed(job: dict[str, Any]) -> None:
             hint=f"read {job['volume']}-rebalance.log in the peers' log directories, fix the "
             "cause, and start the job again",
         )
+
+
+def until_check_ends(session: Session, *path: str) -> Answer:
+    """Return the report at `path` once its check or repair has ended."""
+    poll = _Poll(session)
+    with Bar() as bar:
+        for _ in poll.rounds():
+            if (answer := poll.get(*path)) is None:
+                continue
+            poll.fine()
+            if answer.data["result"] != "running":
+                return answer
+            bar.show(progress_text(answer.data), answer.data["fraction"])
+    raise AssertionError
 
 
 def until_healed(session: Session, volume: str) -> Answer:
