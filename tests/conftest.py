@@ -25,6 +25,10 @@ import structlog
 import tiers
 from _pytest.nodes import coerce_node_id
 
+pytest.register_assert_rewrite(
+    "kit", *(kit.stem for kit in Path(__file__).parent.glob("*/*_kit.py"))
+)
+
 # Debian keeps glusterfsd and mount.glusterfs where a plain user's PATH does not look.
 SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
 

@@ -11,7 +11,7 @@ import pytest
 from bench.common import report
 from bench.simulation import sim as bench_sim
 from tests.store import planted, sim
-from tests.store.test_sim import FOUND
+from tests.store.found_bugs import FOUND
 
 
 def test_a_run_counts_what_happened_in_it() -> None:

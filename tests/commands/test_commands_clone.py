@@ -6,9 +6,9 @@ from typing import Any
 
 import msgspec
 import pytest
+from devices_kit import GIB, device, equipped, free, refused, sized, spaces
 from peers_kit import found
 from pool_kit import Pool, World, broken, drive, host, peer_id, peer_record
-from test_commands_devices import GIB, device, equipped, free, refused, sized, spaces
 
 from gd2raft.core import model
 from gd2raft.core.plan import Plan, Refused

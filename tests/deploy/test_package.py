@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
+from playbook_kit import INSTALL_S
 from systemd_machine import SystemdMachine, systemd_machine, why_not
-from test_playbook import INSTALL_S
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from deploy_machines import Machines, machines
+from playbook_kit import PEERS, bundle, changes, gluster, inventory, tools
 from searches import long_only
-from test_playbook import PEERS, bundle, changes, gluster, inventory, tools
 
 __all__ = ["bundle", "tools"]  # fixtures
 

@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.devices import all_there, disk_of, equip, images, mounted, records_match_disks, write
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.waiting import until
 from searches import long_only
-from test_e2e_devices import all_there, disk_of, equip, images, mounted, records_match_disks, write
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

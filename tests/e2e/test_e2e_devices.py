@@ -8,9 +8,18 @@ import os
 import signal
 import threading
 from pathlib import Path
-from typing import Any
 
 import pytest
+from kit.devices import (
+    all_there,
+    devices,
+    disk_of,
+    equip,
+    images,
+    mounted,
+    records_match_disks,
+    write,
+)
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, Pool
 from kit.waiting import until
@@ -21,47 +30,10 @@ GIB = 1 << 30
 HEAL_S = 60.0
 
 
-def disk_of(peer: Peer) -> Path:
-    return peer.folder / "disk"
-
-
-def equip(pool: Pool, size: str) -> Pool:
-    """Each peer gets a folder as a device, unless it has one."""
-    if not pool[0].get("/v1/devices"):
-        for peer in pool.peers:
-            peer.machine.seen(disk_of(peer)).mkdir()
-            peer.gd2_done(
-                "device",
-                "add",
-                peer.address,
-                str(disk_of(peer)),
-                "provisioner",
-                "loop",
-                "size",
-                size,
-            )
-    return pool
-
-
 @pytest.fixture
 def equipped(pool: Pool) -> Pool:
     """With room for three bricks of 1 GiB on each peer."""
     return equip(pool, "3GiB")
-
-
-def devices(peer: Peer) -> dict[str, dict[str, Any]]:
-    """Host -> its device."""
-    return {d["host"]: d for d in peer.get("/v1/devices")}
-
-
-def images(peer: Peer) -> set[str]:
-    return {path.name for path in peer.machine.seen(disk_of(peer)).glob("*.img*")}
-
-
-def mounted(peer: Peer) -> set[str]:
-    """On its machine, which may have mounts of its own."""
-    table = peer.machine.run(["cat", "/proc/mounts"]).stdout
-    return {line.split()[1] for line in table.splitlines() if f" {peer.state}/mounts/" in line}
 
 
 def all_given_back(pool: Pool) -> bool:
@@ -73,29 +45,6 @@ def all_given_back(pool: Pool) -> bool:
     }
     files = {str(p): images(p) | mounted(p) for p in pool.peers if images(p) or mounted(p)}
     assert not held and not files, f"by the records {held}, on disks {files}"
-    return True
-
-
-def records_match_disks(pool: Pool) -> bool:
-    """What the state says of each device is what lies in its folder."""
-    for peer in pool.peers:
-        written = {
-            f"{b['id'].replace('-', '')}.img" for b in devices(pool[0])[peer.address]["bricks"]
-        }
-        assert images(peer) == written and len(mounted(peer)) == len(written)
-    return True
-
-
-def write(folder: Path, name: str) -> dict[str, bytes]:
-    (folder / name).mkdir()
-    texts = {f"{name}/f{i}": os.urandom(2000) for i in range(8)}
-    for path, text in texts.items():
-        (folder / path).write_bytes(text)
-    return texts
-
-
-def all_there(folder: Path, texts: dict[str, bytes]) -> bool:
-    assert {path: (folder / path).read_bytes() for path in texts} == texts
     return True
 
 

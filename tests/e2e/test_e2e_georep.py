@@ -12,20 +12,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from kit.georep import WAIT_S, assert_read_only, gsyncd_pids, session, until
 
 from bench.georep import machine, trees
 from bench.georep.sites import GD2RAFT, Site, sites
-from bench.rig.sides import wait_for
 from gd2raft.features.georep import records, turns
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 long = pytest.mark.long
-
-WAIT_S = 150.0
-
-
-def until(what: str, condition: Callable[[], object]) -> None:
-    wait_for(what, lambda: bool(condition()), WAIT_S, every=1.0)
 
 
 def create_odd_names(top: Path) -> None:
@@ -51,11 +45,6 @@ def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
     return here, there, token
 
 
-def session(site: Site) -> dict[str, Any]:
-    (found,) = json.loads(site.gd2("--json", "georep", "status").stdout)["sessions"]
-    return dict(found)
-
-
 def states(site: Site) -> list[str]:
     return [worker["worker_status"] for worker in session(site)["workers"]]
 
@@ -68,16 +57,6 @@ def refusal(site: Site, *words: str) -> str:
 
 def health(site: Site) -> str:
     return site.gd2("health", check=False).stdout
-
-
-def gsyncd_pids(site: Site, kind: str, at: int = 0) -> list[int]:
-    found = site.hosts[at].processes().items()
-    return [pid for pid, argv in found if argv[2:3] == [kind] and "gsyncd_shim" in argv[1]]
-
-
-def assert_read_only(mount: Path) -> None:
-    with pytest.raises(OSError, match="Read-only"):
-        (mount / "refused").write_text("x")
 
 
 def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_loss() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from test_e2e_georep import assert_read_only, gsyncd_pids, session, until
+from kit.georep import assert_read_only, gsyncd_pids, session, until
 
 from bench.georep import machine, trees
 from bench.georep.sites import GD2RAFT, sites

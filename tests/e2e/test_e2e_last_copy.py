@@ -10,8 +10,8 @@ from kit.backups import findings, power_off
 from kit.network import reaches_all
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.repair import kill_machine
 from kit.waiting import until
-from test_e2e_repair import kill_machine
 
 pytestmark = pytest.mark.real
 

@@ -15,8 +15,8 @@ from kit.peer import Peer
 from kit.pool import MakePool, Mount, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
+from kit.volume_tls import LOOKED_FOR, certify, client_machine
 from kit.waiting import until
-from test_e2e_volume_tls import LOOKED_FOR, certify, client_machine
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 

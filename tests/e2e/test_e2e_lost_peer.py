@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.repair import fill, healed, kill_machine, tree
 from kit.waiting import until
-from test_e2e_repair import fill, healed, kill_machine, tree
 
 pytestmark = pytest.mark.real
 

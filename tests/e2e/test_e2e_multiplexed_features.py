@@ -6,11 +6,11 @@ import signal
 
 import pytest
 from kit.pool import Pool
+from kit.snapshot_volumes import fill, pool, read, take, volume
 from kit.traffic import Writer
+from kit.volume_tls import talks_tls
 from kit.waiting import until
 from searches import long_only
-from test_e2e_snapshot import fill, pool, read, take, volume
-from test_e2e_volume_tls import talks_tls
 
 __all__ = ["pool"]
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]

@@ -10,26 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kit.peer import BIN, Peer, Ran
+from kit.peer import Peer
 from kit.pool import MakePool, Pool
+from kit.recovery import done, offline, recover
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
-
-
-def recover(peer: Peer, *words: object) -> Ran:
-    return offline(peer, "cluster", "recover", *words, "config", peer.config)
-
-
-def offline(peer: Peer, *words: object) -> Ran:
-    """As an administrator types it where no daemon runs: nothing but words."""
-    ran = peer.machine.run([str(BIN / "gd2"), "-y", *map(str, words)])
-    return Ran(ran.returncode, ran.stdout, ran.stderr)
-
-
-def done(ran: Ran) -> Ran:
-    assert ran.code == 0, ran.err or ran.out
-    return ran
 
 
 def shown(peer: Peer) -> dict[str, Any]:

@@ -7,7 +7,7 @@ import shutil
 import signal
 
 import pytest
-import test_e2e_stale_copies as copies
+from kit import stale_copies as copies
 from kit.backups import back_up, findings, power_off, restore
 from kit.peer import Peer
 from kit.pool import MakePool

@@ -7,12 +7,12 @@ import signal
 from pathlib import Path
 
 import pytest
+from kit.old_releases import unpacked
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Mount, Pool
 from kit.waiting import until
 from releases import RELEASES
 from searches import long_only
-from test_e2e_upgrade import unpacked
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 

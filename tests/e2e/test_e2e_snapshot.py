@@ -3,72 +3,22 @@
 from __future__ import annotations
 
 import errno
-import hashlib
 import os
 import signal
-from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
 from kit.machine import run_well
 from kit.peer import BIN, REST_PORT, Peer
-from kit.pool import NO_SPINNING, Mount, Pool, open_pool
+from kit.pool import Pool
+from kit.snapshot_volumes import DISK, checksums, fill, pool, read, take, volume
 from kit.waiting import until
 from searches import long_only
 
+__all__ = ["pool"]  # pytest finds these by name.
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
-
-DISK = "/run/disk"
-
-
-@pytest.fixture(scope="module")
-def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
-    """Three peers in namespaces. Their mounts end with the namespaces."""
-    with open_pool(3, tmp_path_factory.mktemp("p"), "namespaces") as made:
-        for peer in made.peers:
-            image = peer.folder / "disk.img"
-            image.touch()
-            os.truncate(image, 2 << 30)
-            run_well(peer.machine, ["mkfs.btrfs", "-q", image])
-            run_well(peer.machine, ["mkdir", DISK])
-            run_well(peer.machine, ["mount", "-o", "loop", image, DISK])
-        yield made.start().form()
-
-
-def volume(pool: Pool, name: str, peers: tuple[int, ...] = (0, 1, 2), **shape: int) -> Mount:
-    """Create, start and mount a volume whose bricks are in subvolumes of their own."""
-    bricks = []
-    for number, peer in enumerate(pool[each] for each in peers):
-        run_well(peer.machine, ["btrfs", "-q", "subvolume", "create", f"{DISK}/{name}{number}"])
-        bricks.append(f"{peer.address}:{DISK}/{name}{number}/brick")
-    body = {"name": name, "bricks": bricks, "force": True, "options": NO_SPINNING, **shape}
-    pool[0].must("POST", "/v1/volumes", body)
-    pool[0].must("POST", f"/v1/volumes/{name}/start")
-    return pool.mount(name)
-
-
-def fill(root: Path, generation: str) -> dict[str, str]:
-    """Overwrite, add and rename files, and return the checksums of all files."""
-    (root / "d").mkdir(exist_ok=True)
-    for number in range(4):
-        (root / "d" / f"same-{number}").write_bytes(os.urandom(20_000))
-        (root / "new").write_bytes(os.urandom(100))
-        (root / "new").rename(root / f"{generation}-{number}")  # Some of these need link files.
-    return checksums(root)
-
-
-def checksums(root: Path) -> dict[str, str]:
-    files = (path for path in root.rglob("*") if path.is_file())
-    return {str(f.relative_to(root)): hashlib.sha256(f.read_bytes()).hexdigest() for f in files}
-
-
-def read(pool: Pool, source: str, peer: int = 1) -> dict[str, str]:
-    mount = pool.mount(source, peer)
-    try:
-        return checksums(mount.path)
-    finally:
-        mount.detach()
 
 
 def gluster(peer: Peer, *words: str) -> str:
@@ -79,10 +29,6 @@ def gluster(peer: Peer, *words: str) -> str:
 
 def xml(peer: Peer, *words: str) -> ElementTree.Element:
     return ElementTree.fromstring(gluster(peer, "--xml", "snapshot", *words))
-
-
-def take(peer: Peer, name: str, of: str) -> None:
-    peer.must("POST", "/v1/snapshots", {"snapname": name, "volname": of})
 
 
 def copies_on(peer: Peer) -> list[str]:

@@ -8,59 +8,12 @@ from pathlib import Path
 
 import pytest
 from kit.peer import Peer, Ran
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import MakePool, Pool
+from kit.repair import kill_machine
+from kit.stale_copies import NEW, OLD, backup_of, change, files, filled, is_healed, restore
 from kit.waiting import until
-from test_e2e_repair import kill_machine
-
-from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
-
-OLD = {"dir/changed": "old", "dir/deleted": "old", "deleted": "old", "kept": "same"}
-NEW = {"dir/changed": "new", "kept": "same"}
-
-
-def files(root: Path) -> dict[str, str]:
-    found = (
-        path.relative_to(root) for path in root.glob("[!.]*") for path in (path, *path.glob("*"))
-    )
-    return {str(path): (root / path).read_text() for path in found if (root / path).is_file()}
-
-
-def filled(pool: Pool, name: str, **layout: object) -> Path:
-    """Create a volume with the OLD files, and return its mount."""
-    pool.made(name, options=NO_SPINNING, **layout)
-    bricks = pool.online(name)
-    root = pool.mount(name).path
-    clients = root.glob(f".meta/graphs/active/{name}-client-*/private")
-    states = list(clients)
-    until(
-        lambda: sum("connected = 1" in state.read_text() for state in states) == len(bricks),
-        "the mount reaches all bricks",
-    )
-    (root / "dir").mkdir()
-    for path, text in OLD.items():
-        (root / path).write_text(text)
-    return root
-
-
-def change(root: Path) -> None:
-    (root / "dir/changed").write_text("new")
-    (root / "dir/deleted").unlink()
-    (root / "deleted").unlink()
-
-
-def backup_of(brick: Path) -> Path:
-    """Copy a brick with its attributes, once no write is in flight."""
-    dirty = brick / ".glusterfs/indices/dirty"
-    until(lambda: all(e.name.startswith("dirty-") for e in dirty.iterdir()), "writes are complete")
-    subprocess.run(["cp", "-a", brick, f"{brick}.backup"], check=True)
-    return Path(f"{brick}.backup")
-
-
-def restore(backup: Path, brick: Path) -> None:
-    shutil.rmtree(brick)
-    backup.rename(brick)
 
 
 def volume(peer: Peer, line: str) -> Ran:
@@ -73,13 +26,6 @@ def done(peer: Peer, line: str) -> None:
 
 def refused(peer: Peer, line: str, words: str) -> None:
     assert (ran := volume(peer, line)).code == 1 and words in ran.err, ran
-
-
-def is_healed(pool: Pool, name: str) -> bool:
-    pool[0].gd2("volume", "heal", name)
-    return not any(
-        is_entry(e.name) for p in pool.peers for e in (p.brick_folder(name) / INDEX).iterdir()
-    )
 
 
 def test_a_former_brick_joins_no_set_until_it_is_emptied(pool: Pool) -> None:

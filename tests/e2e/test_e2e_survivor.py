@@ -9,9 +9,9 @@ import pytest
 from kit.backups import findings, option, power_off, set_option
 from kit.peer import Peer
 from kit.pool import MakePool
+from kit.recovery import done, recover
 from kit.waiting import until
 from searches import long_only
-from test_e2e_recover import done, recover
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

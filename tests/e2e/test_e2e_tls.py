@@ -9,12 +9,12 @@ import re
 import ssl
 import struct
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.https import asked
 from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
 from kit.pool import MakePool, Pool
 from kit.volfile import HANDSHAKE, volfile_ask
@@ -101,28 +101,8 @@ def test_nothing_secret_is_said_in_clear_when_a_peer_joins_and_is_given_work(
     others_get_no_password_and_end_nothing(pool)
 
 
-ASK = """
-import asyncio, json, os, struct, sys
-from gd2raft.sunrpc.client import call
-from gd2raft.sunrpc.xdr import Writer
-address, port, uid, asks = sys.argv[1], int(sys.argv[2]), int(sys.argv[3]), json.loads(sys.argv[4])
-os.setuid(uid)
-async def one(program, version, procedure, args):
-    streams = await asyncio.open_connection(address, port)
-    return await asyncio.wait_for(call(streams, program, version, procedure, bytes.fromhex(args)), 20)
-for ask in asks:
-    print(asyncio.run(one(*ask)).hex())
-"""
 PORTMAP = 34123456
 NOBODY = 65534
-
-
-def asked(by: Peer, of: Peer, asks: list[tuple[int, int, int, bytes]], uid: int = 0) -> list[bytes]:
-    """What GlusterFS's port of a peer answers to a process on another one's machine."""
-    words = json.dumps([(*ask[:3], ask[3].hex()) for ask in asks])
-    done = by.machine.run([sys.executable, "-c", ASK, of.address, str(REST_PORT), str(uid), words])
-    assert done.returncode == 0, done.stderr
-    return [bytes.fromhex(line) for line in done.stdout.split()]
 
 
 def others_get_no_password_and_end_nothing(pool: Pool) -> None:

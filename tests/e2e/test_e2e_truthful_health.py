@@ -16,10 +16,10 @@ import pytest
 from kit.network import defaults, knows, probe, replicated
 from kit.peer import Peer
 from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.repair import kill_machine
+from kit.stale_copies import OLD, files, filled
 from kit.traffic import writing
 from kit.waiting import until
-from test_e2e_repair import kill_machine
-from test_e2e_stale_copies import OLD, files, filled
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

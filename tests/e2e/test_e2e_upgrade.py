@@ -18,13 +18,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from kit.old_releases import Program, unpacked
 from kit.peer import PEER_PORT, Peer
 from kit.pool import MakePool, Pool
 from kit.traffic import Writer
 from kit.volfile import volfile
 from kit.waiting import until
 from kit.wire import recorded, streams
-from releases import RELEASES, NoHistory, Release
+from releases import RELEASES, Release
 from searches import draws
 
 from gd2raft import __version__
@@ -32,7 +33,6 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL, FEATURES
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
-Program = list[Path | str]
 LEADER, VOTER, LEARNER = "L", "v", "o"
 THREE = LEADER + 2 * VOTER
 ORDERS = [
@@ -41,15 +41,6 @@ ORDERS = [
     for order in sorted(set(itertools.permutations(roles)))
 ]
 JOB_S = 60.0
-
-
-@functools.cache
-def unpacked(folder: Path, release: Release) -> Program:
-    try:
-        found = release.sources(folder / f"release-{release}")
-    except NoHistory as error:
-        pytest.skip(str(error))
-    return ["/usr/bin/env", *(f"{k}={v}" for k, v in found.items())]
 
 
 @pytest.fixture  # tests that share a fixture would run one after the other

@@ -3,55 +3,20 @@
 from __future__ import annotations
 
 import os
-import ssl
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
-from kit.machine import Machine, run_well, tmpfs
+from kit.machine import run_well, tmpfs
 from kit.network import health_says, healthy
-from kit.peer import Peer
-from kit.pool import NO_SPINNING, MakePool, Pool
+from kit.pool import NO_SPINNING, MakePool
 from kit.traffic import Writer
 from kit.volfile import volfile_answer
+from kit.volume_tls import LOOKED_FOR, certify, client_machine, talks_tls
 from kit.waiting import until
 
-from bench import debian
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.gluster.tls_files import SECURE_ACCESS
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
-
-LOOKED_FOR = Path("/usr/lib/ssl" if debian.running() == 12 else "/etc/ssl")
-"""Where Debian's GlusterFS looks for the certificates of a client."""
-
-
-def talks_tls(peer: Peer, port: int) -> bool:
-    """Whether what listens there answers a TLS hello."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with peer.machine.connect(port) as sock:
-        try:
-            context.wrap_socket(sock).close()
-        except (ssl.SSLError, TimeoutError, ConnectionError):
-            return False
-    return True
-
-
-@contextmanager
-def client_machine(pool: Pool) -> Iterator[Machine]:
-    """The last one of the pool, which runs no daemon, with no certificate yet."""
-    machine = pool.peers.pop().machine
-    with tmpfs(machine, LOOKED_FOR, "size=1m"):
-        yield machine
-
-
-def certify(machine: Machine, peer: Peer, name: str = "app1") -> None:
-    made = machine.folder / name
-    peer.gd2_done("client", "certificate", name, "folder", made)
-    assert (made / "glusterfs.key").stat().st_mode & 0o777 == 0o600
-    run_well(machine, ["cp", "-r", f"{made}/.", LOOKED_FOR])
 
 
 def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakePool) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from test_pool_file_plans import MINIMAL, Planner
+from plans_kit import MINIMAL, Planner
 
 from gd2cli.tree import WordsCommand
 from gd2raft.core import model

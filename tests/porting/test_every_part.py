@@ -10,13 +10,13 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from kit.https import asked
 from kit.peer import Peer
 from kit.pool import Mount, Pool, open_pool
 from kit.volfile import volfile_ask
 from kit.waiting import until
 from porting_kit import XATTR, label_of, run, with_package
 from releases import Release, git
-from test_e2e_tls import asked
 
 from gd2raft.extension.feature import Feature
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from bricks_kit import back, can_connect, killed, play, status
 from process_kit import Rig
-from test_process_bricks import back, can_connect, killed, play, status
 from waiting import until
 
 from gd2raft.process import Timing

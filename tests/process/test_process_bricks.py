@@ -8,56 +8,17 @@ import shutil
 import signal
 import socket
 import tempfile
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import msgspec
 import pytest
-from process_kit import Rig, rig
+from bricks_kit import TEST_S, back, can_connect, killed, play, status
+from process_kit import Rig
 from waiting import until
 
-from gd2raft.process import BrickSpec, ProcessStatus, Timing
+from gd2raft.process import Timing
 
 pytestmark = pytest.mark.real
-
-TEST_S = 100
-
-
-def play(
-    folder: Path,
-    test: Callable[[Rig], Awaitable[None]],
-    timing: Timing | None = None,
-    run: Path | None = None,
-) -> None:
-    """Runs a test against its own client port and manager, and leaves no process behind."""
-
-    async def main() -> None:
-        async with asyncio.timeout(TEST_S), rig(folder, timing, run) as made:
-            await test(made)
-
-    asyncio.run(main())
-
-
-def status(r: Rig, brick: BrickSpec) -> ProcessStatus:
-    return r.manager.status(brick.brick_path)
-
-
-def killed(r: Rig, brick: BrickSpec) -> int:
-    pid = status(r, brick).pid
-    os.kill(pid, signal.SIGKILL)
-    return pid
-
-
-async def back(r: Rig, brick: BrickSpec, *, not_pid: int) -> None:
-    await until(
-        lambda: status(r, brick).online and status(r, brick).pid != not_pid,
-        f"{brick.brick_path} is back",
-    )
-
-
-def can_connect(host: str, port: int) -> bool:
-    with socket.socket() as sock:
-        return sock.connect_ex((host, port)) == 0
 
 
 def test_bricks_and_their_self_heal_daemon_start_sign_in_and_stop(tmp_path: Path) -> None:

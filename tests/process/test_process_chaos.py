@@ -12,9 +12,9 @@ import signal
 from pathlib import Path
 
 import pytest
+from bricks_kit import can_connect, play, status
 from process_kit import Rig
 from searches import LONG
-from test_process_bricks import can_connect, play, status
 from waiting import until
 
 from gd2raft.process import BrickSpec, Timing

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from rest_kit import OTHER, PEER, Rest
-from test_rest_repair import code_of, good, started
+from volumes_kit import code_of, good, started
 
 from gd2raft.rest.backend import Answered
 

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pytest
 from rest_kit import OTHER, PEER, Rest
-from test_rest_repair import code_of, good
+from volumes_kit import code_of, good
 
 from gd2raft.core.storage import devices
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from rest_kit import PEER, SECRET, Rest, make_token
-from test_rest_watch import Stream
+from stream_kit import Stream
 
 from gd2raft.core import events, kv, model, users
 from gd2raft.core.events import Event

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 from heketi_kit import CLUSTER, NODE, OTHER_NODE, UNKNOWN, ask, equipped, get, make_volume, refusal
 from kit.waiting import until
+from openapi_kit import complaints
 from rest_kit import OTHER, PEER, Rest, make_token
-from test_rest_openapi import complaints
 
 from gd2raft.core import kv, model
 from gd2raft.core.storage import devices, heketi

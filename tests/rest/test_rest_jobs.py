@@ -8,8 +8,8 @@ import threading
 from typing import Any
 
 import pytest
+from openapi_kit import check, document_of
 from rest_kit import OTHER, Answer, Rest
-from test_rest_openapi import check, document_of
 
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs

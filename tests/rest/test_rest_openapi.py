@@ -8,7 +8,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from rest_kit import OTHER, SECRET, Answer, Rest
+from openapi_kit import Json, check, complaints, document_of
+from rest_kit import OTHER, SECRET, Rest
 
 from bench.common import report
 from gd2raft.core import model
@@ -19,106 +20,6 @@ from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.rest.server import RestServer
 
 pytestmark = pytest.mark.fast
-
-Json = dict[str, Any]
-KINDS: dict[str, tuple[type, ...]] = {
-    "object": (dict,),
-    "array": (list,),
-    "string": (str,),
-    "integer": (int,),
-    "boolean": (bool,),
-    "number": (int, float),
-    "null": (type(None),),
-}
-
-
-def complaints(value: Any, schema: Json, document: Json, at: str = "$") -> list[str]:
-    """What a value has that its JSON Schema doesn't allow.
-
-    For the words that msgspec's schemas use; another word is a complaint.
-    """
-    known = {
-        "$ref",
-        "type",
-        "title",
-        "description",
-        "properties",
-        "required",
-        "items",
-        "additionalProperties",
-        "enum",
-        "default",
-        "anyOf",
-        "prefixItems",
-        "minimum",
-        "maximum",
-    }
-    found = [f"{at}: this test doesn't know {word!r}" for word in set(schema) - known]
-    if "$ref" in schema:
-        return complaints(
-            value,
-            document["components"]["schemas"][schema["$ref"].rpartition("/")[2]],
-            document,
-            at,
-        )
-    if "anyOf" in schema:
-        options = [complaints(value, option, document, at) for option in schema["anyOf"]]
-        return found + ([] if [] in options else options[0])
-    if "enum" in schema and value not in schema["enum"]:
-        found.append(f"{at}: {value!r} is not one of {schema['enum']}")
-    if "type" in schema and (
-        not isinstance(value, KINDS[schema["type"]])
-        or (isinstance(value, bool) and schema["type"] != "boolean")
-    ):
-        return [*found, f"{at}: {value!r} is not of type {schema['type']}"]
-    if isinstance(value, list) and "items" in schema:
-        for index, item in enumerate(value):
-            found += complaints(item, schema["items"], document, f"{at}[{index}]")
-    if isinstance(value, dict):
-        properties, others = schema.get("properties", {}), schema.get("additionalProperties", True)
-        found += [
-            f"{at}: {name} is missing" for name in schema.get("required", ()) if name not in value
-        ]
-        for name, item in value.items():
-            if name in properties:
-                found += complaints(item, properties[name], document, f"{at}.{name}")
-            elif others is False:
-                found.append(f"{at}: {name} is not in the schema")
-            elif isinstance(others, dict):
-                found += complaints(item, others, document, f"{at}.{name}")
-    return found
-
-
-def check(document: Json, method: str, path: str, answer: Answer) -> None:
-    operation = document["paths"][path][method.lower()]
-    responses = operation["responses"]
-    assert str(answer.status) in responses, (
-        f"{method} {path} answered {answer.status}, documented are {sorted(responses)}"
-    )
-    response = responses[str(answer.status)]
-    for name, header in response["headers"].items():
-        if "$ref" in header or name in ("ETag", "Location", "Retry-After", "WWW-Authenticate"):
-            assert name.lower() in answer.headers, (
-                f"{method} {path} {answer.status}: no header {name}"
-            )
-    if "content" not in response:
-        assert answer.body == b""
-        return
-    media = answer.headers["content-type"].partition(";")[0]
-    content = response["content"][media]
-    if media == "application/json":
-        assert complaints(answer.json, content["schema"], document) == []
-
-
-_documents: dict[tuple[str, ...], Json] = {}
-
-
-def document_of(rest: Rest) -> Json:
-    """Asked for once of servers with the same routes: it is dear to make. Not to be changed."""
-    routes = tuple(endpoint.name for endpoint in rest.server.endpoints)
-    if routes not in _documents:
-        _documents[routes] = rest.get("/openapi.json").json
-    return _documents[routes]
 
 
 BODIES: dict[str, Any] = {

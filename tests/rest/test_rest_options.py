@@ -8,9 +8,9 @@ import json
 from typing import Any
 
 import pytest
+from openapi_kit import check, document_of
 from rest_kit import Rest
-from test_rest_openapi import check, document_of
-from test_rest_repair import good, started
+from volumes_kit import good, started
 
 from gd2raft.core.volumes.options import default_of
 from gd2volgen.tables import option_table

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from rest_kit import PEER, Rest
-from test_rest_repair import code_of, good, started
+from volumes_kit import code_of, good, started
 
 from gd2raft.core import model
 from gd2raft.core.plan import Change, make_commit

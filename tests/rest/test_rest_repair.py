@@ -4,42 +4,15 @@ concerned only, and bad requests are told.
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
-from rest_kit import OTHER, PEER, Answer, Rest
-from test_rest_openapi import check, document_of
+from rest_kit import OTHER, PEER, Rest
+from volumes_kit import V1, bricks_of, code_of, good, started
 
 from gd2raft.rest.backend import Answered
 
 pytestmark = pytest.mark.fast
 
-V1 = "/v1/volumes/v1"
 BRICK = {"error": "the brick is not online"}
-
-
-def started(rest: Rest) -> dict[str, Any]:
-    volume: dict[str, Any] = rest.create("v1", "/b1", "/b2", "/b3", replica=3, force=True).json
-    rest.ask("POST", f"{V1}/start")
-    return volume
-
-
-def bricks_of(volume: dict[str, Any]) -> list[dict[str, Any]]:
-    return [b for s in volume["subvols"] for b in s["bricks"]]
-
-
-def good(
-    rest: Rest, method: str, path: str, template: str, body: Any = None, status: int = 200
-) -> Any:
-    answer: Answer = rest.ask(method, path, body)
-    assert answer.status == status, answer.body
-    check(document_of(rest), method, template, answer)
-    return answer.json
-
-
-def code_of(rest: Rest, method: str, path: str, body: Any = None) -> tuple[int, str]:
-    answer = rest.ask(method, path, body)
-    return answer.status, answer.error["fields"]["code"]
 
 
 def test_a_brick_is_replaced_and_keeps_its_place(rest: Rest) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from rest_kit import PEER, Rest
-from test_rest_repair import V1, bricks_of, code_of, good, started
+from volumes_kit import V1, bricks_of, code_of, good, started
 
 from gd2raft.rest.backend import Answered
 

@@ -15,6 +15,7 @@ from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.transaction.leader import LeaderEngine
 from tests.store import planted, sim, simrestores, simtransactions
+from tests.store.found_bugs import FOUND
 
 REPLAYED_S = 12.0 if LONG else 4.0
 
@@ -172,25 +173,6 @@ def test_new_seeds_keep_every_promise_too() -> None:
     for seed in range(first, first + 6):
         sim.run(seed, peers=sim.peers_of(seed))
 
-
-FOUND = (
-    "acknowledge_before_fsync",
-    "vote_twice",
-    "stale_read",
-    "commit_before_own_fsync",
-    "forget_the_vote",
-    "cut_what_matches",
-    "propose_after_the_deadline",
-    "apply_twice",
-    "answer_before_applied_here",
-    "deadline_from_arrival",
-    "two_votes",
-    "two_changes_at_once",
-)
-"""Planted bugs that one of SEEDS_MAX seeds must find.
-
-`./dev bench sim` shows after how many; test_raft_core.py has a scene for each.
-"""
 
 SEEDS_MAX = 200
 FIRST = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
-from test_takeover_real import ForkedCluster, pytestmark
+from takeover_kit import ForkedCluster, pytestmark
 
 from bench.rig.sides import wait_for
 

@@ -7,48 +7,19 @@ import sys
 import time
 from pathlib import Path
 
-import pytest
-from kit.machine import Namespaced, Running
 from searches import draws
+from takeover_kit import ForkedCluster, pytestmark
 
-from bench.rig import namespaces, theirs
 from bench.rig.namespaces import Host
 from bench.takeover import run
-from bench.takeover.cluster import PROGRAMS, READY_S, Cluster, config
 from bench.takeover.kills import at_point
 from gd2raft.core.security import pasted
 from gd2raft.peers import identity, takeover_arrival
 
-pytestmark = [
-    pytest.mark.real,
-    pytest.mark.timeout(900),
-    pytest.mark.skipif(
-        bool(why := namespaces.why_not() or theirs.why_not()), reason=why or "everything is there"
-    ),
-]
+__all__ = ["pytestmark"]  # pytest finds these by name.
+
 
 QUORUM = "cluster.server-quorum-type"
-
-
-class ForkedCluster(Cluster):
-    """`gd2` and the daemons are forks (kit/forked.py); test_takeover_systemd.py executes them."""
-
-    pace_s = 1.0
-
-    def __init__(self, size: int, folder: Path) -> None:
-        super().__init__(size, folder)
-        self._daemons: list[Running] = []  # a fork lives as long as its object
-
-    def gd2(self, peer: Host, *words: str, check: bool = True) -> str:
-        done = Namespaced(self._rig, peer).run(self.command(peer, *words), READY_S)
-        assert done.returncode == 0 or not check, done
-        return done.stdout + done.stderr
-
-    def start_gd2raft(self, peer: Host) -> None:
-        command = [PROGRAMS / "gd2raft", "--config", config(peer)]
-        self._daemons.append(
-            Namespaced(self._rig, peer).start(command, peer.folder / "gd2raft.log")
-        )
 
 
 def end_glusterd(peer: Host) -> None:

@@ -1,0 +1,120 @@
+"""The bundle, the inventory and the tools for tests of the installation."""
+
+from __future__ import annotations
+
+import io
+import re
+import subprocess
+import tarfile
+import zipfile
+from pathlib import Path
+
+import pytest
+from deploy_machines import ROOT
+
+from bench.rig.namespaces import Host
+from gd2raft import __version__
+
+PEERS = 2
+INSTALL_S = 300.0
+NEWER = f"{__version__}.1"
+NAMES = f"gd2raft-{__version__}", f"gd2raft-{NEWER}"
+GLUSTERD_INFO = "/var/lib/glusterd/glusterd.info"
+"""The daemon writes it for exporters. It is glusterd's identity too, so no removal takes it."""
+STATE = ("/etc/gd2raft/", "/var/lib/gd2raft/", "/var/log/gd2raft/", GLUSTERD_INFO)
+RECAP = re.compile(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=(\d+) +failed=(\d+)", re.M)
+
+
+def inventory(bundle: Path) -> dict[str, object]:
+    """The last host is the client. Machines of the test have no systemd and can't reach Debian."""
+    options = {"performance.io-cache": "off", "network.ping-timeout": 20}
+    every = {
+        "ansible_user": "root",
+        "gd2raft_bundle": str(bundle),
+        "gd2raft_service_manager": "process",
+        "gd2raft_packages_age": 10**9,
+        "gd2raft_join_secret": "of the test",
+        "gd2raft_settings": {"loglevel": "DEBUG"},
+        "gd2raft_volumes": [{"name": "data", "kind": f"replica {PEERS}", "options": options}],
+        "gd2raft_mounts": [{"volume": "data", "path": "/mnt/data", "options": "log-level=WARNING"}],
+    }
+    peers = {f"peer{n}": None for n in range(1, PEERS + 1)}
+    return {
+        "all": {"vars": every},
+        "gd2raft_peers": {"hosts": peers},
+        "gd2raft_clients": {"hosts": {f"peer{PEERS + 1}": None}},
+    }
+
+
+@pytest.fixture(scope="module")
+def tools() -> None:
+    """Ansible, and what the machines need: installed here, since from inside there is no way to any
+    package.
+    """
+    done = subprocess.run(
+        [ROOT / "dev", "ansible", "ansible-playbook", "--version"],
+        capture_output=True,
+        text=True,
+        timeout=INSTALL_S,
+    )
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.fixture(scope="module")
+def bundle(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    made = tmp_path_factory.mktemp("bundle") / "gd2raft.tar"
+    done = subprocess.run(
+        [ROOT / "dev", "bundle", made], capture_output=True, text=True, timeout=INSTALL_S
+    )
+    assert done.returncode == 0, done.stderr
+    return made
+
+
+def newer(bundle: Path, target: Path) -> Path:
+    """The same as version NEWER: another wheel of gd2raft is in it, and in its list."""
+    with tarfile.open(bundle) as old, tarfile.open(target, "w") as new:
+        for member in old:
+            file = old.extractfile(member)
+            assert file is not None
+            data = file.read()
+            if re.search(r"/gd2raft-[^/]*\.whl$", member.name):
+                data = newer_wheel(data)
+            elif member.name.endswith("/wheels.txt"):
+                data = data.replace(NAMES[0].encode(), NAMES[1].encode())
+            member.name, member.size = member.name.replace(*NAMES), len(data)
+            member.pax_headers = {}  # a long name is in there too, and would win
+            new.addfile(member, io.BytesIO(data))
+    return target
+
+
+def newer_wheel(wheel: bytes) -> bytes:
+    made = io.BytesIO()
+    with zipfile.ZipFile(io.BytesIO(wheel)) as old, zipfile.ZipFile(made, "w") as new:
+        for entry in old.infolist():
+            data = old.read(entry)
+            if entry.filename == "gd2raft/__init__.py" or entry.filename.endswith(
+                (".dist-info/METADATA", ".dist-info/RECORD")
+            ):
+                data = data.replace(__version__.encode(), NEWER.encode())
+            entry.filename = entry.filename.replace(*NAMES)
+            new.writestr(entry, data)
+    return made.getvalue()
+
+
+def changes(said: str, hosts: int = PEERS + 1) -> dict[str, tuple[int, int]]:
+    """{host: (changed, unreachable)} of a play's recap; nothing may have failed."""
+    found = {
+        host: (int(changed), int(unreachable))
+        for host, changed, unreachable, failed in RECAP.findall(said)
+        if failed == "0"
+    }
+    assert len(found) == hosts, said[-3000:]
+    return found
+
+
+def gluster(host: Host) -> dict[int, str]:
+    """Bricks, self-heal daemons and mounts: {pid: program}."""
+    programs = {pid: Path(words[0]).name for pid, words in host.processes().items()}
+    return {
+        pid: program for pid, program in programs.items() if program in ("glusterfs", "glusterfsd")
+    }

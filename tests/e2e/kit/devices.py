@@ -1,0 +1,70 @@
+"""Gives peers loop devices, and compares their records with their disks."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any
+
+from kit.peer import Peer
+from kit.pool import Pool
+
+
+def disk_of(peer: Peer) -> Path:
+    return peer.folder / "disk"
+
+
+def equip(pool: Pool, size: str) -> Pool:
+    """Each peer gets a folder as a device, unless it has one."""
+    if not pool[0].get("/v1/devices"):
+        for peer in pool.peers:
+            peer.machine.seen(disk_of(peer)).mkdir()
+            peer.gd2_done(
+                "device",
+                "add",
+                peer.address,
+                str(disk_of(peer)),
+                "provisioner",
+                "loop",
+                "size",
+                size,
+            )
+    return pool
+
+
+def devices(peer: Peer) -> dict[str, dict[str, Any]]:
+    """Host -> its device."""
+    return {d["host"]: d for d in peer.get("/v1/devices")}
+
+
+def images(peer: Peer) -> set[str]:
+    return {path.name for path in peer.machine.seen(disk_of(peer)).glob("*.img*")}
+
+
+def mounted(peer: Peer) -> set[str]:
+    """On its machine, which may have mounts of its own."""
+    table = peer.machine.run(["cat", "/proc/mounts"]).stdout
+    return {line.split()[1] for line in table.splitlines() if f" {peer.state}/mounts/" in line}
+
+
+def records_match_disks(pool: Pool) -> bool:
+    """What the state says of each device is what lies in its folder."""
+    for peer in pool.peers:
+        written = {
+            f"{b['id'].replace('-', '')}.img" for b in devices(pool[0])[peer.address]["bricks"]
+        }
+        assert images(peer) == written and len(mounted(peer)) == len(written)
+    return True
+
+
+def write(folder: Path, name: str) -> dict[str, bytes]:
+    (folder / name).mkdir()
+    texts = {f"{name}/f{i}": os.urandom(2000) for i in range(8)}
+    for path, text in texts.items():
+        (folder / path).write_bytes(text)
+    return texts
+
+
+def all_there(folder: Path, texts: dict[str, bytes]) -> bool:
+    assert {path: (folder / path).read_bytes() for path in texts} == texts
+    return True
