@@ -59,6 +59,10 @@ BENCHMARKS = {
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",
     ),
+    "integrity": (
+        "bench.integrity.run",
+        "Check that no operation loses or corrupts data, on every volume type.",
+    ),
     "gluster": (
         "bench.gluster.run",
         "Compare the output of the `gluster` command on glusterd and on gd2raft.",

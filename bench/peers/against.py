@@ -49,7 +49,7 @@ GOALS = {
 def compare(options: argparse.Namespace) -> int:
     try:
         with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
-            _unpack(options.against, Path(directory))
+            unpack(options.against, Path(directory))
             theirs = _measure(Path(directory), options.against, options)
         ours = _measure(ROOT, "this code", options)
     except NotDone as error:
@@ -93,7 +93,7 @@ def _verdict(name: str, ratio: float) -> str:
     return "" if goal is None else f"{goal:g} {'met' if ratio <= goal else 'MISSED'}"
 
 
-def _unpack(commit: str, directory: Path) -> None:
+def unpack(commit: str, directory: Path) -> None:
     command = ["git", "-C", str(ROOT), "archive", "--end-of-options", commit]
     done = subprocess.run(command, capture_output=True, check=False)
     if done.returncode:

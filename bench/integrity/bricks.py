@@ -1,0 +1,157 @@
+"""Reads the copies on a volume's bricks, and compares each one with the files that it stands for."""
+
+from __future__ import annotations
+
+import functools
+import os
+import stat
+import uuid
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from bench.integrity import fragments
+from bench.integrity.changes import SHARD
+from bench.integrity.model import wrong_bytes
+from bench.integrity.tree import Entry, Tree, read_tree
+from bench.integrity.volume_types import VolumeType
+from bench.integrity.workload import HIDDEN
+
+SHARDS = ".shard"
+INTERNAL = (".glusterfs", f"{SHARDS}/.remove_me", *HIDDEN)
+LINK_FILE = stat.S_IFREG | stat.S_ISVTX
+"""The mode of an empty file with which the distribute layer points to another set."""
+
+
+class Copy(NamedTuple):
+    entry: Entry
+    gfid: str
+    size: int | None
+    """The size of the whole file, which a fragment or a first shard records in an attribute."""
+
+
+class Brick(NamedTuple):
+    name: str
+    copies: dict[str, Copy]
+    errors: dict[str, str]
+
+
+def read_brick(name: str, root: str) -> Brick:
+    tree, errors = read_tree(root, INTERNAL)
+    copies = {}
+    for path, entry in tree.items():
+        read = functools.partial(_attribute, f"{root}/{path}")
+        if entry.mode == LINK_FILE and read("trusted.glusterfs.dht.linkto"):
+            continue
+        gfid = read("trusted.gfid")
+        size = read("trusted.ec.size") or read("trusted.glusterfs.shard.file-size")[:8]
+        copies[path] = Copy(
+            entry,
+            str(uuid.UUID(bytes=gfid)) if gfid else "",
+            int.from_bytes(size, "big") if size else None,
+        )
+    return Brick(name, copies, errors)
+
+
+def _attribute(path: str, name: str) -> bytes:
+    try:
+        return os.getxattr(path, name, follow_symlinks=False)
+    except OSError:
+        return b""
+
+
+def differences(kind: VolumeType, bricks: Sequence[Brick], wanted: Tree) -> list[str]:
+    """Return how the bricks differ from the tree. They are given in the volume's order."""
+    sets = [bricks[at : at + kind.width] for at in range(0, len(bricks), kind.width)]
+    faults = [
+        f"{brick.name}: {path!r} cannot be read: {error}"
+        for brick in bricks
+        for path, error in brick.errors.items()
+    ]
+    faults += [
+        f"{brick.name}: {path!r} should not exist"
+        for brick in bricks
+        for path in sorted(brick.copies.keys() - wanted.keys())
+        if path.partition("/")[0] != SHARDS
+    ]
+    for path, entry in sorted(wanted.items()):
+        faults += _compare_entry(kind, sets, path, entry)
+    return faults
+
+
+def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]]:
+    return [members for members in sets if any(path in brick.copies for brick in members)]
+
+
+def _compare_entry(
+    kind: VolumeType, sets: Sequence[Sequence[Brick]], path: str, wanted: Entry
+) -> Iterator[str]:
+    is_directory = stat.S_ISDIR(wanted.mode)
+    holders = sets if is_directory else _holders(sets, path)
+    if not is_directory and len(holders) != 1:
+        yield f"{path!r} is on {len(holders)} sets of bricks instead of one"
+    gfids = {b.copies[path].gfid for members in holders for b in members if path in b.copies}
+    if len(gfids) > 1:
+        yield f"{path!r} has different gfids: {sorted(gfids)}"
+    contents = _contents(kind, wanted)
+    for members in holders:
+        for brick, content in zip(members, contents, strict=True):
+            if path not in brick.copies:
+                yield f"{brick.name}: {path!r} is missing"
+            elif faults := _faults(kind, brick.copies[path], wanted, content):
+                yield f"{brick.name}: {path!r} has {', '.join(faults)}"
+    if kind.sharded and stat.S_ISREG(wanted.mode) and gfids:
+        yield from _compare_shards(sets, path, min(gfids), wanted.content)
+
+
+def _contents(kind: VolumeType, wanted: Entry) -> list[bytes]:
+    """Return what each brick of a set stores under the entry's own name."""
+    if not stat.S_ISREG(wanted.mode):
+        return [wanted.content] * kind.width
+    if kind.data_bricks:
+        return fragments.encode(wanted.content, kind.data_bricks, kind.width)
+    if kind.arbiter:
+        return [wanted.content, wanted.content, b""]
+    return [wanted.content[:SHARD] if kind.sharded else wanted.content] * kind.width
+
+
+def _faults(kind: VolumeType, copy: Copy, wanted: Entry, content: bytes) -> list[str]:
+    """Leave out the time, because clients get it from an attribute and not from the brick's inode."""
+    got = copy.entry
+    faults = [
+        f"{field} {getattr(got, field)} instead of {getattr(wanted, field)}"
+        for field in ("mode", "owner", "attributes")
+        if getattr(got, field) != getattr(wanted, field)
+    ]
+    is_file = stat.S_ISREG(wanted.mode)
+    if is_file and (kind.sharded or kind.data_bricks) and (copy.size or 0) != len(wanted.content):
+        faults.append(f"the recorded size {copy.size} instead of {len(wanted.content)}")
+    stored = got.content
+    if is_file and kind.sharded:
+        stored = _padded(stored, content)
+    if is_file and (kind.sharded or kind.data_bricks):
+        # A hole that was punched across the end leaves zeros there. The recorded size hides them.
+        content = _padded(content, stored)
+    if len(stored) != len(content):
+        faults.append(f"{len(stored)} bytes instead of {len(content)}")
+    elif wrong := wrong_bytes(stored, content):
+        faults.append(wrong)
+    return faults
+
+
+def _padded(data: bytes, other: bytes) -> bytes:
+    return data.ljust(len(other), b"\0")
+
+
+def _compare_shards(
+    sets: Sequence[Sequence[Brick]], path: str, gfid: str, content: bytes
+) -> Iterator[str]:
+    """A shard may be shorter than its part of the file, or absent. The rest reads as zeros."""
+    for number, start in enumerate(range(SHARD, len(content), SHARD), 1):
+        name, part = f"{SHARDS}/{gfid}.{number}", content[start : start + SHARD]
+        holders = _holders(sets, name)
+        if not holders and any(part):
+            yield f"shard {number} of {path!r} is on no brick"
+        for brick in (brick for members in holders for brick in members):
+            stored = brick.copies[name].entry.content if name in brick.copies else b""
+            if wrong := wrong_bytes(_padded(stored, part), part):
+                yield f"{brick.name}: shard {number} of {path!r} has {wrong}"

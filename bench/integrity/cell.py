@@ -1,0 +1,163 @@
+"""One operation on one volume: the means to run it, and the verdict on the data."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+
+from bench.integrity import bricks
+from bench.integrity.pool import POLL_S, Finding, Pool
+from bench.integrity.tree import Tree
+from bench.integrity.volume_types import VolumeType
+from bench.rig.sides import NotDone
+
+SETTLE_S = 120.0
+EXIT_FAILED, EXIT_CONFLICT = 1, 5
+
+
+class Refused(Exception):
+    """gd2raft declined the operation and said why."""
+
+
+class WrongBytes(Exception):
+    """The data is not what the workload was promised."""
+
+    def __init__(self, where: str, faults: Sequence[str]) -> None:
+        super().__init__(f"{where}: {len(faults)} differences, such as {faults[0]}")
+        self.faults = list(faults)
+
+
+class Rendezvous:
+    """Lets the cells of a row do something to their pool once, when all of them are ready."""
+
+    def __init__(self, parties: int) -> None:
+        self._parties = parties
+        self._waiting = 0
+        self._failures: list[Exception | None] = []
+        self._state = threading.Condition()
+
+    def together(self, action: Callable[[], object]) -> None:
+        with self._state:
+            number = len(self._failures)
+            self._waiting += 1
+            self._state.wait_for(
+                lambda: len(self._failures) > number or self._waiting == self._parties
+            )
+            if len(self._failures) == number:
+                self._waiting = 0
+                try:
+                    action()
+                    self._failures.append(None)
+                except Exception as error:
+                    self._failures.append(error)
+                self._state.notify_all()
+            if failure := self._failures[number]:
+                raise failure
+
+    def leave(self) -> None:
+        with self._state:
+            self._parties -= 1
+            self._state.notify_all()
+
+
+class Cell:
+    """`victim` is the peer to disturb. It and `partner` hold data of every volume type."""
+
+    def __init__(
+        self, kind: VolumeType, pools: Sequence[Pool], rendezvous: Rendezvous, victim: int
+    ) -> None:
+        self.kind, self.volume = kind, kind.name
+        self.pools, self.pool = pools, pools[0]
+        self.victim, self.partner = victim, 1 - victim
+        self.together = rendezvous.together
+
+    def set_up(self, seed: str, sets: int) -> None:
+        self.pool.create(self.kind, sets)
+        self.mount = self.pool.fresh_mount(self.volume)
+        self.workload = self.pool.clients.workload(self.mount, seed, self.kind)
+        self.workload.populate()
+
+    def attempt(self, *arguments: str, pool: Pool | None = None) -> str:
+        """Run a `gd2` command that may be refused, and return its output.
+
+        A refusal follows from the pool's state, so a dry run reports it too. A failure does not.
+        """
+        pool = pool or self.pool
+        done = pool.gd2(*arguments, check=False)
+        message = " ".join((done.stderr or done.stdout).split()).partition(" answered by:")[0]
+        if done.returncode == EXIT_CONFLICT or (
+            done.returncode == EXIT_FAILED
+            and message[:60]
+            in " ".join(pool.gd2("--dry-run", *arguments, check=False).stderr.split())
+        ):
+            raise Refused(message)
+        if done.returncode:
+            raise NotDone(f"gd2 {' '.join(arguments)}: exit {done.returncode}: {message}")
+        return done.stdout
+
+    def remount(self, volume: str = "", pool: Pool | None = None) -> None:
+        """Move the paused workload to a new mount."""
+        self.pool.clients.unmount(self.mount)
+        self.mount = (pool or self.pool).fresh_mount(volume or self.volume)
+        self.workload.move_to(self.mount)
+
+    def settle(
+        self, volume: str = "", pool: Pool | None = None, until: str = "", heal: bool = False
+    ) -> list[Finding]:
+        """Wait until the volume is healthy or has the finding `until`, and return its findings.
+
+        With `heal`, start self-heal now and then instead of waiting for its next crawl.
+        """
+        pool, volume = pool or self.pool, volume or self.volume
+        deadline, next_heal = time.monotonic() + SETTLE_S, 0.0
+        while (found := pool.problems(volume)) and until not in (f.code for f in found):
+            if time.monotonic() > deadline:
+                told = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
+                raise NotDone(f"{volume} is not healthy after {SETTLE_S:g} s: {told}")
+            if heal and self.kind.redundant and time.monotonic() > next_heal:
+                pool.gluster("volume", "heal", volume, check=False)
+                next_heal = time.monotonic() + 10 * POLL_S
+            time.sleep(POLL_S)
+        return found
+
+    def judge_mount(
+        self, what: str, volume: str = "", recording: int | None = None, pool: Pool | None = None
+    ) -> Tree:
+        """Compare a fresh mount with the model, and return what it shows."""
+        with self._mounted(pool or self.pool, volume or self.volume) as path:
+            found, faults = self.workload.inspect(path, recording)
+        if faults:
+            raise WrongBytes(f"a fresh mount of {what}", faults)
+        return found
+
+    def judge(
+        self,
+        what: str = "the volume",
+        volume: str = "",
+        recording: int | None = None,
+        pool: Pool | None = None,
+        heal: bool = True,
+    ) -> None:
+        """Pause the workload, and judge the mount and every copy as soon as health says healthy.
+
+        The bricks are read first, because a client heals what it looks at. They are compared with
+        the mount, which has settled the outcome of any incomplete change.
+        """
+        pool, volume = pool or self.pool, volume or self.volume
+        self.workload.pause()
+        self.settle(volume, pool, heal=heal)
+        copies = pool.read_bricks(volume)
+        what = f"{what}, which health calls healthy"
+        found = self.judge_mount(what, volume, recording, pool)
+        if faults := bricks.differences(self.kind, copies, found):
+            raise WrongBytes(f"the bricks of {what}", faults)
+
+    @contextlib.contextmanager
+    def _mounted(self, pool: Pool, volume: str) -> Iterator[str]:
+        path = pool.fresh_mount(volume)
+        try:
+            yield path
+        finally:
+            pool.clients.unmount(path)

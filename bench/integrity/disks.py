@@ -1,0 +1,73 @@
+"""Gives a peer disks that can lose power, be backed up and be restored.
+
+Each disk is a file system on a loop device. Its image is in a tmpfs that only the peer sees, so
+everything disappears with the peer's namespaces.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import struct
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from bench.georep import machine
+from bench.rig.namespaces import Host
+
+XFS, BTRFS = "xfs", "btrfs"
+STATE, BRICKS = "/var/lib/gd2raft", machine.BRICKS
+SIZE = "2G"
+XFS_IOC_GOINGDOWN, NO_LOG_FLUSH = 0x8004587D, 2
+
+
+@dataclass(frozen=True)
+class Disk:
+    host: Host
+    mount_point: str
+    file_system: str = XFS
+
+    @property
+    def image(self) -> str:
+        return f"{self.host.folder}/images/{os.path.basename(self.mount_point)}"
+
+    def create(self) -> None:
+        images = os.path.dirname(self.image)
+        _shell(
+            self.host,
+            f"mountpoint -q {images} || mount --mkdir -t tmpfs tmpfs {images}",
+            f"truncate -s {SIZE} {self.image}",
+            f"mkfs.{self.file_system} -q {self.image}",
+            self._mount_command(),
+        )
+
+    def cut_power(self) -> None:
+        """Discard everything that has not been written to the device. This needs XFS."""
+        fd = os.open(self.host.path(self.mount_point), os.O_RDONLY)
+        try:
+            fcntl.ioctl(fd, XFS_IOC_GOINGDOWN, struct.pack("I", NO_LOG_FLUSH))
+        finally:
+            os.close(fd)
+
+    def remount(self, *, from_backup: bool = False) -> None:
+        restore = [f"mv {self.image}.backup {self.image}"] if from_backup else []
+        _shell(self.host, f"umount {self.mount_point}", *restore, self._mount_command())
+
+    def _mount_command(self) -> str:
+        options = "loop,nouuid" if self.file_system == XFS else "loop"
+        return f"mount -o {options} {self.image} {self.mount_point}"
+
+
+def back_up(disks: Sequence[Disk]) -> None:
+    """Copy disks of one running peer at one instant, as a hypervisor with a guest agent does."""
+    _shell(
+        disks[0].host,
+        *(f"fsfreeze --freeze {disk.mount_point}" for disk in disks),
+        *(f"cp --sparse=always {disk.image} {disk.image}.backup || failed=1" for disk in disks),
+        *(f"fsfreeze --unfreeze {disk.mount_point}" for disk in disks),
+        'exit "${failed:-0}"',
+    )
+
+
+def _shell(host: Host, *lines: str) -> None:
+    host.run(["sh", "-ec", "\n".join(lines)])

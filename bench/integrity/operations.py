@@ -1,0 +1,53 @@
+"""The operations, which are the rows of the table."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from bench.integrity import disks, outages, reshaping, snapshots
+from bench.integrity.cell import Cell
+from bench.integrity.pool import PEERS
+from bench.integrity.volume_types import TYPES, VolumeType
+
+
+@dataclass(frozen=True)
+class Operation:
+    name: str
+    run: Callable[[Cell], None]
+    needs_redundancy: bool = False
+    """Without a second copy, the operation loses data by its nature, so it has no such cell."""
+    least_sets: int = 1
+    file_system: str = disks.XFS
+    pool_sizes: tuple[int, ...] = (PEERS,)
+
+    @property
+    def types(self) -> list[VolumeType]:
+        return [kind for kind in TYPES.values() if kind.redundant or not self.needs_redundancy]
+
+
+def steady(cell: Cell) -> None:
+    """Run the workload alone. A failure here is the fault of the judge or of GlusterFS."""
+    cell.workload.work(75)
+    cell.judge()
+
+
+OPERATIONS = {
+    operation.name: operation
+    for operation in (
+        Operation("steady", steady),
+        Operation("snapshot", snapshots.snapshot, file_system=disks.BTRFS),
+        Operation("clone", snapshots.clone, file_system=disks.BTRFS),
+        Operation("restore-snapshot", snapshots.restore, file_system=disks.BTRFS),
+        Operation("grow", reshaping.grow),
+        Operation("shrink", reshaping.shrink, least_sets=2),
+        Operation("replace-brick", reshaping.replace_brick, needs_redundancy=True),
+        Operation("reset-brick", reshaping.reset_brick),
+        Operation("maintenance", outages.maintenance),
+        Operation("power-cut-one", outages.power_cut_one),
+        Operation("power-cut-all", outages.power_cut_all),
+        Operation("restore-peer", outages.restore_peer, needs_redundancy=True),
+        Operation("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),
+        Operation("restore-disk", outages.restore_disk, needs_redundancy=True),
+    )
+}

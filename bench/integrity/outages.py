@@ -1,0 +1,136 @@
+"""Operations in which peers go offline, lose power or come back from the past."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bench.integrity import disks
+from bench.integrity.cell import Cell
+from bench.integrity.disks import Disk
+from bench.integrity.pool import PEERS
+
+STALE = "BRICK_STALE"
+CHANGES = 25
+"""More than the workload has kinds of changes, so that each phase has all of them."""
+
+
+def maintenance(cell: Cell) -> None:
+    _enter_maintenance(cell, cell.victim)
+    _work_while_down(cell)
+    _exit_maintenance(cell, cell.victim)
+    cell.workload.work(10)
+    cell.judge()
+
+
+def power_cut_one(cell: Cell) -> None:
+    _cut_power(cell, [cell.victim])
+    _work_while_down(cell)
+    cell.together(lambda: cell.pool.boot([cell.victim]))
+    _judge_unattended(cell)
+
+
+def power_cut_all(cell: Cell) -> None:
+    _cut_power(cell, range(PEERS))
+    cell.workload.pause()
+    cell.together(lambda: cell.pool.boot(range(PEERS)))
+    _judge_unattended(cell)
+
+
+def restore_peer(cell: Cell) -> None:
+    both = _disks(cell)
+    _back_up(cell, both)
+    _roll_back(cell, both)
+
+
+def restore_peer_with_marks(cell: Cell) -> None:
+    """Restore a backup in which the peer's bricks accuse the partner of having missed writes."""
+    both = _disks(cell)
+    _enter_maintenance(cell, cell.partner)
+    cell.workload.work(CHANGES)
+    _back_up(cell, both)
+    _exit_maintenance(cell, cell.partner)
+    _roll_back(cell, both)
+
+
+def restore_disk(cell: Cell) -> None:
+    """Restore only the disk with the bricks. The peer's own state stays current."""
+    brick_disk = [cell.pool.brick_disks[cell.victim]]
+    _back_up(cell, brick_disk)
+    _roll_back(cell, brick_disk)
+
+
+def _disks(cell: Cell) -> list[Disk]:
+    return [cell.pool.state_disks[cell.victim], cell.pool.brick_disks[cell.victim]]
+
+
+def _back_up(cell: Cell, chosen: Sequence[Disk]) -> None:
+    _all_running(cell)
+    cell.together(lambda: disks.back_up(chosen))
+    cell.workload.pause()
+
+
+def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
+    """Judge what clients read from the restored pool, and judge again after the advised refill."""
+    cell.workload.work(2 * CHANGES)
+    cell.settle(heal=True)
+    _all_running(cell)
+    cell.together(lambda: cell.pool.cut_power([cell.victim]))
+    cell.together(lambda: cell.pool.boot([cell.victim], chosen))
+    cell.workload.work(10)
+    cell.workload.pause()
+    refilled: set[str] = set()
+    while found := cell.settle(until=STALE, heal=bool(refilled)):
+        if not refilled:
+            cell.judge_mount("the volume before the refill")
+        cell.workload.run()
+        for brick in {finding.subject for finding in found if finding.code == STALE}:
+            assert brick not in refilled, f"{brick} is still stale after its refill"
+            cell.pool.gd2("volume", "reset-brick", cell.volume, brick, "refill")
+            refilled.add(brick)
+        cell.workload.work(10)
+        cell.workload.pause()
+    cell.judge()
+
+
+def _all_running(cell: Cell) -> None:
+    """Start the workload when every cell is ready, so that none writes while it waits."""
+    cell.workload.pause()
+    cell.together(lambda: None)
+    cell.workload.run()
+    cell.workload.work(3)
+
+
+def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
+    _all_running(cell)
+    cell.workload.run(flat_out=True)
+    cell.together(lambda: cell.pool.cut_power(peers))
+    cell.workload.run()
+
+
+def _work_while_down(cell: Cell) -> None:
+    if cell.kind.redundant:
+        cell.workload.work(CHANGES)
+
+
+def _judge_unattended(cell: Cell) -> None:
+    """Judge the volume without any command, and again after it has proved to be writable."""
+    cell.judge(heal=False)
+    cell.remount()
+    cell.workload.work(10)
+    cell.judge("the volume after further writes", heal=False)
+
+
+def _enter_maintenance(cell: Cell, at: int) -> None:
+    def enter() -> None:
+        volumes = cell.pool.gluster("volume", "list").stdout.split()
+        accept = ["accept", "distribute"] if "distribute" in volumes else []
+        cell.attempt("peer", "maintenance", cell.pool.hosts[at].name, "enter", "--wait", *accept)
+
+    _all_running(cell)
+    cell.together(enter)
+
+
+def _exit_maintenance(cell: Cell, at: int) -> None:
+    peer = cell.pool.hosts[at].name
+    cell.workload.run()
+    cell.together(lambda: cell.pool.gd2("peer", "maintenance", peer, "exit", "--wait"))

@@ -1,0 +1,234 @@
+"""The pool that the cells of one row share: its machines, disks, health and client."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import itertools
+import sys
+import threading
+import time
+import xml.etree.ElementTree as ET
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple, cast
+
+from bench.common.report import ROOT
+from bench.georep import machine
+from bench.georep.sites import GD2RAFT, GLUSTERD, PROGRAMS, Done, Site
+from bench.integrity import bricks, disks
+from bench.integrity.disks import Disk
+from bench.integrity.volume_types import VolumeType
+from bench.integrity.workload import AUTHKEY, Workload, Workloads
+from bench.rig import ours
+from bench.rig.namespaces import Host, Rig
+from bench.rig.sides import NotDone, wait_for
+
+PEERS = 3
+POLL_S = 0.3
+BRICK_DIRECTORY = "brick"
+"""A brick is this directory in a directory, or btrfs subvolume, of its own."""
+
+
+class Finding(NamedTuple):
+    code: str
+    subject: str
+    what: str
+
+
+class Client:
+    """The machine that mounts the volumes and runs the workloads."""
+
+    def __init__(self, host: Host) -> None:
+        self.host = host
+        self._numbers = itertools.count()
+        self._socket = "/run/workloads.socket"
+        serve = "from bench.integrity.workload import serve; serve()"
+        host.popen([sys.executable, "-c", serve, self._socket], log="workloads.log", cwd=ROOT)
+
+    def workload(self, root: str, seed: str, kind: VolumeType) -> Workload:
+        socket = self.host.path(self._socket)
+        wait_for("the client's process listens", socket.exists, every=0.05)
+        manager = Workloads(str(socket), AUTHKEY)
+        manager.connect()
+        journal = str(self.host.folder / f"{kind.name}.journal")
+        create = manager.Workload  # type: ignore[attr-defined]
+        return cast(Workload, create(root, seed, journal, kind.sharded))
+
+    def mount(self, servers: Sequence[Host], volume: str) -> str:
+        """Mount a volume or snapshot with a new client, and return its path on the machine."""
+        target = self.host.folder / f"{Path(volume).name}-{next(self._numbers)}"
+        target.mkdir()
+        options = [f"--volfile-server={server.name}" for server in servers]
+        options += [f"--volfile-id={volume}", f"--log-file={target}.log", "--acl"]
+        self.host.run(["glusterfs", *options, target])
+        return str(target)
+
+    def unmount(self, path: str) -> None:
+        self.host.run(["umount", "--lazy", "--no-canonicalize", path], check=False)
+
+
+class Pool(Site):
+    """The last peer receives the commands. The operations disturb the others."""
+
+    def __init__(self, daemon: str, hosts: Sequence[Host], client: Client, rig: Rig) -> None:
+        super().__init__(daemon, hosts, client.host, rig)
+        self.clients = client
+        self.state_disks: list[Disk] = []
+        self.brick_disks: list[Disk] = []
+        self.one_at_a_time = threading.Lock()
+        self._asking = threading.Lock()
+        self._health: tuple[float, ours.Json] = (0.0, None)
+
+    def form(self, file_system: str) -> None:
+        self.state_disks = [Disk(host, disks.STATE) for host in self.hosts]
+        self.brick_disks = [Disk(host, disks.BRICKS, file_system) for host in self.hosts]
+        for at, host in enumerate(self.hosts):
+            machine.furnish(host)
+            self.state_disks[at].create()
+            self.brick_disks[at].create()
+            self.start_daemon(at)
+        for at in range(len(self.hosts)):
+            self.until_answers(at)
+        for at in range(1, len(self.hosts)):
+            self.probe(at)
+
+    def run(self, *command: str | Path, at: int = 0, check: bool = True) -> Done:
+        """Run a command on a peer, and record it with its output in `commands.log`."""
+        began = time.strftime("%T", time.gmtime())
+        done = super().run(*command, at=at, check=False)
+        line = f"{self.hosts[at].name}: {' '.join(map(str, command))}: exit {done.returncode}"
+        with (self.rig.folder / "commands.log").open("a") as log:
+            output = "" if "--xml" in command else done.stdout + done.stderr
+            log.write(f"{began} to {time.strftime('%T', time.gmtime())} {line}\n{output}")
+        if check and done.returncode:
+            raise NotDone(f"{line}: {(done.stderr or done.stdout).strip()[-600:]}")
+        return done
+
+    def gluster(self, *words: str, at: int = -1, check: bool = True) -> Done:
+        # The variable saves the start of Python with which `gluster` looks for gsyncd.
+        command = ("env", "PYTHON=/bin/true", "gluster", "--mode=script", *words)
+        return self.run(*command, at=at if words[0] != "peer" else max(at, 0), check=check)
+
+    def gd2(self, *words: str, at: int = -1, check: bool = True) -> Done:
+        """Run `gd2`, or `gluster` with the same arguments if the pool is there for comparison."""
+        if self.daemon == GLUSTERD and words[0] != "takeover":
+            return self.gluster(*words, at=at, check=check)
+        return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
+
+    # Volumes
+
+    def new_bricks(self, volume: str, positions: range, label: str = "") -> list[str]:
+        """Prepare directories for bricks. Consecutive positions go to consecutive peers."""
+        names = []
+        for position in positions:
+            at = position % len(self.hosts)
+            parent = f"{disks.BRICKS}/{volume}-{position}{label}"
+            if self.brick_disks[at].file_system == disks.BTRFS:
+                self.run("btrfs", "-q", "subvolume", "create", parent, at=at)
+            else:
+                self.hosts[at].path(parent).mkdir()
+            names.append(f"{self.hosts[at].name}:{parent}/{BRICK_DIRECTORY}")
+        return names
+
+    def create(self, kind: VolumeType, sets: int) -> None:
+        places = self.new_bricks(kind.name, range(kind.width * sets))
+        self.gluster("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
+        if kind.sharded:
+            self.gluster("volume", "set", kind.name, "group", "virt")
+            self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")
+        self.gluster("volume", "start", kind.name)
+
+    def bricks_of(self, volume: str) -> list[str]:
+        info = ET.fromstring(self.gluster("--xml", "volume", "info", volume).stdout)
+        return [brick.findtext("name", "") for brick in info.iter("brick")]
+
+    def locate(self, brick: str) -> tuple[int, str]:
+        """Return the index of a brick's peer, and the brick's path."""
+        name, _, path = brick.partition(":")
+        return next(at for at, h in enumerate(self.hosts) if name in (h.name, h.address)), path
+
+    def read_bricks(self, volume: str) -> list[bricks.Brick]:
+        places = {name: self.locate(name) for name in self.bricks_of(volume)}
+        return [
+            bricks.read_brick(name.replace(disks.BRICKS, ""), str(self.hosts[at].path(path)))
+            for name, (at, path) in places.items()
+        ]
+
+    def fresh_mount(self, volume: str) -> str:
+        return self.clients.mount(self.hosts[::-1], volume)
+
+    # Health
+
+    def problems(self, volume: str) -> list[Finding]:
+        """Return the findings that keep the volume from being healthy, as of now."""
+        if self.daemon == GLUSTERD:
+            return self._problems_under_glusterd(volume)
+        if (health := self._ask_for_health()) is None:
+            return [Finding("NO_ANSWER", "", "the daemon does not answer")]
+        return [
+            Finding(finding["code"], finding["about"]["name"], finding["what"])
+            for finding in health["findings"] + health["muted"]
+            if finding["severity"] in ("warning", "error")
+            and finding["about"]["volume"] in ("", volume)
+        ]
+
+    def _ask_for_health(self) -> ours.Json:
+        """Cells that ask at the same time share one request, if it began after they asked."""
+        asked = time.monotonic()
+        with self._asking:
+            if self._health[0] < asked:
+                self._health = (time.monotonic(), self.rest("GET", "/v1/health"))
+            return self._health[1]
+
+    def rest(self, method: str, path: str) -> ours.Json:
+        """Return the answer of the last peer, or None if the request fails."""
+        host = self.hosts[-1]
+        try:
+            secret = host.path(f"{disks.STATE}/auth").read_text().strip()
+            with contextlib.closing(ours.Inside(host)) as connection:
+                return ours.decoded(ours.request(connection, secret, method, path, None, host.name))
+        except (OSError, http.client.HTTPException, ours.RestFailed):
+            return None
+
+    def _problems_under_glusterd(self, volume: str) -> list[Finding]:
+        status = self.gluster("volume", "status", volume, check=False)
+        heals = self.gluster("volume", "heal", volume, "info", check=False).stdout
+        lines = [line for line in status.stdout.splitlines() if " N " in line]
+        lines += [line for line in heals.splitlines() if "entries: " in line and line[-2:] != " 0"]
+        lines += [status.stderr] if status.returncode else []
+        return [Finding("GLUSTERD", volume, line) for line in lines]
+
+    # Power
+
+    def cut_power(self, peers: Sequence[int]) -> None:
+        """Kill every process of the peers, and then discard what their disks had not stored."""
+        with ThreadPoolExecutor(len(peers)) as threads:
+            list(threads.map(self.power_off, peers))
+        for at in peers:
+            self.state_disks[at].cut_power()
+            self.brick_disks[at].cut_power()
+
+    def boot(self, peers: Sequence[int], restored: Sequence[Disk] = ()) -> None:
+        """Start the peers after a power cut. The `restored` disks are replaced by their backups."""
+        for at in peers:
+            for disk in (self.state_disks[at], self.brick_disks[at]):
+                disk.remount(from_backup=disk in restored)
+            self.start_daemon(at)
+        for at in peers:
+            self.until_answers(at)
+        self.until_connected()
+
+
+@contextlib.contextmanager
+def pools(
+    rig_directory: Path, sizes: Sequence[int], file_system: str, daemon: str = GD2RAFT
+) -> Iterator[list[Pool]]:
+    """Form one pool of each size on one network. Their logs stay in `rig_directory`."""
+    with Rig(sum(sizes) + 1, folder=rig_directory, keep=True) as rig:
+        client, free = Client(rig.hosts[-1]), iter(rig.hosts)
+        made = [Pool(daemon, [next(free) for _ in range(size)], client, rig) for size in sizes]
+        for pool in made:
+            pool.form(file_system)
+        yield made

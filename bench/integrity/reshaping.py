@@ -1,0 +1,75 @@
+"""Operations that add, remove and exchange a volume's bricks."""
+
+from __future__ import annotations
+
+import xml.etree.ElementTree as ET
+
+from bench.integrity.cell import SETTLE_S, Cell, Refused
+from bench.rig.sides import NotDone, wait_for
+
+COMMIT_ATTEMPTS = 3
+
+
+def grow(cell: Cell) -> None:
+    first = cell.kind.width * cell.kind.sets
+    added = cell.pool.new_bricks(cell.volume, range(first, first + cell.kind.width))
+    cell.workload.run()
+    cell.attempt("volume", "add-brick", cell.volume, *added, "force")
+    _move_files(cell, "volume", "rebalance", cell.volume)
+    cell.workload.work(10)
+    cell.judge()
+
+
+def shrink(cell: Cell) -> None:
+    """Remove the last set. If the commit is refused, follow the manual and move the files again."""
+    leaving = cell.pool.bricks_of(cell.volume)[-cell.kind.width :]
+    command = ("volume", "remove-brick", cell.volume, *leaving)
+    cell.workload.run()
+    for attempts_left in reversed(range(COMMIT_ATTEMPTS)):
+        _move_files(cell, *command)
+        try:
+            cell.attempt(*command, "commit")
+            break
+        except Refused:
+            if not attempts_left:
+                raise
+            cell.pool.gd2(*command, "stop")
+    cell.workload.work(10)
+    cell.judge()
+
+
+def _move_files(cell: Cell, *command: str) -> None:
+    """Run a rebalance to its end. It may skip files that the workload renames at that moment."""
+
+    def completed() -> bool:
+        status = ET.fromstring(cell.pool.gluster("--xml", *command, "status").stdout)
+        states = {node.findtext("statusStr") for node in status.iter("node")}
+        if "failed" in states:
+            raise NotDone(f"`{' '.join(command)}` has the status failed")
+        return states == {"completed"}
+
+    cell.attempt(*command, "start")
+    wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
+
+
+def replace_brick(cell: Cell) -> None:
+    old = cell.pool.bricks_of(cell.volume)[cell.victim]
+    (new,) = cell.pool.new_bricks(cell.volume, range(cell.victim, cell.victim + 1), "-new")
+    cell.workload.run()
+    cell.attempt("volume", "replace-brick", cell.volume, old, new, "commit", "force")
+    cell.workload.work(25)
+    cell.judge()
+
+
+def reset_brick(cell: Cell) -> None:
+    """Bring the brick back empty, or with its data if the volume has no other copy."""
+    brick = cell.pool.bricks_of(cell.volume)[cell.victim]
+    at, path = cell.pool.locate(brick)
+    cell.workload.run()
+    cell.attempt("volume", "reset-brick", cell.volume, brick, "start")
+    if cell.kind.redundant:
+        cell.workload.work(25)
+        cell.pool.run("mv", path, f"{path}.old", at=at)
+    cell.pool.gd2("volume", "reset-brick", cell.volume, brick, brick, "commit", "force")
+    cell.workload.work(25)
+    cell.judge()

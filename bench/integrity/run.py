@@ -1,0 +1,155 @@
+"""`./dev bench integrity`: choose the cells, run their rows in parallel, and report."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from bench.common import arguments, report
+from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.integrity import results
+from bench.integrity.operations import OPERATIONS
+from bench.integrity.results import FAILED, Result
+from bench.integrity.volume_types import TYPES
+from bench.peers.against import unpack
+from bench.rig import namespaces
+from bench.rig.sides import NotDone
+
+CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
+
+
+def parse(words: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="bench integrity",
+        description="Run operations under a workload, and compare the data with a model.",
+        epilog=f"Operations: {', '.join(OPERATIONS)}. Volume types: {', '.join(TYPES)}.",
+    )
+    add = parser.add_argument
+    add("names", nargs="*", metavar="OPERATION/TYPE", help="run only these cells")
+    add("--operations", type=arguments.some_of(OPERATIONS), help="run only these, with commas")
+    add("--types", type=arguments.some_of(TYPES), help="run only these, with commas")
+    add("--cells", type=arguments.count, metavar="N", help="run a sample of N cells")
+    arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
+    add("--jobs", type=arguments.count, default=2, help="rows that run at once (default: 2)")
+    add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
+    add("--keep", action="store_true", help="also keep the logs of rows that pass")
+    arguments.output(parser, docs="")
+    options = parser.parse_args(words)
+    if unknown := [name for name in options.names if name not in CELLS]:
+        parser.error(f"there is no cell {unknown[0]!r}; --help lists operations and volume types")
+    if not choose(options):
+        parser.error("no cell matches all the filters")
+    return options
+
+
+def choose(options: argparse.Namespace) -> list[str]:
+    operations = arguments.chosen(OPERATIONS, options.operations, None)
+    types = arguments.chosen(TYPES, options.types, None)
+    wanted = {f"{operation}/{kind}" for operation in operations for kind in types}
+    cells = [name for name in CELLS if name in wanted and name in (options.names or CELLS)]
+    sample = random.Random(options.seed).sample(cells, min(options.cells or len(cells), len(cells)))
+    return [name for name in cells if name in sample]
+
+
+class Runner:
+    """Runs each row in a process of its own, and prints the results as they arrive."""
+
+    def __init__(self, options: argparse.Namespace, environment: dict[str, str]) -> None:
+        self._options = options
+        self._environment = environment
+        self._processes: list[subprocess.Popen[str]] = []
+
+    def run(self, cells: Sequence[str]) -> list[Result]:
+        rows: dict[str, list[str]] = {}
+        for name in cells:
+            rows.setdefault(name.partition("/")[0], []).append(name.partition("/")[2])
+        threads = ThreadPoolExecutor(self._options.jobs)
+        try:
+            found = [one for row in threads.map(self._run_row, rows, rows.values()) for one in row]
+        finally:
+            threads.shutdown(wait=False, cancel_futures=True)
+            for process in self._processes:
+                process.terminate()
+            threads.shutdown()
+        return sorted(found, key=lambda result: CELLS.index(result.name))
+
+    def _run_row(self, operation: str, types: list[str]) -> list[Result]:
+        directory = Path(tempfile.mkdtemp(prefix=f"gd2-integrity-{operation}-"))
+        found = []
+        for result in self._results(directory, operation, types):
+            keep = result.outcome == FAILED or self._options.keep
+            found.append(result._replace(logs=str(directory) if keep else ""))
+            print(found[-1].line(), flush=True)
+        if not any(result.logs for result in found):
+            shutil.rmtree(directory, ignore_errors=True)
+        return found
+
+    def _results(self, directory: Path, operation: str, types: list[str]) -> Iterator[Result]:
+        daemon = GLUSTERD if self._options.against == GLUSTERD else GD2RAFT
+        command = [sys.executable, "-m", "bench.integrity.row", str(directory), daemon]
+        command += [str(self._options.seed), operation, *types]
+        missing = list(types)
+        with (directory / "row.log").open("w") as log:
+            process = subprocess.Popen(
+                command,
+                cwd=report.ROOT,
+                env=self._environment,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+            )
+        self._processes.append(process)
+        with process:
+            for line in process.stdout or ():
+                result = Result(**json.loads(line))
+                missing.remove(result.volume_type)
+                yield result
+        last_words = (directory / "row.log").read_text().strip().rpartition("\n")[2]
+        for kind in missing:
+            yield Result(operation, kind, FAILED, f"the cell did not finish. {last_words}".strip())
+
+
+@contextlib.contextmanager
+def _environment(against: str | None) -> Iterator[dict[str, str]]:
+    """Yield the environment in which `gd2raft` and `gd2` are those of the version to judge."""
+    if against in (None, GLUSTERD):
+        yield dict(os.environ)
+        return
+    recorded = report.ROOT / "tests/released" / str(against) / "commit"
+    with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
+        source = Path(directory)
+        unpack(recorded.read_text().strip() if recorded.exists() else str(against), source)
+        shutil.rmtree(source / "bench")
+        path = os.pathsep.join(map(str, (source, source / "cli", source / "volgen")))
+        yield os.environ | {"PYTHONPATH": path}
+
+
+def main(words: list[str]) -> int:
+    options = parse(words)
+    if reason := namespaces.why_not():
+        raise NotDone(reason)
+    cells, began = choose(options), time.monotonic()
+    print(f"Running {len(cells)} cells with seed {options.seed}.", flush=True)
+    with _environment(options.against) as environment:
+        found = Runner(options, environment).run(cells)
+    summary = results.summary(found, options.seed) | {"seconds": round(time.monotonic() - began)}
+    print()
+    report.show(results.table(found))
+    print("\n{cells} cells, {failed} failed, {refused} refused, {seconds} s.".format(**summary))
+    if failed := [result.name for result in found if result.outcome == FAILED]:
+        against = f" --against {options.against}" if options.against else ""
+        print(f"Repeat: ./dev bench integrity {' '.join(failed)} --seed {options.seed}{against}")
+    if options.json:
+        print(json.dumps(summary))
+    return int(bool(failed))
