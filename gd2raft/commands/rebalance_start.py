@@ -11,6 +11,7 @@ from gd2raft.commands.option_checks import distributed_over
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import jobs
 
 HOW = {"": jobs.How.PLAIN, "fix-layout": jobs.How.FIX_LAYOUT, "force": jobs.How.FORCE}
@@ -24,7 +25,7 @@ class RebalanceStart(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    option: str = ""
+    option: VolumeText = ""
 
 
 def plan_rebalance(view: View, request: RebalanceStart, ids: Ids) -> Plan:

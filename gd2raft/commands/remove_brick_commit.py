@@ -20,6 +20,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, Volume
 from gd2raft.core.plan import Change, Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import jobs
@@ -33,7 +34,7 @@ class RemoveBrickCommit(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    bricks: list[str]
+    bricks: list[VolumeText]
     replica: int = 0
     force: bool = False
     accept_loss: Annotated[bool, ADDED] = False

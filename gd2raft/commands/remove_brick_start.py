@@ -14,6 +14,7 @@ from gd2raft.commands.step_kinds import BRICK_ONLINE, BrickOnline
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import jobs
 
 
@@ -21,7 +22,7 @@ class RemoveBrickStart(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries, in complete sets for a replicate or disperse volume."""
 
     volume: str
-    bricks: list[str]
+    bricks: list[VolumeText]
     replica: int = 0
 
 

@@ -9,6 +9,7 @@ from gd2raft.commands.job_start import moved_to
 from gd2raft.commands.rebalance_stop import stop_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import jobs
 
 
@@ -16,7 +17,7 @@ class RemoveBrickStop(Request, frozen=True, kw_only=True):
     """`bricks` is optional. If present, it must name the same bricks as the start did."""
 
     volume: str
-    bricks: list[str] = []
+    bricks: list[VolumeText] = []
 
 
 def plan_stop(view: View, request: RemoveBrickStop, ids: Ids) -> Plan:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.commands.volume_create import check_metadata
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.core.security.inputs import reaches
 
 
 class VolumeEdit(Request, frozen=True, kw_only=True):
     """`metadata` is merged with the existing metadata, or removed by key with `delete_metadata`."""
 
     volume: str
-    metadata: dict[str, str]
+    metadata: Annotated[dict[str, str], reaches("volume")]
     delete_metadata: bool = False
 
 

@@ -8,6 +8,7 @@ from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import options
 
 
@@ -21,7 +22,7 @@ class VolumeReset(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    options: list[str] = []
+    options: list[VolumeText] = []
     force: bool = False
     all: bool = False
     if_set: bool = False

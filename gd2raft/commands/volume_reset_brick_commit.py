@@ -17,6 +17,7 @@ from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText, reaches
 from gd2raft.core.transactions.requests import ADDED
 
 REMEDY = "move the directory away and commit the reset again, so that self-heal fills the brick"
@@ -29,10 +30,10 @@ class VolumeResetBrickCommit(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    peerid: str
-    path: str
+    peerid: VolumeText
+    path: VolumeText
     force: bool = False
-    hostname: Annotated[str, ADDED] = ""
+    hostname: Annotated[str, ADDED, reaches("host")] = ""
 
 
 def new_host(view: View, brick: model.Brick, hostname: str) -> str:

@@ -13,6 +13,7 @@ from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
 
 
@@ -23,8 +24,8 @@ class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    peerid: str
-    path: str
+    peerid: VolumeText
+    path: VolumeText
     accept_loss: Annotated[bool, ADDED] = False
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
 from gd2raft.commands import lookup, option_checks, shrink
@@ -11,6 +13,8 @@ from gd2raft.commands.volume_change import change_volume
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
+from gd2raft.core.security.inputs import reaches
+from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
@@ -24,8 +28,8 @@ class VolumeSet(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    options: dict[str, str] = {}
-    group: str = ""
+    options: Annotated[dict[str, str], reaches(reach_of_option)] = {}
+    group: Annotated[str, reaches("option-group")] = ""
     allow_advanced_options: bool = False
     allow_experimental_options: bool = False
     allow_deprecated_options: bool = False

@@ -3,8 +3,9 @@
 A viewer can read. An operator can also change volumes, but cannot delete them or detach peers. An
 admin can do everything. A user who is restricted to one volume can see and change only that volume.
 
-Each route declares its required `role`, and its `scope` for restricted users (plan.Command,
-rest.routes.Endpoint). By default, reading requires a viewer and changing requires an admin.
+Each route declares whether it changes anything, its `role`, and its `scope` for restricted users
+(plan.Command, rest.routes.Endpoint). By default, reading requires a viewer and changing requires an
+admin. security/inputs.py limits what a restricted user may name in a request.
 
 Keys:
     users/NAME      User

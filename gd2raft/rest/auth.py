@@ -237,5 +237,28 @@ def qsh_fits(qsh: str, method: str, raw_path: str) -> bool:
     )
 
 
+def challenge(realm: str, header: str | None, error: CommandError) -> str:
+    """Return the WWW-Authenticate header of an answer 401 or 403, as in RFC 6750, section 3.
+
+    A request without a bearer token gets no error code, because no token was found wanting.
+    """
+    attributes = {"realm": realm}
+    scheme, _, token = (header or "").partition(" ")
+    if scheme.lower() == "bearer" and token.strip():
+        if error.http == 401:
+            attributes |= {"error": "invalid_token", "error_description": error.message}
+        elif role := error.fields.get("role"):
+            attributes |= {
+                "error": "insufficient_scope",
+                "error_description": error.message,
+                "scope": role,
+            }
+    return "Bearer " + ", ".join(f'{name}="{_quotable(v)}"' for name, v in attributes.items())
+
+
+def _quotable(text: str) -> str:
+    return "".join(c for c in text if c.isascii() and c.isprintable() and c not in '"\\')
+
+
 def refusal(reason: str, hint: str) -> Unauthorized:
     return Unauthorized(f"unauthorized: {reason}", hint=hint, fields={"reason": reason})

@@ -19,6 +19,7 @@ from gd2raft.core.plan import Refused
 INTEGER_DIGITS_MAX = 15
 """No count or size needs more digits, and other JSON parsers would lose precision."""
 
+T = TypeVar("T")
 Q = TypeVar("Q")
 
 
@@ -62,6 +63,14 @@ def decode_object(body: bytes) -> dict[str, Any]:
             hint='for example {"name": "v1"}',
         )
     return value
+
+
+def decode_as(type_: type[T], body: bytes) -> T:
+    """Decode a body that is not a struct, such as a list. Raises BadBody."""
+    try:
+        return msgspec.json.decode(body, type=type_)
+    except (msgspec.MsgspecError, UnicodeError) as error:
+        raise BadBody(f"unable to use the request: {error}") from error
 
 
 def to_request(type_: type[Q], given: Mapping[str, Any]) -> Q:

@@ -79,6 +79,7 @@ def endpoint_of(command: Command[Any], replies: Mapping[str, ReplyKind]) -> Endp
         etag=route.reply in ("volume", "peer"),
         if_match=thing_of(in_path),
         command=command.name,
+        changes=True,
         role=command.role,
         scope=command.scope,
     )

@@ -140,7 +140,7 @@ def errors_of(endpoint: Endpoint) -> list[int]:
     """Return every error status that the route can respond with."""
     found = {*EVERY_ROUTE_ERRORS, *endpoint.errors}
     if not endpoint.public:
-        found.add(401)
+        found |= {401, 403}
     if any(p.name == "min-revision" for p in endpoint.parameters):
         found |= {503, 504}
     if endpoint.request is not None:
@@ -234,7 +234,7 @@ def _error(status: int) -> Json:
     headers = _reply_headers()
     if status == 503:
         headers["Retry-After"] = _plain_header("Seconds to wait before retrying.")
-    if status == 401:
+    if status in (401, 403):
         headers["WWW-Authenticate"] = _plain_header(
             "A Bearer challenge that gives the reason for the refusal."
         )

@@ -28,7 +28,7 @@ class AuthorityInfo(Shape, frozen=True, kw_only=True):
     proofs: list[str]
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/cluster/authority", "cluster-authority", AuthorityInfo, role="admin", errors=(503,)
 )
 async def get_authority(call: Call) -> Reply:

@@ -98,10 +98,6 @@ def error_reply(error: CommandError, request_id: str) -> Reply:
     headers: dict[str, str] = {}
     if error.http in (429, 503):
         headers["Retry-After"] = str(getattr(error, "retry_after_s", RETRY_AFTER_S))
-    if error.http == 401:
-        headers["WWW-Authenticate"] = (
-            f'Bearer realm="gd2raft", error="invalid_token", error_description="{_quotable(error.message)}"'
-        )
     if isinstance(error, NotAllowed):
         headers["Allow"] = str(error.fields.get("allow", ""))
     return Reply(
@@ -133,7 +129,3 @@ def error_body(error: CommandError, request_id: str) -> ErrorBody:
 def clean(text: str) -> str:
     """Replace the lone surrogates that text quoted from a client's headers may contain."""
     return text.encode("utf-8", "replace").decode()
-
-
-def _quotable(text: str) -> str:
-    return "".join(c for c in text if c.isascii() and c.isprintable() and c not in '"\\')

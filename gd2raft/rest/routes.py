@@ -16,6 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core.plan import BadExtension, NotFound, Refused
+from gd2raft.core.security.inputs import Reach
 from gd2raft.core.users import Role, Scope
 from gd2raft.rest.call import REVISION_MAX, Call
 from gd2raft.rest.reply import NotAllowed, Reply
@@ -30,13 +31,15 @@ class Parameter(msgspec.Struct, frozen=True):
     """A query parameter.
 
     `type` is an OpenAPI type and `bounds` holds further JSON Schema keywords. Both serve only as
-    documentation. The code that reads the value validates it.
+    documentation. The code that reads the value validates it. A parameter that takes free text
+    declares its `reach` (core/security/inputs.py).
     """
 
     name: str
     summary: str
     type: str = "string"
     bounds: Mapping[str, Any] = {}
+    reach: Reach | None = None
 
 
 _SECONDS_TO_600, _SECONDS_TO_300 = (
@@ -64,22 +67,28 @@ LIMIT = Parameter(
     "integer",
     {"minimum": 1, "maximum": 1000},
 )
-CURSOR = Parameter("cursor", "The X-Gluster-Next-Cursor header of the previous page.")
-KEY = Parameter("key", "Return only items that have this metadata key.")
-VALUE = Parameter("value", "Return only items that have this metadata value.")
+CURSOR = Parameter(
+    "cursor", "The X-Gluster-Next-Cursor header of the previous page.", reach="volume"
+)
+KEY = Parameter("key", "Return only items that have this metadata key.", reach="volume")
+VALUE = Parameter("value", "Return only items that have this metadata value.", reach="volume")
 ONLINE = Parameter(
     "online",
     "Return only online peers (`true`) or only offline peers (`false`).",
     type="boolean",
 )
-VOLUME = Parameter("volume", "Return only items that belong to this volume.")
+VOLUME = Parameter("volume", "Return only items that belong to this volume.", reach="volume")
 BRICK = Parameter(
-    "brick", "Return only this brick, given as PEER:/path.", bounds={"pattern": "^[^/]+:/"}
+    "brick",
+    "Return only this brick, given as PEER:/path.",
+    bounds={"pattern": "^[^/]+:/"},
+    reach="volume",
 )
 TIMEOUT = Parameter(
     "timeout",
     "How long the client waits for the answer, in seconds (`30` or `30s`).",
     bounds={"pattern": _SECONDS_TO_600},
+    reach="volume",
 )
 
 WAIT = Parameter(
@@ -87,6 +96,7 @@ WAIT = Parameter(
     "How long to wait for the job to finish, in seconds (`30` or `30s`). The status is 202 if "
     "the job is still running after that.",
     bounds={"pattern": _SECONDS_TO_300},
+    reach="volume",
 )
 
 READ = (MIN_REVISION, CONSISTENCY)
@@ -99,13 +109,17 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     public       True if the route needs no token
     reply        type of the response body, or None for no body
     request      type of the JSON body, which excludes the fields in `not_in_body`
+    plain_body   type of a JSON body that is not a struct, in place of `request`
     path_values  the valid values of each path field, for the OpenAPI document
+    path_reach   what each other path field can reach (core/security/inputs.py)
     statuses     additional success statuses that have the same body
     media        content type of a response body that is not JSON
     etag         True if the response has an ETag
     if_match     the path field that names the object of If-Match
     command      name of the command through which the route changes the state
     errors       error statuses in addition to those that every route has
+    changes      whether a request writes, starts or resets anything, or None if not declared
+    changes_if   for a route that otherwise only reads: says what a request would change, or ""
     role         the required role (see `least_role`)
     scope        see core.users
     """
@@ -119,22 +133,30 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     statuses: tuple[int, ...] = ()
     reply: Any = None
     request: Any = None
+    plain_body: Any = None
     not_in_body: tuple[str, ...] = ()
     parameters: tuple[Parameter, ...] = ()
     path_values: Mapping[str, tuple[str, ...]] = {}
+    path_reach: Mapping[str, Reach] = {}
     errors: tuple[int, ...] = ()
     media: str = ""
     etag: bool = False
     if_match: str = ""
     command: str = ""
     public: bool = False
+    changes: bool | None = None
+    changes_if: Callable[[Call], str] | None = None
     role: Role | None = None
     scope: Scope = ""
 
     @property
     def least_role(self) -> Role:
-        """The required role. The default is viewer for GET and admin for other methods."""
-        return self.role or ("viewer" if self.method == "GET" else "admin")
+        """The required role. The default is admin for a change, and otherwise viewer.
+
+        An extension's route without a declaration counts as a change unless its method is GET.
+        """
+        changes = self.method != "GET" if self.changes is None else self.changes
+        return self.role or ("admin" if changes else "viewer")
 
     @property
     def path_fields(self) -> tuple[str, ...]:
@@ -147,13 +169,13 @@ class Endpoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Routes(list[Endpoint]):
-    """The routes of one module, each declared by a decorator on its handler.
+    """The routes of one module, each declared by the decorator `read` or `change` on its handler.
 
     The first paragraph of the handler's docstring becomes the route's summary. `defaults` and
     `more` are fields of Endpoint.
 
     >>> routes = Routes()
-    >>> @routes.add("GET /ping", "ping", public=True)
+    >>> @routes.read("GET /ping", "ping", public=True)
     ... async def ping(call):
     ...     "Whether the daemon answers."
     >>> routes[0].path, routes[0].summary
@@ -164,7 +186,16 @@ class Routes(list[Endpoint]):
         super().__init__()
         self._defaults = defaults
 
+    def read(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+        """Declare a route that changes nothing in the state, on disks or in processes."""
+        return self.add(route, name, reply, changes=False, **more)
+
+    def change(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+        """Declare a route that writes, starts or resets something. Viewers cannot call it."""
+        return self.add(route, name, reply, changes=True, **more)
+
     def add(self, route: str, name: str, reply: Any = None, **more: Any) -> Callable[[H], H]:
+        """Add a route without declaring whether it changes anything, as older extensions do."""
         method, path = route.split()
 
         def declare(handler: H) -> H:

@@ -17,6 +17,7 @@ from typing import cast
 
 import structlog
 from aiohttp import web
+from msgspec.structs import replace
 from structlog.typing import FilteringBoundLogger as Log
 
 from gd2raft.core.kv import Event
@@ -46,6 +47,7 @@ from gd2raft.rest.v1 import (
     invitations,
     jobs,
     maintenance,
+    permissions,
     pool_file,
     read_routes,
     recovery,
@@ -246,8 +248,13 @@ class RestServer:
 
     def _error_reply(self, call: Call, error: CommandError) -> Reply:
         if self._heketi.owns(call.raw_path):
-            return heketi_replies.error_reply(error)
-        return error_reply(error, call.request_id)
+            realm, reply = "heketi", heketi_replies.error_reply(error)
+        else:
+            realm, reply = "gd2raft", error_reply(error, call.request_id)
+        if error.http not in (401, 403):
+            return reply
+        challenge = auth.challenge(realm, call.headers.get("Authorization"), error)
+        return replace(reply, headers={**reply.headers, "WWW-Authenticate": challenge})
 
     async def _answer(self, call: Call) -> Reply:
         call.check()
@@ -261,7 +268,7 @@ class RestServer:
         endpoint, call.fields = self._router.find(call.method, call.raw_path)
         call.endpoint = endpoint
         call.read_query(endpoint)
-        accounts.authorize(call, endpoint)
+        await permissions.authorize(call, endpoint)
         limit_s = (
             (call.timeout_s() if endpoint.command else self.limits.read_s)
             + call.wait_s()

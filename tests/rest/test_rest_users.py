@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
-from typing import Any
 
 import pytest
-from rest_kit import SECRET, Answer, Rest, make_token
+from rest_kit import SECRET, Rest
+from users_kit import added, asking
 
 from gd2cli.token import bearer, request_hash
 from gd2raft.core import model, users
@@ -20,24 +19,6 @@ pytestmark = pytest.mark.fast
 def pool(rest: Rest) -> Rest:
     assert rest.create("v1").status == rest.create("v2").status == 201
     return rest
-
-
-As = Callable[..., Answer]
-
-
-def added(rest: Rest, name: str, role: str, volume: str = "") -> As:
-    """The user's own way to ask."""
-    answer = rest.ask("POST", "/v1/users", {"name": name, "role": role, "volume": volume})
-    assert answer.status == 201, answer.body
-    return asking(rest, name, answer.json["secret"])
-
-
-def asking(rest: Rest, name: str, secret: str) -> As:
-    def ask(method: str, path: str, body: Any = None) -> Answer:
-        token = make_token(method, path, secret=secret.encode(), iss=name)
-        return rest.ask(method, path, body, token=token)
-
-    return ask
 
 
 def test_every_route_that_changes_something_says_whom_it_takes(rest: Rest) -> None:

@@ -72,7 +72,7 @@ class ScrubBegun(schemas.Shape, frozen=True, kw_only=True):
     problems: dict[str, str] = {}
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/bitrot/scrubstatus",
     "scrub-status",
     ScrubStatus,
@@ -118,7 +118,7 @@ def node_of(peer_id: str, host: str, answered: Answered) -> ScrubNode:
     )
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/bitrot/scrubondemand",
     "scrub-ondemand",
     ScrubBegun,

@@ -23,7 +23,9 @@ ROUTES = Routes()
 QUERY_S = 5.0
 SMALL_POOL = 32
 """Up to this size, peers without bricks or devices are reported too."""
-PEER = Parameter("peer", "Return only this peer, and the volumes that have a brick on it.")
+PEER = Parameter(
+    "peer", "Return only this peer, and the volumes that have a brick on it.", reach="volume"
+)
 
 
 class VolumeCapacity(Shape, frozen=True, kw_only=True):
@@ -79,7 +81,7 @@ class PoolCapacity(Shape, frozen=True, kw_only=True):
     peers: list[PeerCapacity]
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/capacity", "capacity", PoolCapacity, parameters=(*READ, VOLUME, PEER), errors=(404,)
 )
 async def capacity(call: Call) -> Reply:

@@ -3,28 +3,26 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, TypeVar
-
-import msgspec
+from typing import Any
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.georep import keys, records, schemas, status, unsent
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.commands.common import SESSION_PATH, VOLUME_PATH
 from gd2raft.features.georep.commands.lifecycle import CONFIG, GeorepConfig
+from gd2raft.features.georep.commands.settings import Settings
 from gd2raft.features.georep.schemas import GeorepOption, GeorepRole, GeorepSession, GeorepToken
 from gd2raft.rest.backend import Done, RequestContext
-from gd2raft.rest.body import BadBody
+from gd2raft.rest.body import decode_as
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import COMMAND_ERRORS, ReplyKind
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, VOLUME, Routes
 
-ROUTES = Routes(parameters=READ, errors=(400, 404))
-
-T = TypeVar("T")
+ROUTES = Routes(parameters=READ, errors=(400, 404), path_reach={"secondary": "volume"})
 
 
 def _view(call: Call) -> View:
@@ -40,7 +38,7 @@ async def _with_status(call: Call, session: records.Session) -> GeorepSession:
     return schemas.session_info(call.view(), session, found)
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/geo-replication", "georep-list", list[GeorepSession], parameters=(*READ, VOLUME)
 )
 async def list_sessions(call: Call) -> Reply:
@@ -52,13 +50,13 @@ async def list_sessions(call: Call) -> Reply:
     return Reply(body=await asyncio.gather(*(_with_status(call, each) for each in sessions)))
 
 
-@ROUTES.add(f"GET {SESSION_PATH}", "georep-status", GeorepSession)
+@ROUTES.read(f"GET {SESSION_PATH}", "georep-status", GeorepSession)
 async def get_session(call: Call) -> Reply:
     """Show a geo-replication session, with the state and lag of each brick."""
     return Reply(body=await _with_status(call, _session(call)))
 
 
-@ROUTES.add(f"GET {SESSION_PATH}/unsent", "georep-unsent", unsent.Unsent)
+@ROUTES.read(f"GET {SESSION_PATH}/unsent", "georep-unsent", unsent.Unsent)
 async def get_unsent(call: Call) -> Reply:
     """List the changes that have not reached the secondary."""
     session = _session(call)
@@ -66,43 +64,38 @@ async def get_unsent(call: Call) -> Reply:
     return Reply(body=await unsent.gather(call.api.ask, call.view(), volume, session))
 
 
-@ROUTES.add(f"GET {SESSION_PATH}/config", "georep-config-get", list[GeorepOption])
+@ROUTES.read(f"GET {SESSION_PATH}/config", "georep-config-get", list[GeorepOption])
 async def get_config(call: Call) -> Reply:
     """List the settings of a geo-replication session."""
     return Reply(body=schemas.options_info(_session(call)))
 
 
-@ROUTES.add(
+@ROUTES.change(
     f"POST {SESSION_PATH}/config",
     "georep-config-set",
     list[GeorepOption],
+    plain_body=Settings,
     parameters=(),
     errors=COMMAND_ERRORS,
     role="admin",
 )
 async def set_config(call: Call) -> Reply:
     """Change settings of a session. As in GlusterD2, the body maps names to values."""
-    return await _configure(call, options=await plain_body(call, dict[str, str]))
+    return await _configure(call, options=decode_as(dict[str, str], await call.body()))
 
 
-@ROUTES.add(
+@ROUTES.change(
     f"DELETE {SESSION_PATH}/config",
     "georep-config-reset",
     list[GeorepOption],
+    plain_body=list[VolumeText],
     parameters=(),
     errors=COMMAND_ERRORS,
     role="admin",
 )
 async def reset_config(call: Call) -> Reply:
     """Restore settings of a session to their defaults. As in GlusterD2, the body lists their names."""
-    return await _configure(call, reset=await plain_body(call, list[str]))
-
-
-async def plain_body(call: Call, type_: type[T]) -> T:
-    try:
-        return msgspec.json.decode(await call.body(), type=type_)
-    except (msgspec.MsgspecError, UnicodeError) as error:
-        raise BadBody(f"unable to use the request: {error}") from error
+    return await _configure(call, reset=decode_as(list[str], await call.body()))
 
 
 async def _configure(call: Call, **fields: Any) -> Reply:
@@ -120,7 +113,7 @@ async def _configure(call: Call, **fields: Any) -> Reply:
     return Reply(body=schemas.options_info(_session(call)), warnings=done.warnings)
 
 
-@ROUTES.add("GET /v1/geo-replication-roles", "georep-roles", list[GeorepRole])
+@ROUTES.read("GET /v1/geo-replication-roles", "georep-roles", list[GeorepRole])
 async def list_roles(call: Call) -> Reply:
     """List the volumes that are a primary or a secondary."""
     view = call.view()
@@ -130,7 +123,7 @@ async def list_roles(call: Call) -> Reply:
     return Reply(body=[schemas.role_info(view, name) for name in sorted(names)])
 
 
-@ROUTES.add(f"GET {VOLUME_PATH}", "georep-role", GeorepRole)
+@ROUTES.read(f"GET {VOLUME_PATH}", "georep-role", GeorepRole)
 async def get_role(call: Call) -> Reply:
     """Show whether a volume is a primary or a secondary, and how far a failover has come."""
     volume = lookup.volume(_view(call), call.fields["volume"])

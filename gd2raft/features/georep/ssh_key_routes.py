@@ -19,10 +19,10 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import tools
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.monitors import DIRECTORY, GLUSTERD_SESSIONS
-from gd2raft.features.georep.rest import plain_body
 from gd2raft.features.georep.stock.create import ROOT_GATE
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.rest.backend import Answered
+from gd2raft.rest.body import decode_as
 from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
@@ -31,7 +31,7 @@ from gd2raft.rest.routes import Routes
 RUN_HELPER, STORE_FILE = "helper-run", "helper-store-file"
 """The queries behind `gluster system:: execute` and `copy file`."""
 HELPER_S = 60.0
-ROUTES = Routes(errors=(400, 404, 500), role="admin")
+ROUTES = Routes(errors=(400, 404, 500), role="admin", scope="pool")
 
 
 class GeorepSshKey(msgspec.Struct, frozen=True):
@@ -70,7 +70,7 @@ async def _on_peers(call: Call, query: str, **arguments: Any) -> Mapping[str, An
     return answers
 
 
-@ROUTES.add("GET /v1/ssh-key/{volume}", "georep-ssh-key-get", list[GeorepSshKey])
+@ROUTES.read("GET /v1/ssh-key/{volume}", "georep-ssh-key-get", list[GeorepSshKey])
 async def get_keys(call: Call) -> Reply:
     """List the public ssh keys of a volume's peers, for a session without a token."""
     keys = [
@@ -82,17 +82,18 @@ async def get_keys(call: Call) -> Reply:
     return Reply(body=keys)
 
 
-@ROUTES.add("POST /v1/ssh-key/{volume}/generate", "georep-ssh-key-generate", list[GeorepSshKey])
+@ROUTES.change("POST /v1/ssh-key/{volume}/generate", "georep-ssh-key-generate", list[GeorepSshKey])
 async def generate_keys(call: Call) -> Reply:
     """Create ssh keys on those peers of a primary volume that have none, and list all of them."""
     await _on_peers(call, RUN_HELPER, helper="gsec_create")
     return await get_keys(call)
 
 
-@ROUTES.add("POST /v1/ssh-key/{volume}/push", "georep-ssh-key-push")
+@ROUTES.change("POST /v1/ssh-key/{volume}/push", "georep-ssh-key-push")
 async def push_keys(call: Call) -> Reply:
     """Let the listed `gsyncd` keys run gsyncd as root on the peers of a secondary volume."""
-    keys = [" ".join(key.gsyncd.split()[:2]) for key in await plain_body(call, list[GeorepSshKey])]
+    sent = decode_as(list[GeorepSshKey], await call.body())
+    keys = [" ".join(key.gsyncd.split()[:2]) for key in sent]
     for key in keys:
         common.check_text(common.SSH_KEY, key, "public key")
     gate = f"{DIRECTORY}/gd2raft_{ROOT_GATE.name}"

@@ -38,7 +38,7 @@ ACCEPT = Parameter("accept", "Volumes without redundancy that may go offline, se
 KEEP_BRICKS = Parameter(
     "keep-bricks", "Assume that only the daemons stop and that the bricks keep running.", "boolean"
 )
-BRICKS = Parameter("bricks", "The bricks as PEER:/path, separated by line feeds.")
+BRICKS = Parameter("bricks", "The bricks as PEER:/path, separated by line feeds.", reach="volume")
 REPLICA = Parameter(
     "replica",
     "The new replica count, if the bricks are removed from their sets instead of being stopped.",
@@ -77,7 +77,7 @@ class MaintenanceInfo(Shape, frozen=True, kw_only=True):
     pending: list[Pending]
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/peers/{peer}/ok-to-stop",
     "peer-ok-to-stop",
     Verdict,
@@ -98,7 +98,7 @@ async def peer_ok_to_stop(call: Call) -> Reply:
     return Reply(body=verdict)
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/ok-to-stop",
     "bricks-ok-to-stop",
     Verdict,
@@ -121,7 +121,7 @@ async def bricks_ok_to_stop(call: Call) -> Reply:
     return Reply(body=await judge_bricks(Surveyor.of_call(call), volume, bricks, count))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/peers/{peer}/maintenance",
     "peer-maintenance",
     MaintenanceInfo,

@@ -22,7 +22,9 @@ from gd2raft.rest.routes import PAGED, Parameter, Routes
 
 ASK_S, COUNTING_S = 25.0, 3.0
 SHOWN_MAX = 3
-PATH = Parameter("path", "Return only this directory, whether or not it has a limit.")
+PATH = Parameter(
+    "path", "Return only this directory, whether or not it has a limit.", reach="volume"
+)
 ROUTES = Routes()
 
 
@@ -61,7 +63,7 @@ class QuotaInfo(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/quota/{volume}/limit",
     "quota-list",
     list[QuotaInfo],

@@ -34,7 +34,7 @@ def _chosen_volume(call: Call) -> str:
     return lookup.volume(call.view(), name).name if (name := call.query.get("volume")) else ""
 
 
-@ROUTES.add("GET /v1/snapshots", "snapshot-list", list[SnapList], parameters=(*READ, VOLUME))
+@ROUTES.read("GET /v1/snapshots", "snapshot-list", list[SnapList], parameters=(*READ, VOLUME))
 async def list_snapshots(call: Call) -> Reply:
     """List the snapshots, grouped by volume."""
     view, volume = call.view(), _chosen_volume(call)
@@ -44,7 +44,7 @@ async def list_snapshots(call: Call) -> Reply:
     return Reply(body=[SnapList(parentname=name, snaps=grouped[name]) for name in sorted(grouped)])
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/snapshots/config", "snapshot-config-get", SnapConfig, parameters=(*READ, VOLUME)
 )
 async def get_config(call: Call) -> Reply:
@@ -54,14 +54,14 @@ async def get_config(call: Call) -> Reply:
     return Reply(body=schemas.snap_config(view, names))
 
 
-@ROUTES.add("GET /v1/snapshots/{snapshot}", "snapshot-get", SnapInfo)
+@ROUTES.read("GET /v1/snapshots/{snapshot}", "snapshot-get", SnapInfo)
 async def get_snapshot(call: Call) -> Reply:
     """Get a snapshot by name or id."""
     view = call.view()
     return Reply(body=schemas.snap_info(view, records.lookup(view, call.fields["snapshot"])))
 
 
-@ROUTES.add("GET /v1/snapshots/{snapshot}/status", "snapshot-status", SnapStatus)
+@ROUTES.read("GET /v1/snapshots/{snapshot}/status", "snapshot-status", SnapStatus)
 async def get_status(call: Call) -> Reply:
     """Show the processes and the storage of a snapshot's bricks."""
     view = call.view()
@@ -111,7 +111,7 @@ def lvm_size(size: int) -> str:
     return f"{size / 1024**power:.2f}{'kmgtp'[power - 1]}"
 
 
-@ROUTES.add("GET /v1/snapshots/{snapshot}/restore", "snapshot-restore-preview", RestorePreview)
+@ROUTES.read("GET /v1/snapshots/{snapshot}/restore", "snapshot-restore-preview", RestorePreview)
 async def preview_restore(call: Call) -> Reply:
     """Show whether a snapshot can be restored, and what that would change."""
     view = call.view()
@@ -132,13 +132,13 @@ async def preview_restore(call: Call) -> Reply:
     )
 
 
-@ROUTES.add("GET /v1/snapshot-schedules", "snapshot-schedule-list", list[ScheduleInfo], errors=())
+@ROUTES.read("GET /v1/snapshot-schedules", "snapshot-schedule-list", list[ScheduleInfo], errors=())
 async def list_schedules(call: Call) -> Reply:
     """List the snapshot schedules of all volumes."""
     return Reply(body=list(map(schemas.schedule_info, records.all_schedules(call.view()))))
 
 
-@ROUTES.add(f"GET {schedule.PATH}", "snapshot-schedule-get", ScheduleInfo, scope="")
+@ROUTES.read(f"GET {schedule.PATH}", "snapshot-schedule-get", ScheduleInfo, scope="")
 async def get_schedule(call: Call) -> Reply:
     """Show the snapshot schedule of a volume."""
     name = lookup.volume(call.view(), call.fields["volume"]).name

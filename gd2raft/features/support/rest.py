@@ -15,13 +15,13 @@ from gd2raft.rest.routes import Routes
 ROUTES = Routes(role="admin", errors=(404,))
 
 
-@ROUTES.add("GET /v1/peers/{peer}/system", "peer-system", queries.System)
+@ROUTES.read("GET /v1/peers/{peer}/system", "peer-system", queries.System)
 async def system(call: Call) -> Reply:
     """Show the versions of a peer's software, and the names of its logs."""
     return await _ask(call, queries.SYSTEM.name, {})
 
 
-@ROUTES.add("GET /v1/peers/{peer}/logs/{log}", "peer-log", queries.LogTail)
+@ROUTES.read("GET /v1/peers/{peer}/logs/{log}", "peer-log", queries.LogTail)
 async def log(call: Call) -> Reply:
     """Get the last MiB of one of a peer's logs, without secrets. Write / in its name as %2F."""
     return await _ask(call, queries.LOG.name, {"name": call.fields["log"]})

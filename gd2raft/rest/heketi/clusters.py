@@ -18,7 +18,7 @@ from gd2raft.rest.routes import Routes
 ROUTES = Routes()
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /clusters",
     "cluster-create",
     schemas.Cluster,
@@ -36,7 +36,7 @@ async def create(call: Call) -> Reply:
     return json_reply(schemas.cluster(call.view(), call.api.cluster_id(), call.api.peer_id), 201)
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /clusters/{id}/flags", "cluster-flags", request=ClusterFlags, errors=(404, 422, 503)
 )
 async def set_flags(call: Call) -> Reply:
@@ -47,7 +47,7 @@ async def set_flags(call: Call) -> Reply:
     return Reply()
 
 
-@ROUTES.add("DELETE /clusters/{id}", "cluster-delete", errors=(404, 409, 503))
+@ROUTES.change("DELETE /clusters/{id}", "cluster-delete", errors=(404, 409, 503))
 async def delete(call: Call) -> Reply:
     """Reset the flags of a cluster that has no nodes.
 

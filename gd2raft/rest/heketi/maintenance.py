@@ -31,7 +31,7 @@ TOLD_MAX = 1000
 ROUTES = Routes()
 
 
-@ROUTES.add("GET /db/dump", "db-dump", dict[str, Any])
+@ROUTES.read("GET /db/dump", "db-dump", dict[str, Any])
 async def dump(call: Call) -> Reply:
     """Dump the pool's state in the format of heketi's database tables."""
     return json_reply(tables(call))
@@ -64,7 +64,7 @@ def tables(call: Call) -> dict[str, Any]:
     }
 
 
-@ROUTES.add("GET /internal/state/examine/gluster", "examine", dict[str, Any])
+@ROUTES.read("GET /internal/state/examine/gluster", "examine", dict[str, Any])
 async def examine(call: Call) -> Reply:
     """Compare the stored state with what is running.
 
@@ -93,7 +93,7 @@ async def offline(call: Call, view: model.View, volume: model.Volume) -> AsyncIt
             yield f"brick {hex_of(brick.id)} of volume {volume.name} on {view.host(brick.peer_id)}:{brick.path} is offline: {why}"
 
 
-@ROUTES.add("GET /db/check", "db-check", dict[str, Any])
+@ROUTES.read("GET /db/check", "db-check", dict[str, Any])
 async def check(call: Call) -> Reply:
     """Check that the allocation records of devices and volumes agree.
 
@@ -165,13 +165,13 @@ def inconsistencies(view: model.View) -> list[tuple[str, str]]:
     return found
 
 
-@ROUTES.add("GET /admin", "mode", schemas.ModeBody)
+@ROUTES.read("GET /admin", "mode", schemas.ModeBody)
 async def get_mode(call: Call) -> Reply:
     """Show the mode of the heketi API: normal or read-only."""
     return json_reply(schemas.ModeBody(state=heketi.settings(call.view()).mode))
 
 
-@ROUTES.add("POST /admin", "mode-set", status=204, request=ModeRequest, errors=(409, 501))
+@ROUTES.change("POST /admin", "mode-set", status=204, request=ModeRequest, errors=(409, 501))
 async def set_mode(call: Call) -> Reply:
     """Make the heketi API read-only, or return it to normal mode."""
     wanted = parse(ModeRequest, await call.body(any_type=True)).state
@@ -192,7 +192,7 @@ async def change_settings(call: Call, **changes: Any) -> None:
     await call.api.keep(heketi.SETTINGS, changed, modified(view, heketi.SETTINGS))
 
 
-@ROUTES.add("GET /internal/logging", "logging", schemas.LogLevels)
+@ROUTES.read("GET /internal/logging", "logging", schemas.LogLevels)
 async def get_logging(call: Call) -> Reply:
     """Show the daemon's log level."""
     return json_reply(schemas.LogLevels(loglevel={"glusterfs": call.api.log_level.lower()}))
@@ -218,7 +218,7 @@ not_offered("POST /volumes/{id}/block-restriction", "volume-block-restriction", 
 def backup_route(exports: Exports) -> Routes:
     routes = Routes()
 
-    @routes.add("GET /backup/db", "db-backup", media=FILE_TYPE, errors=(429,))
+    @routes.read("GET /backup/db", "db-backup", media=FILE_TYPE, errors=(429,))
     async def backup(call: Call) -> Reply:
         """Export the pool's entire state for `gd2 cluster restore`."""
         reply = await exports.export(call)

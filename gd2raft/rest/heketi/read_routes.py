@@ -24,19 +24,19 @@ T = TypeVar("T")
 ROUTES = Routes()
 
 
-@ROUTES.add("GET /hello", "hello", public=True, media=TEXT_TYPE)
+@ROUTES.read("GET /hello", "hello", public=True, media=TEXT_TYPE)
 async def hello(call: Call) -> Reply:
     """Check that the daemon responds."""
     return Reply(body=b"Hello from Heketi", content_type=TEXT_TYPE)
 
 
-@ROUTES.add("GET /clusters", "cluster-list", schemas.Clusters)
+@ROUTES.read("GET /clusters", "cluster-list", schemas.Clusters)
 async def list_clusters(call: Call) -> Reply:
     """List the clusters. The pool is the only one."""
     return json_reply(schemas.Clusters(clusters=[hex_of(call.api.cluster_id())]))
 
 
-@ROUTES.add("GET /clusters/{id}", "cluster-info", schemas.Cluster, errors=(404, 503))
+@ROUTES.read("GET /clusters/{id}", "cluster-info", schemas.Cluster, errors=(404, 503))
 async def get_cluster(call: Call) -> Reply:
     """Get the pool with its nodes and volumes."""
     check_cluster(call)
@@ -48,50 +48,50 @@ def check_cluster(call: Call) -> None:
         raise id_not_found()
 
 
-@ROUTES.add("GET /nodes", "node-list", schemas.Nodes)
+@ROUTES.read("GET /nodes", "node-list", schemas.Nodes)
 async def list_nodes(call: Call) -> Reply:
     """List the ids of the pool's peers."""
     return json_reply(schemas.Nodes(nodes=schemas.node_ids(call.view(), call.api.peer_id)))
 
 
-@ROUTES.add("GET /nodes/{id}", "node-info", schemas.Node, errors=(404, 503))
+@ROUTES.read("GET /nodes/{id}", "node-info", schemas.Node, errors=(404, 503))
 async def get_node(call: Call) -> Reply:
     """Get a peer with its devices."""
     peer = await node_of(call)
     return json_reply(schemas.node(call.view(), peer, call.api.cluster_id()))
 
 
-@ROUTES.add("GET /devices/{id}", "device-info", schemas.Device, errors=(404, 503))
+@ROUTES.read("GET /devices/{id}", "device-info", schemas.Device, errors=(404, 503))
 async def get_device(call: Call) -> Reply:
     """Get a device with its bricks."""
     return json_reply(schemas.device(call.view(), await device_of(call)))
 
 
-@ROUTES.add("GET /volumes", "volume-list", schemas.Volumes)
+@ROUTES.read("GET /volumes", "volume-list", schemas.Volumes)
 async def list_volumes(call: Call) -> Reply:
     """List the ids of all volumes."""
     return json_reply(schemas.Volumes(volumes=schemas.volume_ids(call.view())))
 
 
-@ROUTES.add("GET /volumes/{id}", "volume-info", schemas.Volume, errors=(404, 503))
+@ROUTES.read("GET /volumes/{id}", "volume-info", schemas.Volume, errors=(404, 503))
 async def get_volume(call: Call) -> Reply:
     """Get a volume."""
     return json_reply(schemas.volume(call.view(), await volume_of(call), call.api.cluster_id()))
 
 
-@ROUTES.add("GET /blockvolumes", "blockvolume-list", schemas.BlockVolumes)
+@ROUTES.read("GET /blockvolumes", "blockvolume-list", schemas.BlockVolumes)
 async def list_blockvolumes(call: Call) -> Reply:
     """Return an empty list, because block volumes are not supported."""
     return json_reply(schemas.BlockVolumes())
 
 
-@ROUTES.add("GET /blockvolumes/{id}", "blockvolume-info", errors=(404,))
+@ROUTES.read("GET /blockvolumes/{id}", "blockvolume-info", errors=(404,))
 async def no_blockvolume(call: Call) -> Reply:
     """Return 404, because block volumes are not supported."""
     raise id_not_found()
 
 
-@ROUTES.add("GET /operations", "operations", schemas.OperationCounts)
+@ROUTES.read("GET /operations", "operations", schemas.OperationCounts)
 async def get_operations(call: Call) -> Reply:
     """Count the unfinished operations."""
     going, online = schemas.going(call.view()), call.api.online()
@@ -103,7 +103,7 @@ async def get_operations(call: Call) -> Reply:
     )
 
 
-@ROUTES.add("GET /operations/pending", "operation-list", schemas.PendingOperations)
+@ROUTES.read("GET /operations/pending", "operation-list", schemas.PendingOperations)
 async def list_pending(call: Call) -> Reply:
     """List the unfinished operations."""
     going, online = schemas.going(call.view()), call.api.online()
@@ -112,7 +112,9 @@ async def list_pending(call: Call) -> Reply:
     )
 
 
-@ROUTES.add("GET /operations/pending/{id}", "operation-info", schemas.PendingDetails, errors=(404,))
+@ROUTES.read(
+    "GET /operations/pending/{id}", "operation-info", schemas.PendingDetails, errors=(404,)
+)
 async def get_pending(call: Call) -> Reply:
     """Get an unfinished operation."""
     found = heketi.operation(call.view(), call.fields["id"].lower())

@@ -68,8 +68,6 @@ def error_reply(error: CommandError) -> Reply:
     headers: dict[str, str] = {}
     if error.http in (429, 503):
         headers["Retry-After"] = str(getattr(error, "retry_after_s", RETRY_AFTER_S))
-    if error.http == 401:
-        headers["WWW-Authenticate"] = 'Bearer realm="heketi"'
     reply = text_reply(error.http, told(error), headers)
     return msgspec.structs.replace(reply, close=isinstance(error, TooBig | TooOld | TooSlow))
 

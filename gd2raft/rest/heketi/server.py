@@ -149,4 +149,5 @@ class HeketiServer:
             handler=self.describe,
             summary="Get the OpenAPI description of the heketi API.",
             reply=dict[str, Any],
+            changes=False,
         )

@@ -5,7 +5,7 @@ A handler performs the checks that it can make immediately and queues an operati
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
@@ -19,6 +19,8 @@ from gd2raft.core import model
 from gd2raft.core.addresses import canonical, host_of, identifies
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Conflict, NotFound, Refused, Request
+from gd2raft.core.security.inputs import NAMED
+from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.storage import devices, heketi
 from gd2raft.core.storage.devices import State, hex_of
 from gd2raft.core.storage.heketi import STORAGE
@@ -30,12 +32,26 @@ from gd2raft.rest.heketi.bodies import parse
 from gd2raft.rest.heketi.queue import Queue
 from gd2raft.rest.heketi.read_routes import device_of, found_in, node_of, volume_of
 from gd2raft.rest.heketi.replies import Invalid, json_reply
+from gd2raft.rest.heketi.tokens import ADMIN, USER
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
+from gd2raft.rest.v1.accounts import Forbidden
 
 STATE_S = 30.0
 DISKS, MEMORY = "/dev/", "/dev/shm/"
-ROUTES = Routes(status=202, errors=(409, 422, 429, 501))
+ERRORS = (409, 422, 429, 501)
+ROUTES = Routes(status=202, errors=ERRORS)
+
+
+def _check_reach(options: Iterable[str]) -> None:
+    """Refuse the options with which heketi's role `user` could act as root on the peers."""
+    for name in options:
+        if (reach := reach_of_option(name)) != "volume":
+            raise Forbidden(
+                f"glustervolumeoptions: {name[:200]} {NAMED[reach]}",
+                hint="omit it, or use the role admin",
+                fields={"role": ADMIN},
+            )
 
 
 class Writes:
@@ -44,7 +60,7 @@ class Writes:
 
     # Nodes
 
-    @ROUTES.add("POST /nodes", "node-add", request=requests.NodeAdd)
+    @ROUTES.change("POST /nodes", "node-add", request=requests.NodeAdd)
     async def add_node(self, call: Call) -> Reply:
         """Add a peer to the pool, or register a peer that is already in it.
 
@@ -79,7 +95,7 @@ class Writes:
         }
         return await self._queue.submit(call, "node-add", request)
 
-    @ROUTES.add("DELETE /nodes/{id}", "node-delete")
+    @ROUTES.change("DELETE /nodes/{id}", "node-delete")
     async def delete_node(self, call: Call) -> Reply:
         """Detach a peer that has no devices. The pool's last peer only loses its heketi name."""
         peer = await node_of(call)
@@ -92,7 +108,7 @@ class Writes:
             raise Conflict("a peer can't remove itself from the pool", hint="ask another peer")
         return await self._queue.submit(call, "node-delete", {"peer": peer.id})
 
-    @ROUTES.add("POST /nodes/{id}/state", "node-state", request=requests.StateChange)
+    @ROUTES.change("POST /nodes/{id}/state", "node-state", request=requests.StateChange)
     async def set_node_state(self, call: Call) -> Reply:
         """Set the state of a node. `failed` moves the bricks off its devices."""
         peer = await node_of(call)
@@ -100,7 +116,7 @@ class Writes:
         check_offline_first(State(peer.state), state, f"node {hex_of(peer.id)}")
         return await self._queue.submit(call, "node-state", {"peer": peer.id, "state": state.value})
 
-    @ROUTES.add(
+    @ROUTES.change(
         "POST /nodes/{id}/tags",
         "node-tags",
         dict[str, str],
@@ -126,7 +142,7 @@ class Writes:
 
     # Devices
 
-    @ROUTES.add("POST /devices", "device-add", request=requests.DeviceAddBody)
+    @ROUTES.change("POST /devices", "device-add", request=requests.DeviceAddBody)
     async def add_device(self, call: Call) -> Reply:
         """Add a disk (/dev/NAME), or a directory that will hold files for loop devices.
 
@@ -150,7 +166,7 @@ class Writes:
         request = DeviceAdd(peer=peer.id, device=body.name, provisioner=provisioner, tags=body.tags)
         return await self._queue.submit(call, "device-add", msgspec.to_builtins(request))
 
-    @ROUTES.add("DELETE /devices/{id}", "device-delete")
+    @ROUTES.change("DELETE /devices/{id}", "device-delete")
     async def delete_device(self, call: Call) -> Reply:
         """Remove a failed device that has no bricks."""
         device = await device_of(call)
@@ -170,7 +186,7 @@ class Writes:
             call, "device-delete", {"peer": device.peer_id, "device": device.id, "force": force}
         )
 
-    @ROUTES.add("POST /devices/{id}/state", "device-state", request=requests.StateChange)
+    @ROUTES.change("POST /devices/{id}/state", "device-state", request=requests.StateChange)
     async def set_device_state(self, call: Call) -> Reply:
         """Set the state of a device. `failed` moves its bricks to other devices."""
         device = await device_of(call)
@@ -182,7 +198,7 @@ class Writes:
             {"peer": device.peer_id, "device": device.id, "state": state.value},
         )
 
-    @ROUTES.add("GET /devices/{id}/resync", "device-resync")
+    @ROUTES.read("GET /devices/{id}/resync", "device-resync")
     async def resync_device(self, call: Call) -> Reply:
         """Read the size of a device again.
 
@@ -193,7 +209,7 @@ class Writes:
             call, "device-resync", {"peer": device.peer_id, "device": device.id}
         )
 
-    @ROUTES.add(
+    @ROUTES.change(
         "POST /devices/{id}/tags",
         "device-tags",
         dict[str, str],
@@ -219,7 +235,7 @@ class Writes:
         after = devices.find(call.view(), device.id)
         return json_reply(after.tags if after is not None else {})
 
-    @ROUTES.add("POST /bricks/to-evict/{id}", "brick-evict")
+    @ROUTES.change("POST /bricks/to-evict/{id}", "brick-evict")
     async def evict_brick(self, call: Call) -> Reply:
         """Move a brick to another device."""
         volume, brick = await found_in(call, lambda view: brick_of(view, call.fields["id"]))
@@ -230,13 +246,17 @@ class Writes:
 
     # Volumes
 
-    @ROUTES.add("POST /volumes", "volume-create", request=requests.VolumeCreateBody)
+    @ROUTES.change(
+        "POST /volumes", "volume-create", request=requests.VolumeCreateBody, errors=(403, *ERRORS)
+    )
     async def create_volume(self, call: Call) -> Reply:
         """Create and start a volume of a given size."""
         body = parse(requests.VolumeCreateBody, await call.body(any_type=True))
         request = requests.volume_create(
             body, self._queue.new_uuid(call), hex_of(call.api.cluster_id())
         )
+        if call.user == USER:
+            _check_reach(request.options)
         if not heketi.settings(call.view()).file:
             raise Refused(
                 f"Failed to allocate new volume: cluster {hex_of(call.api.cluster_id())} does not support file volumes",
@@ -245,7 +265,7 @@ class Writes:
             )
         return await self._queue.submit(call, "volume-create", msgspec.to_builtins(request))
 
-    @ROUTES.add("POST /volumes/{id}/expand", "volume-expand", request=requests.VolumeExpandBody)
+    @ROUTES.change("POST /volumes/{id}/expand", "volume-expand", request=requests.VolumeExpandBody)
     async def expand_volume(self, call: Call) -> Reply:
         """Expand a volume by a number of GiB."""
         volume = await volume_of(call)
@@ -256,7 +276,7 @@ class Writes:
             call, "volume-expand", {"volume": volume.id, "expand": msgspec.to_builtins(request)}
         )
 
-    @ROUTES.add("DELETE /volumes/{id}", "volume-delete")
+    @ROUTES.change("DELETE /volumes/{id}", "volume-delete")
     async def delete_volume(self, call: Call) -> Reply:
         """Stop and delete a volume, with its data."""
         volume = await volume_of(call)
@@ -264,7 +284,7 @@ class Writes:
             call, "volume-delete", {"volume": volume.id, "name": volume.name}
         )
 
-    @ROUTES.add("POST /volumes/{id}/clone", "volume-clone", request=requests.CloneBody)
+    @ROUTES.change("POST /volumes/{id}/clone", "volume-clone", request=requests.CloneBody)
     async def clone_volume(self, call: Call) -> Reply:
         """Create and start a copy of a volume."""
         source = await volume_of(call)
@@ -276,7 +296,7 @@ class Writes:
 
     # Operations
 
-    @ROUTES.add("POST /operations/pending/cleanup", "operation-cleanup")
+    @ROUTES.change("POST /operations/pending/cleanup", "operation-cleanup")
     async def cleanup(self, call: Call) -> Reply:
         """Accept a cleanup request and do nothing. Stale operations resume automatically."""
         data = await call.body(any_type=True)

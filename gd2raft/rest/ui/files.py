@@ -37,19 +37,19 @@ class File(NamedTuple):
     etag: str
 
 
-@ROUTES.add("GET /", "home", status=302, public=True)
+@ROUTES.read("GET /", "home", status=302, public=True)
 async def home(call: Call) -> Reply:
     """Redirect to the dashboard."""
     return Reply(status=302, headers={"Location": "/ui"})
 
 
-@ROUTES.add("GET /ui", "dashboard", media=TYPES["html"], public=True)
+@ROUTES.read("GET /ui", "dashboard", media=TYPES["html"], public=True)
 async def page(call: Call) -> Reply:
     """Get the dashboard's HTML page."""
     return _reply(call, "index.html")
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /ui/{file}", "dashboard-file", media=",".join(TYPES.values()), errors=(404,), public=True
 )
 async def file(call: Call) -> Reply:

@@ -49,7 +49,7 @@ class VolumeHistory(Shape, frozen=True, kw_only=True):
     missing: int = 0
 
 
-@ROUTES.add("GET /ui/history/{volume}", "volume-history", VolumeHistory, errors=(404,))
+@ROUTES.read("GET /ui/history/{volume}", "volume-history", VolumeHistory, errors=(404,))
 async def get_history(call: Call) -> Reply:
     """Show the throughput and latency of a profiled volume over the last hour."""
     volume = lookup.volume(call.view(), call.fields["volume"])

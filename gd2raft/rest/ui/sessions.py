@@ -69,7 +69,7 @@ class Sessions:
         self._needed = auth_required
         self._limit = LoginLimit()
 
-    @ROUTES.add("GET /ui/session", "session", SessionInfo, public=True)
+    @ROUTES.read("GET /ui/session", "session", SessionInfo, public=True)
     async def who(self, call: Call) -> Reply:
         """Show who is logged in to the dashboard. `user` is empty if nobody is."""
         if self._needed:
@@ -79,7 +79,7 @@ class Sessions:
             call.user = auth.ANYBODY
         return Reply(body=self._info(call))
 
-    @ROUTES.add(
+    @ROUTES.read(
         "POST /ui/session",
         "log-in",
         SessionInfo,
@@ -107,7 +107,7 @@ class Sessions:
         cookie = _cookie(wish.user, account.secret) + ("; Secure" if call.encrypted else "")
         return Reply(body=self._info(call), headers={"Set-Cookie": cookie})
 
-    @ROUTES.add("DELETE /ui/session", "log-out", status=204, role="viewer", scope="any")
+    @ROUTES.read("DELETE /ui/session", "log-out", status=204, role="viewer", scope="any")
     async def log_out(self, call: Call) -> Reply:
         """Log out of the dashboard."""
         gone = f"{COOKIE}=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict"

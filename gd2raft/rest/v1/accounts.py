@@ -1,4 +1,4 @@
-"""Authentication and authorization of REST requests, and the route that lists users.
+"""Authentication of REST requests, and the route that lists users.
 
 The pool's secret authenticates the built-in admins `gd2` and `glustercli`. Every other user has an
 individual secret, of which the pool stores the public key (see rest/user_keys.py). The secret of a
@@ -27,7 +27,7 @@ from gd2raft.rest.pages import paged
 from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.proxies import PROXY_HINT
 from gd2raft.rest.reply import Reply
-from gd2raft.rest.routes import PAGED, VOLUME, Endpoint, Routes
+from gd2raft.rest.routes import PAGED, Endpoint, Routes
 from gd2raft.rest.schemas import Shape
 
 ROUTES = Routes()
@@ -198,42 +198,6 @@ async def check_unchanged(call: Call) -> None:
         )
 
 
-def authorize(call: Call, endpoint: Endpoint) -> None:
-    """Raise Forbidden unless the user may call the route.
-
-    For a user who is restricted to one volume, routes that can filter by volume return only that
-    volume's items.
-    """
-    if call.access == EVERYTHING or is_public(call, endpoint):
-        return
-    if not call.access.includes(endpoint.least_role):
-        raise _forbidden(call, endpoint.least_role, f"it requires the role {endpoint.least_role}")
-    if not call.access.volume:
-        return
-    volume = users.volume_of(call.api.view(), call.access.volume)
-    name = volume.name if volume is not None else ""
-    why = (
-        f"may use volume {name} only" if name else "is restricted to a volume that no longer exists"
-    )
-    if VOLUME in endpoint.parameters and name:
-        allowed = call.query.setdefault("volume", name) == name
-    elif endpoint.scope == "any":
-        allowed = True
-    else:
-        asked = "" if endpoint.scope == "pool" else call.fields.get("volume", "")
-        allowed = bool(asked) and asked in (name, call.access.volume)
-    if not allowed:
-        raise _forbidden(call, endpoint.least_role, f"this user {why}")
-
-
-def _forbidden(call: Call, role: Role, why: str) -> Forbidden:
-    return Forbidden(
-        f"user {call.user} may not do this: {why}",
-        hint="an admin can change a user's role with `gd2 user set`",
-        fields={"role": role, "user": call.user},
-    )
-
-
 def check_private(call: Call) -> None:
     """Refuse to return a new secret if others on the network could read it.
 
@@ -318,14 +282,14 @@ def with_secret(call: Call, view: model.View, done: Done) -> tuple[UserInfo, str
     return user_info(view, user, secret), name, 0
 
 
-@ROUTES.add("GET /v1/whoami", "whoami", UserInfo, scope="any")
+@ROUTES.read("GET /v1/whoami", "whoami", UserInfo, scope="any")
 async def whoami(call: Call) -> Reply:
     """Show the user and the role that this request's credentials stand for."""
     volume = volume_name(call.view(), call.access.volume)
     return Reply(body=UserInfo(name=call.user, role=call.access.role or "viewer", volume=volume))
 
 
-@ROUTES.add("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)
+@ROUTES.read("GET /v1/users", "user-list", list[UserInfo], role="admin", parameters=PAGED)
 async def list_users(call: Call) -> Reply:
     """List the users and their roles, excluding the built-in users."""
     view = call.view()

@@ -93,7 +93,7 @@ class PlacementInfo(schemas.Shape, frozen=True, kw_only=True):
     sets: list[list[PlannedBrick]]
 
 
-@ROUTES.add("GET /v1/devices", "device-list", list[DeviceInfo], parameters=PAGED)
+@ROUTES.read("GET /v1/devices", "device-list", list[DeviceInfo], parameters=PAGED)
 async def list_devices(call: Call) -> Reply:
     """List all devices with their free space and their bricks."""
     view = call.view()
@@ -101,7 +101,7 @@ async def list_devices(call: Call) -> Reply:
     return Reply(body=[device_info(view, device) for device in page], headers=headers)
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/devices/{peer}", "device-list-of", list[DeviceInfo], parameters=READ, errors=(400, 404)
 )
 async def list_of_peer(call: Call) -> Reply:
@@ -111,7 +111,7 @@ async def list_of_peer(call: Call) -> Reply:
     return Reply(body=[device_info(view, device) for device in devices.of_peer(view, peer.id)])
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/devices/{peer}/{device}", "device-get", DeviceInfo, parameters=READ, errors=(400, 404)
 )
 async def get_device(call: Call) -> Reply:
@@ -156,7 +156,7 @@ def zone_of(peer: model.Peer | None, peer_id: str) -> str:
     return (peer.zone if peer is not None else "") or peer_id
 
 
-@ROUTES.add(
+@ROUTES.read(
     "POST /v1/placement",
     "placement",
     PlacementInfo,

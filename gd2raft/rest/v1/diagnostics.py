@@ -13,6 +13,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes.volume_services import expected, is_service
 from gd2raft.rest import schemas
 from gd2raft.rest.backend import Answered
@@ -82,7 +83,7 @@ class ServiceStatus(schemas.Shape, frozen=True, kw_only=True):
 class DumpedClient(Request, frozen=True, kw_only=True):
     """A libgfapi client: the name or address of its machine, and its pid there."""
 
-    host: Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+    host: Annotated[VolumeText, msgspec.Meta(min_length=1, max_length=255)]
     pid: Annotated[int, msgspec.Meta(ge=1, le=(1 << 31) - 1)]
 
 
@@ -97,7 +98,7 @@ class StatedumpRequest(Request, frozen=True, kw_only=True):
     bricks: bool = False
     shd: bool = False
     quotad: bool = False
-    sections: list[str] = []
+    sections: list[VolumeText] = []
     client: DumpedClient | None = None
 
 
@@ -117,7 +118,7 @@ class PeerDump(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/status/{what}",
     "volume-status-of",
     list[BrickAnswer],
@@ -140,7 +141,7 @@ async def get_status(call: Call) -> Reply:
     return reply
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/services",
     "volume-services",
     list[ServiceStatus],
@@ -185,16 +186,33 @@ def services_of(
     ]
 
 
-@ROUTES.add(
+def _changed_by_profile(call: Call) -> str:
+    option = call.fields["option"]
+    if option.startswith("info-clear"):
+        return "clears the statistics"
+    return "starts a new interval (`info peek` does not)" if option in PROFILES[:2] else ""
+
+
+def _changed_by_top(call: Call) -> str:
+    if call.fields["of"] == "clear":
+        return "clears the statistics"
+    measures = any(call.query.get(name, "").strip("0") for name in ("bs", "blocks"))
+    return "writes to the bricks' disks" if measures else ""
+
+
+@ROUTES.read(
     "GET /v1/volumes/{volume}/profile/{option}",
     "profile-info",
     list[BrickAnswer],
     errors=(400, 404),
     path_values={"option": PROFILE_OPTIONS},
+    changes_if=_changed_by_profile,
     parameters=READ,
 )
 async def get_profile(call: Call) -> Reply:
-    """Show the call counts, latencies and block sizes of each brick."""
+    """Show the call counts, latencies and block sizes of each brick. Options that reset them
+    require the role operator: `info-clear`, and `info` and `info-incremental` without `-peek`.
+    """
     option = call.fields["option"]
     one_of("profile", option.removesuffix("-peek"), PROFILES)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
@@ -212,16 +230,19 @@ async def get_profile(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/top/{of}",
     "top",
     list[BrickAnswer],
     errors=(400, 404),
     path_values={"of": TOPS},
+    changes_if=_changed_by_top,
     parameters=(*READ, COUNT, BRICK, BLOCK_BYTES, BLOCKS),
 )
 async def get_top(call: Call) -> Reply:
-    """List the busiest files of each brick, or reset the statistics with `clear`."""
+    """List the busiest files of each brick, or reset the statistics with `clear`. Resetting and
+    measuring require the role operator.
+    """
     of = one_of("top", call.fields["of"], TOPS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
     numbers = {
@@ -252,7 +273,7 @@ _TOP_NUMBERS = (
 )
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/statedump",
     "volume-statedump",
     list[PeerDump],

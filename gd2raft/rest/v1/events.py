@@ -29,6 +29,7 @@ SINCE = Parameter(
     "since",
     "Return only events after this point: an event id, a time such as 2026-01-31T12:00:00Z, or "
     "seconds since the epoch.",
+    reach="volume",
 )
 LIMIT = Parameter(
     "limit",
@@ -98,7 +99,7 @@ class Events:
     def __init__(self, watches: Watches) -> None:
         self._watches = watches
 
-    @ROUTES.add(
+    @ROUTES.read(
         "GET /v1/events",
         "event-list",
         list[EventInfo],

@@ -25,7 +25,7 @@ class Exports:
     def __init__(self) -> None:
         self.open = 0
 
-    @ROUTES.add(
+    @ROUTES.read(
         "GET /v1/cluster/export",
         "cluster-export",
         role="admin",

@@ -112,7 +112,7 @@ class HealthRoutes:
         self._quorum_lost_at = quorum_lost_at
         self._first_seen: dict[str, float] = {}
 
-    @ROUTES.add("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
+    @ROUTES.read("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
     async def get(self, call: Call) -> Reply:
         """Show the pool's problems, when each began, and what to do about it."""
         status = call.api.cluster_status()
@@ -145,7 +145,7 @@ class HealthRoutes:
             ),
         )
 
-    @ROUTES.add("GET /v1/health/codes", "health-codes", list[CodeInfo], scope="any")
+    @ROUTES.read("GET /v1/health/codes", "health-codes", list[CodeInfo], scope="any")
     async def list_codes(self, call: Call) -> Reply:
         """List every finding code with its meaning and remedy."""
         return Reply(

@@ -56,7 +56,7 @@ class TokenInfo(schemas.Shape, frozen=True, kw_only=True):
     authority: str
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/cluster/invitations",
     "cluster-invite",
     TokenInfo,
@@ -128,7 +128,7 @@ def _addresses(view: model.View, call: Call) -> tuple[str, ...]:
     return tuple(found)
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/cluster/join",
     "cluster-join",
     schemas.PeerInfo,

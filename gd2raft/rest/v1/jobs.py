@@ -124,7 +124,7 @@ def all_jobs(view: model.View) -> list[jobs.Job]:
     return [model.load(key, item.value, jobs.Job) for key, item in view.reader.list(jobs.JOBS)]
 
 
-@ROUTES.add("GET /v1/jobs", "job-list", list[JobInfo], parameters=(*PAGED, VOLUME))
+@ROUTES.read("GET /v1/jobs", "job-list", list[JobInfo], parameters=(*PAGED, VOLUME))
 async def list_jobs(call: Call) -> Reply:
     """List the latest job of each volume, with its current progress."""
     wanted_of = call.query.get("volume")
@@ -133,8 +133,14 @@ async def list_jobs(call: Call) -> Reply:
     return Reply(body=await asyncio.gather(*(live(call, job) for job in page)), headers=headers)
 
 
-@ROUTES.add(
-    "GET /v1/jobs/{job}", "job-get", JobInfo, parameters=(*READ, WAIT), scope="any", errors=(404,)
+@ROUTES.read(
+    "GET /v1/jobs/{job}",
+    "job-get",
+    JobInfo,
+    parameters=(*READ, WAIT),
+    scope="any",
+    path_reach={"job": "volume"},
+    errors=(404,),
 )
 async def get_job(call: Call) -> Reply:
     """Get a job with its current progress."""
@@ -165,7 +171,7 @@ async def ended(call: Call, job_id: str) -> jobs.Job:
             await call.api.wait_revision(revision + 1, left)
 
 
-@ROUTES.add("GET /v1/volumes/{volume}/rebalance", "rebalance-status", JobInfo, errors=(400, 404))
+@ROUTES.read("GET /v1/volumes/{volume}/rebalance", "rebalance-status", JobInfo, errors=(400, 404))
 async def get_rebalance(call: Call) -> Reply:
     """Show the progress of a volume's rebalance."""
     view = call.view()
@@ -180,7 +186,7 @@ async def get_rebalance(call: Call) -> Reply:
     return Reply(body=await live(call, job))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/remove-brick", "remove-brick-status", JobInfo, errors=(400, 404)
 )
 async def get_remove_brick(call: Call) -> Reply:

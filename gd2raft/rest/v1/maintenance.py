@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from gd2raft.commands import lookup
 from gd2raft.core.plan import NotFound, Refused, Request
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes.volume_paths import check_path
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
@@ -52,11 +53,11 @@ class ClearLocks(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    path: str
+    path: VolumeText
     kind: LockState
     type: LockType
-    range: str = ""
-    basename: str = ""
+    range: VolumeText = ""
+    basename: VolumeText = ""
 
     def key(self) -> str:
         """Return the extended attribute name that encodes this command. Raises Refused."""
@@ -95,7 +96,7 @@ class RotateLogs(Request, frozen=True, kw_only=True):
     """A request to rotate brick logs. `brick` (PEER:/path) restricts it to one brick."""
 
     volume: str
-    brick: str = ""
+    brick: VolumeText = ""
 
 
 class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
@@ -111,7 +112,7 @@ class RotatedLog(schemas.Shape, frozen=True, kw_only=True):
     error: str = ""
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/clear-locks",
     "volume-clear-locks",
     ClearedLocks,
@@ -137,7 +138,7 @@ async def clear_locks(call: Call) -> Reply:
     return Reply(body=ClearedLocks(lines=found["lines"]))
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/rotate-logs",
     "volume-rotate-logs",
     list[RotatedLog],

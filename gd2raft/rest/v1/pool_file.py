@@ -68,14 +68,14 @@ def _document(simulation: Simulation) -> Document:
     return Document(simulation.sections)
 
 
-@ROUTES.add("GET /v1/pool-file", "pool-file-get", dict[str, Any])
+@ROUTES.read("GET /v1/pool-file", "pool-file-get", dict[str, Any])
 async def export(call: Call) -> Reply:
     """Describe the pool as a pool file, without secrets."""
     simulation = call.api.simulation()
     return Reply(body=_document(simulation).export(simulation.view, call.access))
 
 
-@ROUTES.add("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
+@ROUTES.read("GET /v1/pool-file/schema", "pool-file-schema", dict[str, Any], scope="any")
 async def schema(call: Call) -> Reply:
     """Return the JSON Schema of the pool file, including the sections of installed features."""
     from gd2raft.pool_file.schema import json_schema
@@ -83,7 +83,7 @@ async def schema(call: Call) -> Reply:
     return Reply(body=json_schema(_document(call.api.simulation()).type))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "POST /v1/pool-file/plan",
     "pool-file-plan",
     PoolPlan,
@@ -120,6 +120,7 @@ async def _simulate(call: Call, simulation: Simulation, action: Action) -> Plann
                 f"user {call.user} may not run `gd2 {' '.join(action.arguments[:2])}`: it requires "
                 f"the role {role}",
                 hint="use an account with that role",
+                fields={"role": role, "user": call.user},
             )
         in_path, body = _split(command, action.request)
         if_match = _etag(simulation, in_path)

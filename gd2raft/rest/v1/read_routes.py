@@ -21,7 +21,7 @@ from gd2raft.rest.v1 import options, transactions
 ROUTES = Routes(parameters=READ)
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/peers", "peer-list", list[schemas.PeerInfo], parameters=(*PAGED, KEY, VALUE, ONLINE)
 )
 async def list_peers(call: Call) -> Reply:
@@ -37,7 +37,7 @@ async def list_peers(call: Call) -> Reply:
     return Reply(body=[schemas.peer_info(p, online) for p in page], headers=headers)
 
 
-@ROUTES.add("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
+@ROUTES.read("GET /v1/peers/{peer}", "peer-get", schemas.PeerInfo, etag=True, errors=(404,))
 async def get_peer(call: Call) -> Reply:
     """Get a peer by id, name or address."""
     view = call.view()
@@ -47,7 +47,7 @@ async def get_peer(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes",
     "volume-list",
     list[schemas.VolumeInfo],
@@ -64,7 +64,7 @@ async def list_volumes(call: Call) -> Reply:
     return Reply(body=infos, headers=headers)
 
 
-@ROUTES.add("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))
+@ROUTES.read("GET /v1/volumes/{volume}", "volume-get", schemas.VolumeInfo, etag=True, errors=(404,))
 async def get_volume(call: Call) -> Reply:
     """Get a volume by name or id."""
     view = call.view()
@@ -75,7 +75,7 @@ async def get_volume(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/bricks",
     "volume-bricks",
     list[schemas.BrickStatus],
@@ -92,7 +92,7 @@ async def get_bricks(call: Call) -> Reply:
     return Reply(body=[schemas.brick_status(volume, b, hosts, facts.get(b.id)) for b in bricks])
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/status", "volume-status", schemas.VolumeStatus, errors=(400, 404)
 )
 async def get_status(call: Call) -> Reply:
@@ -107,7 +107,7 @@ async def get_status(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/description", "volume-description", dict[str, Any], errors=(404,)
 )
 async def get_description(call: Call) -> Reply:
@@ -118,7 +118,7 @@ async def get_description(call: Call) -> Reply:
     return Reply(body=dict(call.api.describe(volume)))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/options", "volume-options", list[schemas.OptionInfo], errors=(404,)
 )
 async def get_options(call: Call) -> Reply:
@@ -128,8 +128,12 @@ async def get_options(call: Call) -> Reply:
     return Reply(body=options.volume_options(call.api.option_table, volume, version))
 
 
-@ROUTES.add(
-    "GET /v1/volumes/{volume}/options/{option}", "volume-option", schemas.OptionInfo, errors=(404,)
+@ROUTES.read(
+    "GET /v1/volumes/{volume}/options/{option}",
+    "volume-option",
+    schemas.OptionInfo,
+    errors=(404,),
+    path_reach={"option": "volume"},
 )
 async def get_option(call: Call) -> Reply:
     """Get one option of a volume."""
@@ -138,13 +142,13 @@ async def get_option(call: Call) -> Reply:
     return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
 
 
-@ROUTES.add("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
+@ROUTES.read("GET /v1/options", "option-help", list[schemas.OptionHelp], scope="any")
 async def get_option_help(call: Call) -> Reply:
     """List all options that can be set, with their descriptions."""
     return Reply(body=options.option_help(call.api.option_table))
 
 
-@ROUTES.add("GET /v1/volumes/options-group", "option-groups", list[schemas.OptionGroupInfo])
+@ROUTES.read("GET /v1/volumes/options-group", "option-groups", list[schemas.OptionGroupInfo])
 async def list_option_groups(call: Call) -> Reply:
     """List the groups of options that can be applied to a volume in one step.
 
@@ -168,13 +172,13 @@ async def list_option_groups(call: Call) -> Reply:
     )
 
 
-@ROUTES.add("GET /v1/cluster/options", "cluster-options", list[schemas.GlobalOptionInfo])
+@ROUTES.read("GET /v1/cluster/options", "cluster-options", list[schemas.GlobalOptionInfo])
 async def get_global_options(call: Call) -> Reply:
     """List the pool-wide options."""
     return Reply(body=options.global_options(call.api.option_table, call.view()))
 
 
-@ROUTES.add("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
+@ROUTES.read("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
 async def get_cluster_status(call: Call) -> Reply:
     """Show the voters, the leader and the quorum as this peer sees them."""
     reports = await call.api.peer_reports()
@@ -186,13 +190,13 @@ async def get_cluster_status(call: Call) -> Reply:
     return Reply(body=status, headers=headers)
 
 
-@ROUTES.add("GET /v1/cluster/voters", "cluster-voters-get", schemas.VotersInfo)
+@ROUTES.read("GET /v1/cluster/voters", "cluster-voters-get", schemas.VotersInfo)
 async def get_voters(call: Call) -> Reply:
     """Show the target number of voters and the current voters."""
     return Reply(body=schemas.voters_info(call.view(), call.api.cluster_status()))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/transactions", "transaction-list", list[transactions.TransactionInfo], parameters=PAGED
 )
 async def list_transactions(call: Call) -> Reply:
@@ -201,7 +205,7 @@ async def list_transactions(call: Call) -> Reply:
     return Reply(body=page, headers=headers)
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/transactions/{transaction}",
     "transaction-get",
     transactions.TransactionInfo,

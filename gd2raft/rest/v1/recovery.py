@@ -20,13 +20,13 @@ class BeginRecovery(Request, frozen=True, kw_only=True):
     peer_id: str = ""
 
 
-@ROUTES.add("GET /v1/cluster/recovery", "cluster-recovery-get", RecoveryInfo, errors=(400, 503))
+@ROUTES.read("GET /v1/cluster/recovery", "cluster-recovery-get", RecoveryInfo, errors=(400, 503))
 async def get_recovery(call: Call) -> Reply:
     """Show whether this peer can recover the pool, and whether it may lack changes."""
     return Reply(body=await call.api.recovery.assess())
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/cluster/recovery",
     "cluster-recover",
     RecoveryInfo,
@@ -40,7 +40,7 @@ async def begin_recovery(call: Call) -> Reply:
     return Reply(body=await call.api.recovery.begin(request.peer_id))
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/cluster/histories/{peer}",
     "cluster-history-get",
     ChoiceInfo,
@@ -52,7 +52,7 @@ async def preview_choice(call: Call) -> Reply:
     return Reply(body=await call.api.recovery.preview(call.fields["peer"]))
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/cluster/histories/{peer}/keep",
     "cluster-history-keep",
     ChoiceInfo,

@@ -135,7 +135,7 @@ def healable(call: Call) -> model.Volume:
     return volume
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/{what}/heal-info",
     "heal-info-of",
     list[BrickHealInfo],
@@ -143,7 +143,7 @@ def healable(call: Call) -> model.Volume:
     parameters=PAGED,
     errors=(400, 404, 500),
 )
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/heal-info",
     "heal-info",
     list[BrickHealInfo],
@@ -233,7 +233,7 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/heal-count",
     "heal-count",
     list[HealCount],
@@ -252,7 +252,7 @@ async def get_count(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/heal-statistics",
     "heal-statistics",
     list[HealStatistics],
@@ -275,7 +275,7 @@ async def get_statistics(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/heal",
     "heal",
     HealBegun,

@@ -6,6 +6,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import query_peers
@@ -27,16 +28,16 @@ class SplitBrainRequest(Request, frozen=True, kw_only=True):
 
     volume: str
     operation: str
-    filename: str = ""
-    hostname: str = ""
-    brickname: str = ""
+    filename: VolumeText = ""
+    hostname: VolumeText = ""
+    brickname: VolumeText = ""
 
 
 class Settled(schemas.Shape, frozen=True, kw_only=True):
     message: str
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/volumes/{volume}/split-brain/{operation}",
     "split-brain",
     Settled,

@@ -47,17 +47,17 @@ class System:
         self._openapi: bytes = b""
         self._started = loop_time()
 
-    @ROUTES.add("GET /version", "version", schemas.VersionInfo, scope="any")
+    @ROUTES.read("GET /version", "version", schemas.VersionInfo, scope="any")
     async def version(self, call: Call) -> Reply:
         """Show the versions of the daemon and the API."""
         return Reply(body=schemas.VersionInfo(glusterd_version=call.api.version))
 
-    @ROUTES.add("GET /ping", "ping", schemas.Pong, public=True)
+    @ROUTES.read("GET /ping", "ping", schemas.Pong, public=True)
     async def ping(self, call: Call) -> Reply:
         """Check that the daemon responds."""
         return Reply(body=schemas.Pong())
 
-    @ROUTES.add("GET /endpoints", "endpoints", list[schemas.EndpointInfo], public=True)
+    @ROUTES.read("GET /endpoints", "endpoints", list[schemas.EndpointInfo], public=True)
     async def list_endpoints(self, call: Call) -> Reply:
         """List all routes."""
         return Reply(
@@ -73,7 +73,7 @@ class System:
             ]
         )
 
-    @ROUTES.add("GET /statedump", "statedump", schemas.Statedump)
+    @ROUTES.read("GET /statedump", "statedump", schemas.Statedump)
     async def statedump(self, call: Call) -> Reply:
         """Show a summary of this daemon's state."""
         reader = call.view().reader
@@ -92,12 +92,12 @@ class System:
             )
         )
 
-    @ROUTES.add("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
+    @ROUTES.read("GET /metrics", "metrics", public=True, media=TEXT_TYPE)
     async def metrics(self, call: Call) -> Reply:
         """Get the metrics in Prometheus's format."""
         return Reply(body=await self._metrics.text(), content_type=TEXT_TYPE)
 
-    @ROUTES.add("GET /openapi.json", "openapi", dict[str, Any], scope="any")
+    @ROUTES.read("GET /openapi.json", "openapi", dict[str, Any], scope="any")
     async def openapi(self, call: Call) -> Reply:
         """Get the OpenAPI description of this API."""
         self._openapi = self._openapi or msgspec.json.encode(

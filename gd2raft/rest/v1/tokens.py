@@ -63,7 +63,7 @@ def with_token(call: Call, view: model.View, done: Done) -> tuple[ApiTokenInfo, 
     return token_info(record, call.new_secret), record.id, 0
 
 
-@ROUTES.add("GET /v1/tokens", "token-list", list[ApiTokenInfo], role="admin", parameters=PAGED)
+@ROUTES.read("GET /v1/tokens", "token-list", list[ApiTokenInfo], role="admin", parameters=PAGED)
 async def list_tokens(call: Call) -> Reply:
     """List the API tokens, without the tokens themselves."""
     view = call.view()

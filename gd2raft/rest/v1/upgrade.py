@@ -51,7 +51,7 @@ class UpgradeInfo(schemas.Shape, frozen=True, kw_only=True):
     waiting_for: list[str]
 
 
-@ROUTES.add("GET /v1/cluster/upgrade", "cluster-upgrade-get", UpgradeInfo)
+@ROUTES.read("GET /v1/cluster/upgrade", "cluster-upgrade-get", UpgradeInfo)
 async def get_upgrade(call: Call) -> Reply:
     """Show the pool's feature level and what its upgrade is waiting for."""
     found = feature_levels.upgrade_status(call.view(), call.api.online().keys())
@@ -62,7 +62,7 @@ async def get_upgrade(call: Call) -> Reply:
     return Reply(body=msgspec.convert(found, UpgradeInfo))
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/cluster/upgrade",
     "cluster-upgrade",
     UpgradeInfo,

@@ -56,7 +56,7 @@ class ClientCertificate(Shape, frozen=True, kw_only=True):
     authority: str
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/tls", "volume-tls-get", VolumeTlsInfo, parameters=READ, errors=(404,)
 )
 async def get_tls(call: Call) -> Reply:
@@ -78,7 +78,7 @@ async def get_tls(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/clients/certificate",
     "client-certificate",
     ClientCertificate,

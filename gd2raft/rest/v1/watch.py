@@ -67,7 +67,7 @@ class Watches:
     def end(self) -> None:
         self._ended.set()
 
-    @ROUTES.add(
+    @ROUTES.read(
         "GET /v1/watch",
         "watch",
         media=STREAM_TYPE,

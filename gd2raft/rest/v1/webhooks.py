@@ -144,7 +144,7 @@ def token_for(webhook: Webhook, message: dict[str, Any]) -> str:
     return jwt.encode(claims, webhook.secret, algorithm="HS256")
 
 
-@ROUTES.add("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)
+@ROUTES.read("GET /v1/events/webhook", "webhook-list", list[str], role="admin", parameters=READ)
 async def list_webhooks(call: Call) -> Reply:
     """List the URLs that events are sent to."""
     return Reply(
@@ -153,7 +153,7 @@ async def list_webhooks(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.change(
     "POST /v1/events/webhook/test",
     "webhook-test",
     role="admin",

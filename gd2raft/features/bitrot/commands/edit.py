@@ -11,6 +11,7 @@ from collections.abc import Collection
 from gd2raft.commands import refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.bitrot.commands import common as bitrot
 
 THROTTLES = ("lazy", "normal", "aggressive")
@@ -30,9 +31,9 @@ class BitrotEdit(Request, frozen=True, kw_only=True):
     volume: str
     signing_time: int | None = None
     signer_threads: int | None = None
-    scrub_throttle: str = ""
-    scrub_frequency: str = ""
-    scrub: str = ""
+    scrub_throttle: VolumeText = ""
+    scrub_frequency: VolumeText = ""
+    scrub: VolumeText = ""
 
 
 def plan_edit(view: View, request: BitrotEdit, ids: Ids) -> Plan:

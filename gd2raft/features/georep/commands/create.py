@@ -187,6 +187,7 @@ def _created(view: View, volume: model.Volume, session: Session, ids: Ids) -> Pl
 CREATE = Command(
     name="georep-create",
     role="admin",
+    scope="pool",
     request=GeorepCreate,
     plan=plan_create,
     route=Route("POST", common.SESSION_PATH, 200, "georep-session"),
@@ -196,6 +197,7 @@ CREATE = Command(
 ACCEPT = Command(
     name="georep-accept",
     role="admin",
+    scope="pool",
     request=GeorepAccept,
     plan=plan_accept,
     route=Route("POST", "/v1/geo-replication/{volume}", 200, "georep-session", ("key", "enrolled")),

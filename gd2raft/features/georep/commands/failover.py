@@ -194,6 +194,7 @@ def plan_cancel(view: View, request: GeorepCancel, ids: Ids) -> Plan:
 FAILOVER = Command(
     name="georep-failover",
     role="admin",
+    scope="pool",
     request=GeorepFailover,
     plan=plan_failover,
     route=Route("POST", f"{common.VOLUME_PATH}/failover", 202, "georep-role", ("entry",)),
@@ -202,6 +203,7 @@ FAILOVER = Command(
 FAILBACK = Command(
     name="georep-failback",
     role="admin",
+    scope="pool",
     request=GeorepFailback,
     plan=plan_failback,
     route=Route("POST", f"{common.VOLUME_PATH}/failback", 202, "georep-role", ("entry",)),

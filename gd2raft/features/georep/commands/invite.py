@@ -116,6 +116,7 @@ def plan_revoke(view: View, request: GeorepRevoke, ids: Ids) -> Plan:
 INVITE = Command(
     name="georep-invite",
     role="admin",
+    scope="pool",
     request=GeorepInvite,
     plan=plan_invite,
     route=Route("POST", f"{common.VOLUME_PATH}/invite", 200, "georep-token", ("entry",)),

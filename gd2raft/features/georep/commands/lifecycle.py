@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from gd2raft.commands import lookup
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import common, settings
 from gd2raft.features.georep.records import Position, Session, State
@@ -19,7 +20,7 @@ class SessionRequest(Request, frozen=True, kw_only=True):
     """`secondary` is the secondary volume's id, HOST::VOLUME, or `-` for the only session."""
 
     volume: str
-    secondary: str
+    secondary: VolumeText
 
 
 class GeorepStart(SessionRequest, frozen=True, kw_only=True):
@@ -50,8 +51,8 @@ class GeorepResume(SessionRequest, frozen=True, kw_only=True):
 class GeorepConfig(SessionRequest, frozen=True, kw_only=True):
     """`options` holds the settings to change, and `reset` names those to restore to the default."""
 
-    options: dict[str, str] = {}
-    reset: list[str] = []
+    options: settings.Settings = {}
+    reset: list[VolumeText] = []
 
 
 class GeorepDelete(SessionRequest, frozen=True, kw_only=True):

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from gd2raft.core.plan import Refused
+from gd2raft.core.security.inputs import Reach, reaches
 from gd2raft.features.georep.records import Session
 
 LAG_LIMIT, KEEP_DAYS, CHECKPOINT = "lag-limit", "keep-changelogs-days", "checkpoint"
@@ -14,22 +15,26 @@ VALUE_CHARS_MAX = 1000
 
 
 class Setting(NamedTuple):
-    """A setting that takes one of `choices`, a number within `bounds`, or else any text."""
+    """A setting that takes one of `choices`, a number within `bounds`, or else any text.
+
+    A setting that takes any text must declare its `reach` (core/security/inputs.py).
+    """
 
     default: str
     choices: tuple[str, ...] = ()
     bounds: tuple[int, int] | None = None
+    reach: Reach | None = None
 
 
 def _flag(default: bool) -> Setting:
-    return Setting(str(default).lower(), ("true", "false"))
+    return Setting(str(default).lower(), ("true", "false"), reach="volume")
 
 
 def _number(default: int, least: int = 0, most: int = 2**31 - 1) -> Setting:
-    return Setting(str(default), bounds=(least, most))
+    return Setting(str(default), bounds=(least, most), reach="volume")
 
 
-_LOG_LEVEL = Setting("INFO", ("ERROR", "WARNING", "INFO", "DEBUG"))
+_LOG_LEVEL = Setting("INFO", ("ERROR", "WARNING", "INFO", "DEBUG"), reach="volume")
 _STOCK_SSH = (
     "-oPasswordAuthentication=no -oStrictHostKeyChecking=no -i /var/lib/glusterd/geo-replication"
 )
@@ -40,43 +45,43 @@ SETTINGS: Mapping[str, Setting] = {
     KEEP_DAYS: _number(30, 0, 36500),
     CHECKPOINT: _number(0, 0, 2**32 - 1),
     "access-mount": _flag(True),
-    "allow-network": Setting(""),
-    "change-detector": Setting("changelog", ("changelog", "xsync")),
+    "allow-network": Setting("", reach="host"),
+    "change-detector": Setting("changelog", ("changelog", "xsync"), reach="volume"),
     "change-interval": _number(1, 1),
-    "changelog-archive-format": Setting("%Y%m"),
+    "changelog-archive-format": Setting("%Y%m", reach="path"),
     "changelog-batch-size": _number(727040, 1),
     "connection-timeout": _number(60, 1),
     "gfid-conflict-resolution": _flag(True),
-    "gluster-cli-options": Setting(""),
-    "gluster-command": Setting("gluster"),
-    "gluster-command-dir": Setting("/usr/sbin"),
-    "gluster-params": Setting("aux-gfid-mount acl"),
+    "gluster-cli-options": Setting("", reach="program"),
+    "gluster-command": Setting("gluster", reach="program"),
+    "gluster-command-dir": Setting("/usr/sbin", reach="program"),
+    "gluster-params": Setting("aux-gfid-mount acl", reach="program"),
     "ignore-deletes": _flag(False),
-    "isolated-secondarys": Setting(""),
+    "isolated-secondarys": Setting("", reach="host"),
     "log-rsync-performance": _flag(False),
     "max-rsync-retries": _number(10, 1),
-    "meta-volume-mnt": Setting("/run/gluster/shared_storage"),
-    "remote-gsyncd": Setting(""),
+    "meta-volume-mnt": Setting("/run/gluster/shared_storage", reach="path"),
+    "remote-gsyncd": Setting("", reach="program"),
     "replica-failover-interval": _number(1),
-    "rsync-command": Setting("rsync"),
+    "rsync-command": Setting("rsync", reach="program"),
     "rsync-opt-existing": _flag(True),
     "rsync-opt-ignore-missing-args": _flag(True),
-    "rsync-options": Setting(""),
-    "rsync-ssh-options": Setting(""),
+    "rsync-options": Setting("", reach="program"),
+    "rsync-ssh-options": Setting("", reach="program"),
     "secondary-access-mount": _flag(True),
-    "secondary-gluster-command-dir": Setting("/usr/sbin"),
-    "secondary-gluster-params": Setting("aux-gfid-mount acl"),
+    "secondary-gluster-command-dir": Setting("/usr/sbin", reach="program"),
+    "secondary-gluster-params": Setting("aux-gfid-mount acl", reach="program"),
     "secondary-timeout": _number(120),
-    "special-sync-mode": Setting("", ("", "partial", "recover")),
-    "ssh-command": Setting("ssh"),
-    "ssh-options": Setting(f"{_STOCK_SSH}/secret.pem"),
-    "ssh-options-tar": Setting(f"{_STOCK_SSH}/tar_ssh.pem"),
-    "ssh-port": _number(22, 1, 65535),
+    "special-sync-mode": Setting("", ("", "partial", "recover"), reach="volume"),
+    "ssh-command": Setting("ssh", reach="program"),
+    "ssh-options": Setting(f"{_STOCK_SSH}/secret.pem", reach="program"),
+    "ssh-options-tar": Setting(f"{_STOCK_SSH}/tar_ssh.pem", reach="program"),
+    "ssh-port": Setting("22", bounds=(1, 65535), reach="host"),
     "sync-acls": _flag(True),
     "sync-jobs": _number(3, 1, 100),
-    "sync-method": Setting("rsync", ("rsync", "tarssh")),
+    "sync-method": Setting("rsync", ("rsync", "tarssh"), reach="volume"),
     "sync-xattrs": _flag(True),
-    "tar-command": Setting("tar"),
+    "tar-command": Setting("tar", reach="program"),
     "use-meta-volume": _flag(False),
     "use-rsync-xattrs": _flag(False),
     **{f"{prefix}log-level": _LOG_LEVEL for prefix in _LOGS},
@@ -112,9 +117,23 @@ def is_fixed(session: Session, name: str) -> bool:
     return name in ALWAYS_ON or (session.invited and name in FIXED_IF_INVITED)
 
 
+def _usual_spelling(text: str) -> str:
+    return text.replace("_", "-").replace("slave", "secondary")
+
+
+def reach_of(text: str) -> Reach | None:
+    """Return the reach of a setting. An unknown name reaches nothing, because it is refused."""
+    setting = SETTINGS.get(_usual_spelling(text))
+    return setting.reach if setting else "volume"
+
+
+Settings = Annotated[dict[str, str], reaches(reach_of)]
+"""The type of a request field that maps the names of settings to their values."""
+
+
 def known_name(text: str) -> str:
     """Return the name of a setting, which may be written with underscores. Raises Refused."""
-    name = text.replace("_", "-").replace("slave", "secondary")
+    name = _usual_spelling(text)
     if name not in SETTINGS:
         close = difflib.get_close_matches(name[:100], SETTINGS, n=1)
         raise Refused(

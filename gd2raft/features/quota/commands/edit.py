@@ -9,6 +9,7 @@ from __future__ import annotations
 from gd2raft.commands.option_checks import with_options
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
 
@@ -17,10 +18,10 @@ class QuotaEdit(Request, frozen=True, kw_only=True):
     """Times use the same format as volume options, for example 30, 30s, 5m or 1d."""
 
     volume: str
-    default_soft_limit: str = ""
-    soft_timeout: str = ""
-    hard_timeout: str = ""
-    alert_time: str = ""
+    default_soft_limit: VolumeText = ""
+    soft_timeout: VolumeText = ""
+    hard_timeout: VolumeText = ""
+    alert_time: VolumeText = ""
 
 
 def plan_edit(view: View, request: QuotaEdit, ids: Ids) -> Plan:

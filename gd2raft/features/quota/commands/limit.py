@@ -11,6 +11,7 @@ from typing import Annotated
 import msgspec
 
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
@@ -28,8 +29,8 @@ class QuotaSetLimit(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    path: str
-    size: str = ""
+    path: VolumeText
+    size: VolumeText = ""
     objects: int = 0
     soft_percent: int = quotas.SOFT_DEFAULT
     gfid: str = ""

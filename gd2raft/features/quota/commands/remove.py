@@ -9,6 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands import common as quota
 from gd2raft.features.quota.commands.step_kinds import SET_LIMIT, SetLimit
@@ -21,7 +22,7 @@ class QuotaRemove(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    path: str
+    path: VolumeText
     objects: bool = False
     gfid: str = ""
 

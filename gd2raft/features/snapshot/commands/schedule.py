@@ -9,6 +9,7 @@ from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.schedules import PERIODS, offset_of
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import Schedule
 
@@ -25,7 +26,7 @@ class SnapshotSchedule(Request, frozen=True, kw_only=True):
     daily: int | None = None
     weekly: int | None = None
     monthly: int | None = None
-    at: str = ""
+    at: VolumeText = ""
 
 
 class SnapshotUnschedule(Request, frozen=True, kw_only=True):

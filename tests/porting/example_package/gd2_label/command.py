@@ -10,14 +10,15 @@ from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import plan
 from gd2raft.core.plan import Arguments, Command, Ids, Plan, Refused, Request, Route, StepKind, View
+from gd2raft.core.security.inputs import VolumeText
 
 LABEL_BYTES_MAX = 200
 
 
 class VolumeLabel(Request, frozen=True, kw_only=True):
     volume: str
-    label: str
-    passphrase: str = ""
+    label: VolumeText
+    passphrase: VolumeText = ""
 
 
 class LabelBrick(Arguments, frozen=True, kw_only=True):
