@@ -28,6 +28,7 @@ from gd2raft.peers.duplicate_identity import DuplicateIdentity
 from gd2raft.peers.history_client import HistoryClient, proof_of_secret
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.member import Member, MemberDependencies
+from gd2raft.peers.member_list import PEERS_GUARD
 from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.second_copy import SecondCopy
 from gd2raft.peers.store_backend import PoolStore
@@ -227,7 +228,10 @@ class PoolSwitch:
         index, term = store.last_applied
         self._hint_waits = index > store.kept_index
         if not self._hint_waits:
-            hint.write(store.pool, index, term)
+            peers = store.get(PEERS_GUARD)
+            hint.write(store.pool, index, term, peers.modified if peers else 0)
+            if store.is_voter:
+                hint.sync_new_peers()
 
     def _kept(self, hint: CommitHint, opened: list[RaftStore]) -> None:
         if self._hint_waits and not hint.closed:
@@ -240,6 +244,9 @@ class PoolSwitch:
 
     def _store_changed(self) -> None:
         if self.pool.is_open:
+            store = self.pool.member.store
+            if self._hint is not None and isinstance(store, RaftStore) and store.is_voter:
+                self._hint.sync_new_peers()  # This peer may have just become a voter.
             self.pool.member.on_store_change()
 
     def _muted(self) -> bool:
