@@ -163,6 +163,13 @@ class BrickEmptied(Arguments, frozen=True, kw_only=True):
     path: str
 
 
+class ClaimDirectories(Arguments, frozen=True, kw_only=True):
+    """Mark a brick as the source of its directories' attributes, before a second set is added."""
+
+    volume: str
+    path: str
+
+
 class MarkReplica(Arguments, frozen=True, kw_only=True):
     """Mark the good copy at `path` as the heal source for new, empty copies.
 
@@ -386,6 +393,15 @@ COMPARE_BRICKS = StepKind(
     left="directories that were meant for volume {volume} may still be marked as needing self-heal",
 )
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
+CLAIM_DIRECTORIES = StepKind(
+    "directories.claim",
+    ClaimDirectories,
+    undoable=True,
+    timeout_s=3600,
+    traceless=True,
+    missed="the directories of brick {path} were not prepared for a second set; check their modes "
+    "and owners after the rebalance",
+)
 MARK_REPLICA = StepKind(
     "replica.mark",
     MarkReplica,

@@ -25,15 +25,18 @@ from gd2raft.commands.hooked import around
 from gd2raft.commands.peer_names import naming_peers
 from gd2raft.commands.step_kinds import (
     BRICK_ONLINE,
+    CLAIM_DIRECTORIES,
     FILL_REPLICA,
     MARK_REPLICA,
     BrickOnline,
+    ClaimDirectories,
     MarkReplica,
 )
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeState
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.storage.placement import Spot
 from gd2raft.core.wording import counted
 
@@ -322,6 +325,9 @@ def steps_and_changes(
     make = sizing.make(spots)
     facts = new_bricks.claims_with_facts(view, volume, fresh, len(looks) + len(make))
     first, after, last = in_order(view, volume, grown, fresh, good)
+    directories = () if shape.raised else claim_directories(view, volume)
+    if directories and volume.state is VolumeState.STARTED:
+        after = (*after, directories)  # Clients have created and moved directories meanwhile.
     made = Plan(
         locks=(f"volume/{volume.name}",),
         claims=(
@@ -335,6 +341,7 @@ def steps_and_changes(
                 make,
                 prepare,
                 tuple(MARK_REPLICA.at(b.peer_id, a) for b, a in good),
+                directories,
             )
             if barrier
         ),
@@ -345,6 +352,19 @@ def steps_and_changes(
         hook=around("add-brick", grown),
     )
     return naming_peers(view, made, fresh)
+
+
+def claim_directories(view: View, volume: Volume) -> plan.Barrier:
+    """Return the steps that keep the modes and owners of directories when a second set arrives."""
+    bricks = list(volume.bricks())
+    if len(bricks) > volume.set_size or not enabled(view, "directory-claims"):
+        return ()
+    return tuple(
+        CLAIM_DIRECTORIES.at(
+            brick.peer_id, ClaimDirectories(volume=volume.name, path=brick.path), must=False
+        )
+        for brick in bricks
+    )
 
 
 def good_copies(

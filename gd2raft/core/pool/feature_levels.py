@@ -63,6 +63,7 @@ Feature = Literal[
     "drained-snapshots",
     "volume-check",
     "site-check",
+    "directory-claims",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -115,6 +116,8 @@ FEATURES: Mapping[Feature, int] = {
     "volume-check": 6,
     # An older daemon would not compare the two sites of a geo-replication session.
     "site-check": 6,
+    # A volume's directories are marked before it gets a second set. An older daemon lacks the step.
+    "directory-claims": 6,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -1,0 +1,35 @@
+"""add-brick marks the directories of a volume that gets its second set."""
+
+from __future__ import annotations
+
+import os
+import threading
+from pathlib import Path
+
+import pytest
+
+from gd2raft.steps.brick_paths import VOLUME_ID
+from gd2raft.steps.directories_claim import MARK, claim
+
+pytestmark = pytest.mark.real  # Only root can set trusted attributes.
+
+
+def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path) -> None:
+    brick = tmp_path / "brick"
+    wanted = {"a", "a/.glusterfs", "new\nline", ".shard", "marked"}
+    for name in (*wanted, ".glusterfs/00", "../outside"):
+        (brick / name).mkdir(parents=True, exist_ok=True)
+    (brick / "a/file").touch()
+    (brick / "a/link").symlink_to(tmp_path / "outside")
+    os.setxattr(brick / "marked", MARK, b"\xff" * 4)
+
+    def marked() -> set[str]:
+        paths = tmp_path.rglob("*")
+        return {os.path.relpath(path, brick) for path in paths if MARK in os.listxattr(path)}
+
+    claim(str(brick), threading.Event())
+    assert marked() == {"marked"}, "a directory that is not a brick is left alone"
+    os.setxattr(brick, VOLUME_ID, bytes(16))
+    claim(str(brick), threading.Event())
+    assert marked() == wanted
+    assert os.getxattr(brick / "marked", MARK) == b"\xff" * 4
