@@ -128,9 +128,6 @@ def _faults(kind: VolumeType, copy: Copy, wanted: Entry, content: bytes) -> list
     stored = got.content
     if is_file and kind.sharded:
         stored = _padded(stored, content)
-    if is_file and (kind.sharded or kind.data_bricks):
-        # A hole that was punched across the end leaves zeros there. The recorded size hides them.
-        content = _padded(content, stored)
     if len(stored) != len(content):
         faults.append(f"{len(stored)} bytes instead of {len(content)}")
     elif wrong := wrong_bytes(stored, content):

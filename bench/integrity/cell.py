@@ -13,7 +13,7 @@ from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone
 
-SETTLE_S = 120.0
+SETTLE_S, STANDSTILL_S = 180.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 
 
@@ -97,6 +97,13 @@ class Cell:
             raise NotDone(f"gd2 {' '.join(arguments)}: exit {done.returncode}: {message}")
         return done.stdout
 
+    def run_with_the_others(self) -> None:
+        """Run the workload once every cell of the row is ready, so that none writes as it waits."""
+        self.workload.pause()
+        self.together(lambda: None)
+        self.workload.run()
+        self.workload.work(3)
+
     def remount(self, volume: str = "", pool: Pool | None = None) -> None:
         """Move the paused workload to a new mount."""
         self.pool.clients.unmount(self.mount)
@@ -111,11 +118,13 @@ class Cell:
         With `heal`, start self-heal now and then instead of waiting for its next crawl.
         """
         pool, volume = pool or self.pool, volume or self.volume
+        first_seen: dict[frozenset[Finding], float] = {}
         deadline, next_heal = time.monotonic() + SETTLE_S, 0.0
         while (found := pool.problems(volume)) and until not in (f.code for f in found):
-            if time.monotonic() > deadline:
+            since = first_seen.setdefault(frozenset(found), time.monotonic())
+            if time.monotonic() > min(deadline, since + STANDSTILL_S):
                 told = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
-                raise NotDone(f"{volume} is not healthy after {SETTLE_S:g} s: {told}")
+                raise NotDone(f"{volume} does not become healthy: {told}")
             if heal and self.kind.redundant and time.monotonic() > next_heal:
                 pool.gluster("volume", "heal", volume, check=False)
                 next_heal = time.monotonic() + 10 * POLL_S

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from bench.integrity.model import wrong_bytes
 from bench.integrity.tree import ACL, Entry, Tree
+from bench.integrity.volume_types import VolumeType
 
 SHARD = 4 << 20
 HOT_BYTES, HOT_WRITES = 128 << 10, 8
@@ -46,9 +47,9 @@ Steps = Iterator[Step]
 class Changes:
     """Chooses changes below the directory `top` of the mount at `root`."""
 
-    def __init__(self, root: str, top: str, seed: str, sharded: bool) -> None:
+    def __init__(self, root: str, top: str, seed: str, kind: VolumeType) -> None:
         self.root, self.top = root, top
-        self._sharded = sharded
+        self._kind = kind
         self.tree: Tree = {}
         self.frozen: set[str] = set()
         """Paths that are not changed again, because they are fixtures or a change of them failed."""
@@ -68,7 +69,7 @@ class Changes:
         yield self._chmod(f"{top}/setuid", 0o4755)
         yield self._link(f"{top}/setuid", f"{top}/a/setuid")
         yield self._symlink(f"{top}/symlink", "a/deep")
-        if not self._sharded:  # The shard xlator refuses a hard link to a symbolic link.
+        if not self._kind.sharded:  # The shard xlator refuses a hard link to a symbolic link.
             yield self._link(f"{top}/symlink", f"{top}/a/symlink")
         self.frozen |= {f"{top}/setuid", f"{top}/a/setuid"}
         yield self._create(f"{top}/large", SHARD + 150_001)
@@ -86,6 +87,7 @@ class Changes:
                 *(self.rename, self.rename_over, self.rename_directory, self.link, self.symlink),
                 *(self.delete, self.set_mode, self.set_owner, self.set_time, self.set_acl),
                 *(self.set_attribute, self.remove_attribute, self.change_large, self.change_large),
+                self.create_in_new_directory,
             ]
             self._random.shuffle(self._deck)
         files = self._small_files()
@@ -93,6 +95,11 @@ class Changes:
 
     def create(self, _: str) -> Steps:
         yield self._create(self._new_name(), self._random.choice((0, 1, 511, 5000, 40_000)))
+
+    def create_in_new_directory(self, _: str) -> Steps:
+        directory = self._new_name()
+        yield self._mkdir(directory)
+        yield self._create(f"{directory}/f", 3000)
 
     def overwrite(self, path: str) -> Steps:
         offset = self._random.randint(0, self._size(path))
@@ -118,8 +125,12 @@ class Changes:
         old = self.tree[path].content
         start = self._random.randint(0, len(old)) if offset is None else offset
         length = self._random.randint(1, 20_000)
-        if self._sharded and not (length := min(length, len(old) - start)):
-            return  # The shard xlator wrongly extends a file to the end of a hole.
+        if self._kind.sharded or self._kind.data_bricks:
+            # GlusterFS mishandles a hole that reaches past the end. The shard xlator extends the
+            # file, and the disperse xlator extends the fragments, which then cannot be healed.
+            length = min(length, len(old) - start)
+        if not length:
+            return
         new = (old[:start] + bytes(length) + old[start + length :])[: len(old)]
         after = self._with(path, content=new, mtime_s=None)
         what = f"punch {length} bytes at {start} in"

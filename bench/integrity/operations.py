@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from bench.integrity import disks, outages, reshaping, snapshots
+from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.integrity import disks, managers, outages, reshaping, second_site, snapshots
 from bench.integrity.cell import Cell
-from bench.integrity.pool import PEERS
+from bench.integrity.pool import PEERS, Pool
 from bench.integrity.volume_types import TYPES, VolumeType
 
 
@@ -20,6 +21,10 @@ class Operation:
     least_sets: int = 1
     file_system: str = disks.XFS
     pool_sizes: tuple[int, ...] = (PEERS,)
+    daemon: str = GD2RAFT
+    prepare: Callable[[Pool], None] = lambda pool: None
+    """It is called for each pool before any volume exists."""
+    cells_per_pool: int = len(TYPES)
 
     @property
     def types(self) -> list[VolumeType]:
@@ -49,5 +54,14 @@ OPERATIONS = {
         Operation("restore-peer", outages.restore_peer, needs_redundancy=True),
         Operation("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),
         Operation("restore-disk", outages.restore_disk, needs_redundancy=True),
+        Operation("takeover", managers.takeover, daemon=GLUSTERD),
+        Operation("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
+        Operation(
+            "georep",
+            second_site.georep,
+            pool_sizes=(PEERS, 1),
+            prepare=second_site.start_sshd,
+            cells_per_pool=4,
+        ),
     )
 }

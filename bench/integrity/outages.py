@@ -64,7 +64,7 @@ def _disks(cell: Cell) -> list[Disk]:
 
 
 def _back_up(cell: Cell, chosen: Sequence[Disk]) -> None:
-    _all_running(cell)
+    cell.run_with_the_others()
     cell.together(lambda: disks.back_up(chosen))
     cell.workload.pause()
 
@@ -73,7 +73,7 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     """Judge what clients read from the restored pool, and judge again after the advised refill."""
     cell.workload.work(2 * CHANGES)
     cell.settle(heal=True)
-    _all_running(cell)
+    cell.run_with_the_others()
     cell.together(lambda: cell.pool.cut_power([cell.victim]))
     cell.together(lambda: cell.pool.boot([cell.victim], chosen))
     cell.workload.work(10)
@@ -92,16 +92,8 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     cell.judge()
 
 
-def _all_running(cell: Cell) -> None:
-    """Start the workload when every cell is ready, so that none writes while it waits."""
-    cell.workload.pause()
-    cell.together(lambda: None)
-    cell.workload.run()
-    cell.workload.work(3)
-
-
 def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
-    _all_running(cell)
+    cell.run_with_the_others()
     cell.workload.run(flat_out=True)
     cell.together(lambda: cell.pool.cut_power(peers))
     cell.workload.run()
@@ -126,7 +118,7 @@ def _enter_maintenance(cell: Cell, at: int) -> None:
         accept = ["accept", "distribute"] if "distribute" in volumes else []
         cell.attempt("peer", "maintenance", cell.pool.hosts[at].name, "enter", "--wait", *accept)
 
-    _all_running(cell)
+    cell.run_with_the_others()
     cell.together(enter)
 
 

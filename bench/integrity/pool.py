@@ -54,7 +54,7 @@ class Client:
         manager.connect()
         journal = str(self.host.folder / f"{kind.name}.journal")
         create = manager.Workload  # type: ignore[attr-defined]
-        return cast(Workload, create(root, seed, journal, kind.sharded))
+        return cast(Workload, create(root, seed, journal, kind))
 
     def mount(self, servers: Sequence[Host], volume: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
@@ -86,6 +86,8 @@ class Pool(Site):
         self.brick_disks = [Disk(host, disks.BRICKS, file_system) for host in self.hosts]
         for at, host in enumerate(self.hosts):
             machine.furnish(host)
+            if self.daemon == GLUSTERD:  # Each start of glusterd would run gsyncd many times.
+                host.run(["rm", machine.libexec() / "gsyncd"])
             self.state_disks[at].create()
             self.brick_disks[at].create()
             self.start_daemon(at)
@@ -155,6 +157,15 @@ class Pool(Site):
             bricks.read_brick(name.replace(disks.BRICKS, ""), str(self.hosts[at].path(path)))
             for name, (at, path) in places.items()
         ]
+
+    def dump(self, volume: str) -> str:
+        """Return the pending heals and the bricks' attributes, to explain a failure."""
+        parts = [self.gluster("volume", "heal", volume, "info", check=False).stdout]
+        for brick in self.bricks_of(volume):
+            at, path = self.locate(brick)
+            listing = 'ls -lR "$0" "$0"/.glusterfs/indices; getfattr -Rhdm. -ehex "$0"/*'
+            parts.append(self.hosts[at].run(["sh", "-c", listing, path], check=False).stdout)
+        return "\n".join(parts)
 
     def fresh_mount(self, volume: str) -> str:
         return self.clients.mount(self.hosts[::-1], volume)

@@ -42,6 +42,8 @@ def run_row(
             rendezvous.leave()
 
     with pools(directory, operation.pool_sizes, operation.file_system, daemon) as made:
+        for pool in made:
+            operation.prepare(pool)
         for name in types:
             cell = Cell(TYPES[name], made, rendezvous, victim)
             threading.Thread(target=run, args=[cell], daemon=True).start()
@@ -66,6 +68,9 @@ def _run_cell(operation: Operation, cell: Cell, seed: str, directory: Path) -> R
         result = result._replace(outcome=FAILED, reason=_shorten(str(error) or repr(error)))
         lines = error.faults if isinstance(error, WrongBytes) else [traceback.format_exc()]
         (directory / f"{cell.volume}.txt").write_text("\n".join([result.reason, *lines, ""]))
+        for number, pool in enumerate(cell.pools):
+            with contextlib.suppress(Exception):  # The pool may be broken.
+                (directory / f"{cell.volume}.bricks{number}").write_text(pool.dump(cell.volume))
     with contextlib.suppress(Exception):  # The cell may have failed before its workload existed.
         totals = cell.workload.totals()
         result = result._replace(steps=totals.steps, client_errors=len(totals.errors))

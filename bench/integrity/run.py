@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bench.common import arguments, report
-from bench.georep.sites import GD2RAFT, GLUSTERD
+from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, Result
@@ -71,12 +71,14 @@ class Runner:
         self._processes: list[subprocess.Popen[str]] = []
 
     def run(self, cells: Sequence[str]) -> list[Result]:
-        rows: dict[str, list[str]] = {}
-        for name in cells:
-            rows.setdefault(name.partition("/")[0], []).append(name.partition("/")[2])
+        rows = []
+        for name, operation in reversed(OPERATIONS.items()):  # The slowest ones are last.
+            types = [kind for kind in TYPES if f"{name}/{kind}" in cells]
+            count = -(-len(types) // operation.cells_per_pool)
+            rows += [(name, types[first::count]) for first in range(count)]
         threads = ThreadPoolExecutor(self._options.jobs)
         try:
-            found = [one for row in threads.map(self._run_row, rows, rows.values()) for one in row]
+            found = [one for row in threads.map(lambda r: self._run_row(*r), rows) for one in row]
         finally:
             threads.shutdown(wait=False, cancel_futures=True)
             for process in self._processes:
@@ -96,7 +98,7 @@ class Runner:
         return found
 
     def _results(self, directory: Path, operation: str, types: list[str]) -> Iterator[Result]:
-        daemon = GLUSTERD if self._options.against == GLUSTERD else GD2RAFT
+        daemon = GLUSTERD if self._options.against == GLUSTERD else OPERATIONS[operation].daemon
         command = [sys.executable, "-m", "bench.integrity.row", str(directory), daemon]
         command += [str(self._options.seed), operation, *types]
         missing = list(types)

@@ -18,6 +18,7 @@ from bench.integrity import model
 from bench.integrity.changes import Changes, Step, Steps, WrongData
 from bench.integrity.model import Change
 from bench.integrity.tree import Tree, read_tree
+from bench.integrity.volume_types import VolumeType
 
 PACE_S = 0.2
 AFTER_ERROR_S = 1.5
@@ -139,9 +140,9 @@ class Writer:
 class Workload:
     """One writer of mixed changes, and one that overwrites a file which it keeps open."""
 
-    def __init__(self, root: str, seed: str, journal: str, sharded: bool) -> None:
+    def __init__(self, root: str, seed: str, journal: str, kind: VolumeType) -> None:
         log = open(journal, "a", buffering=1)  # noqa: SIM115 (it is open until the process exits)
-        mixed, hot = (Changes(root, top, f"{seed}/{top}", sharded) for top in ("mixed", "hot"))
+        mixed, hot = (Changes(root, top, f"{seed}/{top}", kind) for top in ("mixed", "hot"))
         self._mixed, self._hot = Writer(mixed, mixed.mixed, log), Writer(hot, hot.hot, log)
         self._writers = (self._mixed, self._hot)
         self._recordings: list[list[list[Tree]]] = []

@@ -1,0 +1,86 @@
+"""`bench integrity` on real pools: a few cells pass, and damage to any single copy is noticed."""
+
+from __future__ import annotations
+
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from bench.integrity import disks, run
+from bench.integrity.cell import Cell, Rendezvous, WrongBytes
+from bench.integrity.pool import pools
+from bench.integrity.volume_types import TYPES
+
+
+def summary_of(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]:
+    code = run.main([*arguments, "--seed", "1", "--json"])
+    summary: dict[str, Any] = json.loads(capsys.readouterr().out.splitlines()[-1])
+    assert code == bool(summary["failed"])
+    return summary
+
+
+@pytest.mark.real
+@pytest.mark.timeout(600)
+def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
+    summary = summary_of(capsys, "snapshot/sharded", "replace-brick/arbiter", "--jobs", "1")
+    assert (summary["cells"], summary["failed"], summary["refused"]) == (2, 0, 0), summary
+
+
+@pytest.mark.real
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_the_known_faults_of_0_8_0_are_found(capsys: pytest.CaptureFixture[str]) -> None:
+    cells = ["restore-peer-marks/replica2", "restore-disk/replica3", "georep/sharded"]
+    for result in summary_of(capsys, *cells, "--against", "0.8.0")["results"]:
+        assert result["outcome"] == "FAILED" and "differences" in result["reason"], result
+
+
+@pytest.mark.real
+def test_one_wrong_byte_in_a_replica_a_fragment_or_a_shard_fails_the_cell(tmp_path: Path) -> None:
+    victims = {"arbiter": "mixed/large", "disperse42": "mixed/large", "sharded": ".shard/*.1"}
+    with pools(tmp_path, [1], disks.XFS) as (pool,):
+        for name, pattern in victims.items():
+            cell = Cell(TYPES[name], [pool], Rendezvous(1), victim=0)
+            cell.set_up("1", sets=1)
+            cell.judge()
+            brick = pool.hosts[0].path(pool.locate(pool.bricks_of(name)[1])[1])
+            path = max(brick.glob(pattern), key=lambda found: found.stat().st_size)
+            with path.open("r+b") as file:
+                byte = os.pread(file.fileno(), 1, 100)
+                os.pwrite(file.fileno(), bytes([byte[0] ^ 1]), 100)
+            with pytest.raises(WrongBytes, match=r"'mixed/large' has \d+ wrong bytes"):
+                cell.judge()
+
+
+@pytest.mark.fast
+def test_a_seed_decides_the_sample_and_filters_narrow_it() -> None:
+    def chosen(*arguments: str) -> list[str]:
+        return run.choose(run.parse(arguments))
+
+    sample = chosen("--cells", "5", "--seed", "1")
+    assert len(sample) == 5
+    assert sample == chosen("--cells", "5", "--seed", "1") != chosen("--cells", "5", "--seed", "2")
+    assert chosen("--operations", "grow,restore-disk", "--types", "distribute") == [
+        "grow/distribute"
+    ]
+
+
+@pytest.mark.fast
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (["grow/replica9"], "there is no cell 'grow/replica9'"),
+        (["--operations", "melt"], "'melt' is none of"),
+        (["grow/arbiter", "--types", "sharded"], "no cell matches"),
+        (["--cells", "0"], "1 or more"),
+    ],
+)
+def test_bad_arguments_are_explained_before_anything_starts(
+    arguments: list[str], error: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        run.main(arguments)
+    assert error in capsys.readouterr().err
