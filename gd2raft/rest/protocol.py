@@ -1,7 +1,7 @@
 """aiohttp's HTTP protocol, extended with our limits and error format.
 
 It handles the failures that occur before a complete request exists. This is the only file that uses
-aiohttp's private names (`_waiter`, `_current_request` and others), and aiohttp's version is pinned.
+aiohttp's private names (`_waiter`, `_current_request` and others), and pyproject.toml bounds aiohttp's version.
 """
 
 from __future__ import annotations

@@ -9,10 +9,12 @@ import importlib.util
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 
 import pytest
+from packaging.requirements import Requirement
 
 pytestmark = pytest.mark.fast
 
@@ -125,6 +127,14 @@ def test_every_locked_package_has_a_hash_and_no_registry_is_named():
     assert [e.splitlines()[0] for e in entries if "--hash=sha256:" not in e] == []
     assert "://" not in lock
     assert re.findall(r"^\s*--(?!hash=)\S+", lock, re.M) == []
+
+
+def test_the_locked_versions_lie_within_the_bounds_of_the_project():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    locked = dict(re.findall(r"^([\w-]+)==(\S+)", (ROOT / "requirements.lock").read_text(), re.M))
+    bounds = {r.name.lower(): r.specifier for r in map(Requirement, project["dependencies"])}
+    assert [name for name, allowed in bounds.items() if locked[name] not in allowed] == []
+    assert "99" not in bounds["aiohttp"], "rest/protocol.py uses aiohttp's private fields"
 
 
 def test_the_build_tools_are_locked_too(module):
