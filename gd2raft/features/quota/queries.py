@@ -15,7 +15,6 @@ from gd2raft.features.quota.usage import (
     Used,
     by_gfid,
     gfid_of,
-    make_directories,
     path_of,
     used_of,
 )
@@ -63,8 +62,7 @@ async def resolve(context: FeatureContext, volume: model.Volume, which: Which) -
 
 async def create(context: FeatureContext, volume: model.Volume, which: Which) -> Resolved:
     def make(root: Path) -> Resolved:
-        make_directories(root, which.path)
-        return Resolved(_resolve(root, which.path))
+        return Resolved(_resolve(root, which.path, create=True))
 
     return await through_mount(context, volume, CLIENT_PID, make)
 
@@ -82,9 +80,9 @@ async def counting(context: FeatureContext, volume: model.Volume, arguments: obj
     return Counting(tuple(b.path for b in context.bricks(volume) if not crawls.counted(volume, b)))
 
 
-def _resolve(root: Path, path: str) -> str:
+def _resolve(root: Path, path: str, *, create: bool = False) -> str:
     try:
-        return gfid_of(root, path)
+        return gfid_of(root, path, create=create)
     except OSError as error:
         if error.errno in NOT_THERE:
             return ""

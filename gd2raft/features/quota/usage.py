@@ -5,7 +5,6 @@ These functions block. This module must not depend on which directories have lim
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 import struct
@@ -15,6 +14,7 @@ from pathlib import Path
 import msgspec
 
 from gd2raft.features.quota.commands.common import PREFIX
+from gd2raft.gluster.inside_volume import inside
 
 CLIENT_PID = -5
 """The special client pid for setting limits.
@@ -38,31 +38,14 @@ def by_gfid(root: Path, gfid: str) -> Path:
     return root / ".gfid" / str(uuid.UUID(gfid))
 
 
-def gfid_of(root: Path, path: str) -> str:
-    """Return the gfid of the directory at a path in the volume.
+def gfid_of(root: Path, path: str, *, create: bool = False) -> str:
+    """Return the gfid of the directory at a path in the volume. `create` makes it if it is missing.
 
     Raises OSError with ENOENT, ENOTDIR or any error from the volume.
     """
-    place = root / path.lstrip("/")
-    descriptor = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    os.close(descriptor)
-    return str(uuid.UUID(os.getxattr(place, GFID).decode().rstrip("\0")))
-
-
-def make_directories(root: Path, path: str) -> None:
-    """Create a directory in the volume, with its parents. Raises OSError.
-
-    Symbolic links are not followed, because a user of the volume could point one out of it.
-    """
-    flags = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
-    with contextlib.ExitStack() as opened:
-        parent = os.open(root, flags)
-        opened.callback(os.close, parent)
-        for name in filter(None, path.split("/")):
-            with contextlib.suppress(FileExistsError):
-                os.mkdir(name, 0o755, dir_fd=parent)
-            parent = os.open(name, flags, dir_fd=parent)
-            opened.callback(os.close, parent)
+    with inside(root, path, create=create) as place:
+        os.close(os.open(place, os.O_RDONLY | os.O_DIRECTORY))
+        return str(uuid.UUID(os.getxattr(place, GFID).decode().rstrip("\0")))
 
 
 def path_of(directory: Path) -> str:

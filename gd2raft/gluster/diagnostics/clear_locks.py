@@ -14,6 +14,7 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.gluster.inside_volume import inside
 
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from server.root-squash."""
@@ -37,7 +38,8 @@ async def clear(
 
 def _clear(root: Path, path: str, key: str) -> Answer:
     try:
-        said = os.getxattr(root / path.lstrip("/"), key, follow_symlinks=False)
+        with inside(root, path) as place:
+            said = os.getxattr(place, key)
     except (FileNotFoundError, NotADirectoryError):
         return {"missing": True}
     return {

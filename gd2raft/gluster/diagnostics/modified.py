@@ -13,6 +13,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.gluster.inside_volume import inside
 
 TIMES = "trusted.glusterfs.mdata"
 """Set by features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
@@ -24,22 +25,26 @@ async def times(
 ) -> Answer:
     """Return the mtime of `file` (a path or gfid:ID) by brick id, in ns since the epoch."""
     file = str(arguments["file"])
-    if file.startswith("gfid:"):
-        file = handle_of(file.removeprefix("gfid:"))
     found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in context.bricks(volume)}
     return {brick: mtime for brick, mtime in found.items() if mtime is not None}
 
 
+def _path_on_brick(brick: str, file: str) -> str:
+    """Translate gfid:ID to a path. The brick's own handle of a directory is a symbolic link."""
+    if not file.startswith("gfid:"):
+        return file
+    handle = os.path.realpath(f"{brick}/{handle_of(file.removeprefix('gfid:'))}")
+    return os.path.relpath(handle, os.path.realpath(brick))
+
+
 def _mtime(brick: str, file: str) -> int | None:
     try:
-        path = os.path.realpath(f"{brick}/{file}")
-        found = os.stat(path)
-        link_file = stat.S_IMODE(found.st_mode) == stat.S_ISVTX  # DHT keeps the data elsewhere.
-        if link_file or not path.startswith(f"{os.path.realpath(brick)}/"):
-            return None
-        if TIMES not in os.listxattr(path):
-            return None  # glfsheal cannot have made the times equal.
-        seconds, nanoseconds = _MTIME.unpack_from(os.getxattr(path, TIMES))
+        with inside(brick, _path_on_brick(brick, file)) as path:
+            if stat.S_IMODE(os.stat(path).st_mode) == stat.S_ISVTX:
+                return None  # This is a link file, and DHT keeps the data elsewhere.
+            if TIMES not in os.listxattr(path):
+                return None  # glfsheal cannot have made the times equal.
+            seconds, nanoseconds = _MTIME.unpack_from(os.getxattr(path, TIMES))
     except (OSError, ValueError, struct.error):
         return None
     return int(seconds * 10**9 + nanoseconds)
