@@ -285,7 +285,7 @@ COMMANDS = {
         ),
         "Show the busiest files on each brick.\n\n"
         "With bs and count, read-perf and write-perf also measure the throughput of the brick's "
-        "disk.",
+        "disk. A measurement may write up to half of the disk's free space.",
         top,
         examples=("gd2 volume top data read list-cnt 10",),
     ),

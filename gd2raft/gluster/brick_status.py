@@ -93,7 +93,7 @@ def shares_of(
     }
     sharing, shares = Counter(disks.values()), {}
     for brick, fact in facts.items():
-        size = _for_clients(fact.size, volume.options.get(RESERVE, DEFAULT_RESERVE))
+        size = for_clients(fact.size, volume.options.get(RESERVE, DEFAULT_RESERVE))
         count = sharing[disks[brick]] if brick in disks else 1
         if size.capacity:
             shares[brick] = SizeInfo(
@@ -102,11 +102,11 @@ def shares_of(
     return shares
 
 
-def _for_clients(size: SizeInfo, reserve: str) -> SizeInfo:
+def for_clients(size: SizeInfo, reserve: str) -> SizeInfo:
     """Count the reserve as used, as a brick does, because clients cannot write to it.
 
     >>> disk = SizeInfo(capacity=1000, used=100, free=850)
-    >>> [_for_clients(disk, reserve).free for reserve in ("0", "1", "20%", "300", "1KB")]
+    >>> [for_clients(disk, reserve).free for reserve in ("0", "1", "20%", "300", "1KB")]
     [850, 850, 700, 600, 0]
     """
     amount = 0.0

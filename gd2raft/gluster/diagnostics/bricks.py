@@ -11,11 +11,11 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.gluster.diagnostics.throughput import Measurements
 from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
 TIMEOUT_S = 8.0
-PERFORMANCE_S = 20.0
 STATUS = {
     "clients": StatusOf.CLIENTS,
     "mem": StatusOf.MEM,
@@ -102,7 +102,7 @@ async def top(
 
     `of` is a key of TOPS, where `clear` resets the counters. `count` is the number of files. For
     the `-perf` keys, `block-bytes` and `blocks` set how much is read or written for the
-    measurement.
+    measurement, and `bricks` lists the ids of the bricks to measure.
     """
     of = str(arguments["of"])
     values = {
@@ -112,15 +112,14 @@ async def top(
     }
     if of == CLEAR:
         values["clear-stats"] = "1"
-    if of.endswith("-perf") and arguments.get("blocks"):
-        values |= {
-            "blk-size": str(int(arguments["block-bytes"])),
-            "blk-cnt": str(int(arguments["blocks"])),
-        }
-    return await each(
-        context,
-        volume,
-        lambda client, path: client.xlator_info(path, values),
-        top_of,
-        PERFORMANCE_S,
+    found = await each(
+        context, volume, lambda client, path: client.xlator_info(path, values), top_of
     )
+    if blocks := int(arguments.get("blocks", 0)):
+        chosen, size = arguments.get("bricks", found), int(arguments["block-bytes"])
+        bricks = [b for b in context.bricks(volume) if b.id in chosen and "files" in found[b.id]]
+        run = context.instance(Measurements).run
+        results = await asyncio.gather(*(run(b, size, blocks, of == "read-perf") for b in bricks))
+        for brick, result in zip(bricks, results, strict=True):
+            found[brick.id] |= result
+    return found

@@ -83,11 +83,6 @@ def top_of(output: Mapping[str, str]) -> dict[str, Any]:
             found[name] = whole(output[key])
     if "max-openfd-time" in output:
         found["open-max-at"] = output["max-openfd-time"]
-    if "throughput" in output:
-        found |= {
-            "throughput-mb-s": _decimal(output["throughput"]),
-            "time-s": _decimal(output.get("time", "")) / 1e6,
-        }
     return found
 
 

@@ -256,14 +256,36 @@ async def get_top(call: Call) -> Reply:
             "bs and blocks must be given together, and only with read-perf or write-perf",
             code="bad-parameter",
         )
+    only = call.query.get("brick", "")
     arguments = {
         "of": of,
         "count": numbers["count"],
         "block-bytes": numbers["bs"],
         "blocks": numbers["blocks"],
+        "bricks": [brick.id for brick in chosen_bricks(call, volume, only)],
     }
     found = await query_peers(call, volume, "top", arguments, TOP_S)
-    return bricks_reply(call, volume, found, only=call.query.get("brick", ""))
+    reply = bricks_reply(call, volume, found, only=only)
+    for brick in reply.body:
+        _check_measured(brick, numbers["bs"] * numbers["blocks"])
+    return reply
+
+
+def _check_measured(brick: BrickAnswer, size: int) -> None:
+    name = f"{brick.info.host}:{brick.info.path}"
+    if (room := brick.details.get("room-bytes")) is not None:
+        raise Refused(
+            f"a measurement of {size} bytes does not fit on the disk of brick {name}",
+            hint=f"lower the block size or the count; a measurement may write {room} bytes there, "
+            "which is half of the free space",
+            code="no-space",
+        )
+    if cause := brick.details.get("failed"):
+        raise Failed(
+            f"the measurement on brick {name} failed: {cause}",
+            hint="check the brick's disk, or lower the block size or the count",
+            code="not-measured",
+        )
 
 
 _TOP_NUMBERS = (
