@@ -20,7 +20,7 @@ from gd2cli.problems import Problem
 Location = tuple[str | int, ...]
 
 BYTES_MAX = 1 << 20
-VALUES_MAX, DEPTH_MAX = 200_000, 20
+VALUES_MAX, DEPTH_MAX, CHARS_MAX = 200_000, 20, 8 << 20
 """Aliases can make a small file expand to any size, or contain itself."""
 STANDARD_TAG = "tag:yaml.org,2002:"
 MERGE, NULL = f"{STANDARD_TAG}merge", f"{STANDARD_TAG}null"
@@ -34,7 +34,7 @@ class PoolFile:
         self.name = "standard input" if name == "-" else name
         self._directory = Path(name).parent
         self._lines: dict[Location, int] = {}
-        self._values = 0
+        self._values = self._chars = 0
         root = self._compose(self._decode(self._read(name)))
         if not isinstance(root, yaml.MappingNode):
             raise Problem(
@@ -117,13 +117,21 @@ class PoolFile:
             return [self._value(each, (*at, index)) for index, each in enumerate(node.value)]
         if node.tag == NULL:
             return None
-        return node.value if node.tag.startswith(STANDARD_TAG) else self._included(node, at)
+        text = node.value if node.tag.startswith(STANDARD_TAG) else self._included(node, at)
+        return self._counted(text, at)
+
+    def _counted(self, text: str, at: Location) -> str:
+        self._chars += len(text)
+        if self._chars > CHARS_MAX:
+            message = f"the file expands to more than {CHARS_MAX >> 20} MiB of text"
+            raise self._invalid(at[:3], message, "check for an alias that repeats a long value")
+        return text
 
     def _mapping(self, node: yaml.MappingNode, at: Location) -> dict[str, Any]:
         found: dict[str, Any] = {}
         for key, value in self._pairs(node, at).values():
             self._lines[(*at, key.value)] = key.start_mark.line + 1
-            found[key.value] = self._value(value, (*at, key.value))
+            found[self._counted(key.value, at)] = self._value(value, (*at, key.value))
         return found
 
     def _pairs(

@@ -33,3 +33,14 @@ def test_settings_and_schedules_are_applied_and_lower_retention_is_destructive(
     ]
     assert schedule("{daily: 3, at: 14:30}") == ["! snapshot schedule data --hourly 0 --daily 3"]
     assert schedule("{}") == ["snapshot schedule data off"]
+    assert planner.apply("snapshot-config: {snap-max-hard-limit: 2}") == [
+        "! snapshot config snap-max-hard-limit 2"
+    ]
+    assert planner.apply("snapshot-config: {auto-delete: false, snap-max-hard-limit: 1}") == [
+        "snapshot config snap-max-hard-limit 1",
+        "snapshot config auto-delete disable",
+    ]
+    assert planner.apply("snapshot-config: {auto-delete: true, snap-max-soft-limit: 50}") == [
+        "! snapshot config snap-max-soft-limit 50",
+        "snapshot config auto-delete enable",
+    ]

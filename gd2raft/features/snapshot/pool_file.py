@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Annotated, Any
 
@@ -59,13 +60,27 @@ def _export_settings(view: View) -> Settings | None:
 
 
 def _settings_actions(view: View, wanted: Settings) -> Iterator[Action]:
+    auto_deletes = wanted.auto_delete
+    if auto_deletes is None:
+        auto_deletes = records.settings(view).auto_delete
     for field, current in _named(records.settings(view)).items():
         if (value := getattr(wanted, field)) not in (None, current):
             name = field.replace("_", "-")
             word = ("disable", "enable")[value] if isinstance(value, bool) else str(value)
+            lowers = field.endswith("_limit") and value < current
+            deletes = auto_deletes and (lowers or (field == "auto_delete" and _has_excess(view)))
             yield Action(
-                SnapshotConfig(**{field: value}), ("snapshot", "config", name, word), (name,)
+                SnapshotConfig(**{field: value}),
+                ("snapshot", "config", name, word),
+                (name,),
+                "lets auto-delete remove the oldest snapshots" if deletes else "",
             )
+
+
+def _has_excess(view: View) -> bool:
+    """Return whether a volume has so many snapshots that auto-delete would remove one."""
+    counts = Counter(snapshot.volume for snapshot in records.all_snapshots(view))
+    return any(count >= records.soft_limit(view, name) for name, count in counts.items())
 
 
 def _export_schedule(view: View, volume: model.Volume) -> Schedule | None:
