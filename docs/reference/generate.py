@@ -26,9 +26,9 @@ from gd2raft.core.volumes.options import Option
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
 from gd2raft.pool_file.schema import json_schema
-from gd2raft.rest.openapi import openapi
 from gd2raft.rest.routes import Endpoint
 from gd2raft.rest.server import RestServer
+from gd2raft.rest.v1.permissions import is_open_to_restricted
 from gd2volgen.tables import option_table
 
 HERE = Path(__file__).parent
@@ -185,19 +185,27 @@ def _values(option: Option) -> str:
 
 
 def rest() -> str:
-    document = openapi(asyncio.run(_endpoints()), "")
     rows = [
-        (f"`{method.upper()} {path}`", operation.get("summary", ""))
-        for path, methods in document["paths"].items()
-        for method, operation in methods.items()
+        (
+            f"`{each.method} {each.path}`",
+            "anyone" if each.public else each.least_role,
+            "yes" if each.public or is_open_to_restricted(each) else "no",
+            each.summary,
+        )
+        for each in asyncio.run(_endpoints())
     ]
     return "\n\n".join(
         (
             "# REST",
             "Every peer serves these routes on port 24007. `GET /openapi.json` (`gd2 cluster openapi`)"
             " describes their fields, errors and headers. The manual explains"
-            " [how to call the API](../rest.md).",
-            _table(("route", ""), sorted(rows, key=lambda row: row[0].split()[1])),
+            " [how to call the API](../rest.md). The table gives the least"
+            " [role](../security.md#users-and-roles), and whether a user who is restricted to one"
+            " volume can call the route for that volume.",
+            _table(
+                ("route", "role", "restricted user", ""),
+                sorted(rows, key=lambda row: row[0].split()[1]),
+            ),
         )
     )
 

@@ -12,6 +12,8 @@ from gd2raft.core import model
 from gd2raft.core.addresses import hosts_of, ip_address
 from gd2raft.core.model import Peer, Volume
 from gd2raft.core.plan import Refused, View
+from gd2raft.core.security.option_reach import SECRET_OPTIONS
+from gd2raft.core.security.secret_options import HIDDEN
 from gd2raft.core.volumes import option_conflicts, options
 from gd2raft.core.volumes.option_conflicts import implied
 from gd2raft.core.volumes.option_values import ValueRefused, integer
@@ -84,12 +86,25 @@ def with_options(
             )
             if full in view.options.options:
                 op_versions.check_option(view, view.options.options[full])
-            changed[full] = kept
+            changed[full] = unmasked(full, kept, stored)
             names.append(full)
         options.check_together(view.options, changed, names)
     changed |= implied({name: changed[name] for name in names}, stored)
     check_usable(view, stored, changed)
     return changed
+
+
+def unmasked(name: str, value: str, stored: Mapping[str, str]) -> str:
+    """Return the stored secret if a client sends back the mask that it was shown. Raises Refused."""
+    if name not in SECRET_OPTIONS or value != HIDDEN:
+        return value
+    if name not in stored:
+        raise Refused(
+            f"option {name}: {HIDDEN} only stands in for a secret, and none is stored",
+            hint="give the real value; a pool file can read it with !env or !file",
+            code="bad-option",
+        )
+    return stored[name]
 
 
 def check(volume: Volume, changed: Mapping[str, str]) -> None:

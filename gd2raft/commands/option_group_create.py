@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 
 from gd2raft.commands import refusals
+from gd2raft.commands.option_checks import unmasked
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.volumes import options
@@ -82,7 +83,7 @@ def checked(view: View, request: OptionGroupCreate) -> dict[str, str]:
                 "it from the group",
                 code="bad-option",
             )
-        found[known.name] = option.onvalue
+        found[known.name] = unmasked(known.name, option.onvalue, {})
     return found
 
 

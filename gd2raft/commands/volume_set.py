@@ -15,6 +15,7 @@ from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Ro
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import reaches
 from gd2raft.core.security.option_reach import reach_of_option
+from gd2raft.core.security.secret_options import HIDDEN
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
@@ -54,7 +55,8 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
-    hook = msgspec.structs.replace(around("set", volume), options=pairs(wanted))
+    given = {name: value for name, value in wanted.items() if value != HIDDEN}
+    hook = msgspec.structs.replace(around("set", volume), options=pairs(given))
     return change_volume(view, removed_acls.noted(volume, updated), hook=hook)
 
 

@@ -19,6 +19,7 @@ from typing import NamedTuple
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.security.secret_options import hide_in_pairs
 
 KEPT = 2000
 """The number of events that are kept."""
@@ -154,8 +155,15 @@ def listed(view: model.View, after: Place | None = None) -> list[Listed]:
         revision = created
         place = Place(created, min(index, NUMBER_MAX))
         if after is None or place > after:
-            made.append(Listed(place, model.load(key, value, Event), key))
+            made.append(Listed(place, _without_secrets(model.load(key, value, Event)), key))
     return made
+
+
+def _without_secrets(event: Event) -> Event:
+    """Hide the secret options that releases up to 0.8.0 wrote into their events."""
+    if not (options := event.data.get("options")):
+        return event
+    return msgspec.structs.replace(event, data=event.data | {"options": hide_in_pairs(options)})
 
 
 def outdated(found: list[Listed]) -> list[Listed]:

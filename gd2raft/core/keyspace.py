@@ -9,6 +9,7 @@ from typing import Any, get_args
 import msgspec
 
 from gd2raft.core.records import GeneratedSecret, Record, Secret
+from gd2raft.core.security.secret_options import hide_in_pairs, is_secret
 
 
 class KeySpace(msgspec.Struct, frozen=True):
@@ -24,7 +25,8 @@ class KeySpace(msgspec.Struct, frozen=True):
 def hide_secrets(value: Any, regenerate: Callable[[str], str]) -> Any:
     """Return a copy of a struct in which no secret field has its value, at any depth.
 
-    A `Secret` becomes empty. A `GeneratedSecret` becomes `regenerate(old value)`.
+    A `Secret` becomes empty. A `GeneratedSecret` becomes `regenerate(old value)`. Secret volume
+    options are removed.
     """
 
     def hide(value: Any, kind: object) -> Any:
@@ -33,12 +35,12 @@ def hide_secrets(value: Any, regenerate: Callable[[str], str]) -> Any:
             hidden = {name: hide(getattr(value, name), own or kind) for name, own in fields}
             return msgspec.structs.replace(value, **hidden)
         if isinstance(value, dict):
-            return {key: hide(item, kind) for key, item in value.items()}
+            return {key: hide(item, kind) for key, item in value.items() if not is_secret(key)}
         if type(value) in (list, tuple, set, frozenset):
             return type(value)(hide(item, kind) for item in value)
         if kind and value and isinstance(value, str):
             return regenerate(value) if kind is GeneratedSecret else ""
-        return value
+        return hide_in_pairs(value) if type(value) is str else value
 
     return hide(value, None)
 

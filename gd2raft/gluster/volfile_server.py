@@ -23,6 +23,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, multiplexing
 from gd2raft.gluster.former_connections import FormerConnections
@@ -165,7 +166,11 @@ class VolfileServer:
     def description(self, volume: model.Volume) -> dict[str, Any]:
         """Return this peer's VOLUME.json for gd2volgen, with the credentials hidden."""
         shown = msgspec.structs.replace(
-            volume, username=HIDDEN, password=HIDDEN, tls=volume.tls and HIDDEN
+            volume,
+            username=HIDDEN,
+            password=HIDDEN,
+            tls=volume.tls and HIDDEN,
+            options=shown_options(volume.options),
         )
         described = self._describer().describe(shown)
         built: dict[str, Any] = msgspec.to_builtins(described)

@@ -95,6 +95,7 @@ OF_OPTION = {
     "config.transport": "transport-type {value} does not exist",
     "features.retention-mode": "The value of retention mode should be either relax or enterprise. "
     "But the value of {name} is {value}",
+    "features.trash-dir": "Path is not allowed as option",
     "locks.mandatory-locking": "Invalid option value '{value}': "
     "Available options are 'off', 'file', 'forced' or 'optimal'",
     "server.statedump-path": "Failed: {value} is not a directory",

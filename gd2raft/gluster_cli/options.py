@@ -13,6 +13,8 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
+from gd2raft.core.security.option_reach import SECRET_OPTIONS
+from gd2raft.core.security.secret_options import HIDDEN, shown_options
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
@@ -134,6 +136,9 @@ async def get_options(call: Call) -> Values:
     option = options.find(call.api.option_table, key)
     if option.name not in known:
         raise Refusal(option_words.wrong_scope(option, of_pool=True), 0)
+    if option.name in SECRET_OPTIONS and known[option.name] == HIDDEN:
+        one: OptionInfo = await call.get(OF_VOLUME + "/{option}", volume=name, option=option.name)
+        return numbered([(one.name, one.value)])
     if name == ALL or option.scope != "pool":
         return numbered([(option.name, known[option.name])])
     if option.name.endswith("op-version"):
@@ -154,7 +159,7 @@ async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
         known = await of_pool(call)
         return [(option, known[option]) for option in option_order.OF_POOL if option in known]
     known, view = await of_volume(call, name), call.view()
-    given = {**view.global_options(), **lookup.volume(view, name).options}
+    given = {**view.global_options(), **shown_options(lookup.volume(view, name).options)}
     table, me = call.api.option_table.options, view.peer(call.api.peer_id)
     if me is not None and me.op_version_max >= GLUSTERFS_11:
         absent = option_order.GONE_IN_11

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Mapping
 import structlog
 
 from gd2raft.core.plan import CommandError, OutcomeUnknown
+from gd2raft.core.security.secret_options import hide_in_text
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli import advice, wire
 from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, Call, Refusal
@@ -84,7 +85,7 @@ class GlusterCli:
         else:
             said = await self._run(caller, procedure, command, values, "")
         await self._on_answer(
-            values.get("cmd-str", "") if caller.connection.is_unix else "",
+            _command_line(values) if caller.connection.is_unix else "",
             said.error if said.ret else None,
             command is not None and command.changes and not said.ret,
         )
@@ -120,7 +121,7 @@ class GlusterCli:
         except Exception as error:
             log.error(
                 "internal error in a `gluster` command; please report this bug with the traceback",
-                command=values.get("cmd-str"),
+                command=_command_line(values),
                 exc_info=error,
             )
             return Answer(echo, -1, FAILED, "internal error: the daemon's log has the details")
@@ -129,10 +130,14 @@ class GlusterCli:
         for warning in call.warnings:  # For most commands, only the log and XML can show it.
             log.warning(
                 "a `gluster` command succeeded with a warning; see the `warning` field",
-                command=values.get("cmd-str"),
+                command=_command_line(values),
                 warning=warning,
             )
         return advice.with_warnings(procedure, answer, call.warnings, caller.connection)
+
+
+def _command_line(values: Values) -> str:
+    return hide_in_text(values.get("cmd-str", ""))
 
 
 def patience(values: Values) -> int:

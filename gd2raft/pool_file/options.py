@@ -8,12 +8,14 @@ from collections.abc import Callable, Iterator, Mapping
 from gd2raft.commands import lookup, op_versions, refusals
 from gd2raft.commands.cluster_reset import ClusterReset
 from gd2raft.commands.cluster_set import OP_VERSION, ClusterSet
+from gd2raft.commands.option_checks import unmasked
 from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Invalid, PoolSection, located
 from gd2raft.core.security import volume_tls
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import option_values, options
 from gd2raft.core.volumes.option_effects import SHARD, UNSHARDED
 
@@ -57,10 +59,13 @@ def _differences(
     seen: set[str] = set()
     for key, value in wanted.items():
         with located(key), refusals.of_options(refusals.OPTIONS_HELP):
+            if value is None and ":" in key and key not in stored:
+                raise Invalid(f"{key[:300]!r} has no value", hint="put a space after the colon")
             name = key if key in stored or options.is_user_option(key) else _full_name(view, key)
             if name in seen:
                 raise Invalid(f"option {name} is given twice", hint="remove one of the two")
             seen.add(name)
+            value = value and unmasked(name, value, stored)
             if _differs(view.options.options.get(name), stored.get(name), value):
                 resolved = value is not None and options.resolve(view.options, name, value, kind)
                 found[name] = resolved[1] if resolved else None
@@ -74,11 +79,17 @@ def _differs(option: options.Option | None, stored: str | None, wanted: str | No
 
 
 def _full_name(view: View, key: str) -> str:
+    if key == "group":
+        raise Invalid(
+            "a pool file cannot apply an option group",
+            hint="list the group's options here, or run `gd2 volume set VOLUME group NAME` and copy "
+            "them from `gd2 spec`",
+        )
     return options.find(view.options, op_versions.meant(view, key)).name
 
 
 def _pairs(values: Mapping[str, str]) -> Iterator[str]:
-    return (text for pair in values.items() for text in pair)
+    return (text for pair in shown_options(values).items() for text in pair)
 
 
 def of_volume(
@@ -120,7 +131,7 @@ def export_volume(view: View, volume: model.Volume) -> Options:
     initial, table = options.defaults_on_create(volume.kind), view.options.options
     return {
         name: value
-        for name, value in sorted(volume.options.items())
+        for name, value in sorted(shown_options(volume.options).items())
         if initial.get(name) != value and name not in volume_tls.fixed_options(volume)
         if not (name in table and table[name].set_by)
     }

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator
 from typing import Annotated, Literal
 
 from gd2raft.commands.webhook_add import WebhookAdd, check_url
 from gd2raft.commands.webhook_remove import WebhookRemove
 from gd2raft.core import model
-from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
+from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook, without_secrets
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, Invalid, PoolSection, described, located
+from gd2raft.core.security.secret_options import HIDDEN
+
+HIDDEN_PATH = f"/{HIDDEN}"
 
 
 class WebhookEntry(Entry, frozen=True, kw_only=True):
@@ -29,6 +33,9 @@ def _actions(view: View, wanted: Webhooks) -> Iterator[Action]:
     for index, url in enumerate(wanted):
         key, entry = (index, WebhookEntry()) if isinstance(wanted, list) else (url, wanted[url])
         with located(key):
+            if HIDDEN_PATH in url:
+                _check_unchanged(_as_shown(view).get(url), entry)
+                continue
             check_url(url)
             old = model.read(view.reader, WEBHOOKS + url, Webhook)
             absent = entry.state == "absent"
@@ -37,6 +44,15 @@ def _actions(view: View, wanted: Webhooks) -> Iterator[Action]:
                 yield Action(WebhookRemove(url=url), ("webhook", "remove", url), (key,), what)
             if not absent and view.reader.get(WEBHOOKS + url) is None:
                 yield _addition(key, url, entry, old.ca if old else "")
+
+
+def _check_unchanged(old: Webhook | None, entry: WebhookEntry) -> None:
+    """Refuse an entry with a hidden URL, unless it describes a webhook exactly as it is stored."""
+    if old is None or entry.state == "absent" or _needs_replacing(old, entry):
+        raise Invalid(
+            "`gd2 spec` has hidden a part of this URL, so the webhook cannot be added or changed",
+            hint="write the whole URL, which `gd2 webhook list` shows, or remove the entry",
+        )
 
 
 def _needs_replacing(old: Webhook, entry: WebhookEntry) -> bool:
@@ -60,10 +76,20 @@ def _addition(key: str | int, url: str, entry: WebhookEntry, old_ca: str) -> Act
     return Action(request, (*arguments, *(("ca", "FILE") if ca else ())), (key,))
 
 
+def _as_shown(view: View) -> dict[str, Webhook]:
+    """Return the webhooks by their URLs without the path and the query, which may be secret."""
+    found: dict[str, Webhook] = {}
+    for hook in model.read_all(view.glance.reader, WEBHOOKS, Webhook):
+        origin = without_secrets(hook.url)
+        shown = hook.url if hook.url in (origin, f"{origin}/") else origin + HIDDEN_PATH
+        numbered = (f"{shown}{number}" for number in itertools.count(2))
+        found[next(url for url in itertools.chain([shown], numbered) if url not in found)] = hook
+    return found
+
+
 def _export(view: View) -> Webhooks:
-    hooks = model.read_all(view.glance.reader, WEBHOOKS, Webhook)
-    found = {hook.url: WebhookEntry(ca=hook.ca or None) for hook in hooks}
-    return found if any(hook.ca for hook in hooks) else list(found)
+    found = {url: WebhookEntry(ca=hook.ca or None) for url, hook in _as_shown(view).items()}
+    return found if any(entry.ca for entry in found.values()) else list(found)
 
 
 SECTION = PoolSection(

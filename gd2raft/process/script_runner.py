@@ -20,6 +20,8 @@ from pathlib import Path
 
 from structlog.typing import FilteringBoundLogger as Log
 
+from gd2raft.core.security.secret_options import hide_in_text
+
 SCRIPTS_MAX = 100
 """Maximum number of scripts per hook. Any others are skipped with a warning."""
 OUTPUT_BYTES_MAX = 2048
@@ -139,8 +141,8 @@ class Scripts:
             hook=name,
             script=path.name,
             outcome=outcome,
-            words=list(words),
-            output=said,
+            words=[hide_in_text(word) for word in words],
+            output=hide_in_text(said),
             ms=ms,
         )
 

@@ -12,6 +12,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.pool.membership import voters_wanted
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.availability import usable
 from gd2raft.rest.backend import BrickFacts, SizeInfo
@@ -197,7 +198,7 @@ class OptionGroupInfo(Shape, frozen=True, kw_only=True):
 def option_group(
     name: str, values: Mapping[str, str], description: str = "", *, builtin: bool = False
 ) -> OptionGroupInfo:
-    found = [GroupOptionInfo(name=key, onvalue=value) for key, value in values.items()]
+    found = [GroupOptionInfo(name=key, onvalue=v) for key, v in shown_options(values).items()]
     return OptionGroupInfo(name=name, options=found, description=description, builtin=builtin)
 
 
@@ -334,7 +335,7 @@ def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:
         disperse_count=first.disperse_count,
         disperse_data_count=first.disperse_data_count,
         disperse_redundancy_count=first.disperse_redundancy_count,
-        options=volume.options,
+        options=shown_options(volume.options),
         state=volume.state,
         subvols=subvols,
         metadata=volume.metadata,

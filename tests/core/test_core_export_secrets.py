@@ -8,14 +8,23 @@ import msgspec
 import pytest
 from pool_kit import Pool
 
-from gd2raft.core import model, plan
+from gd2raft.core import events, model, plan
+from gd2raft.core.hooks import Hook
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.plan import Arguments, Plan, StepKind
 from gd2raft.core.security import volume_authority
 from gd2raft.core.security.export_secrets import without_secrets
-from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo, plan_fields
+from gd2raft.core.storage.heketi import OPERATIONS, Operation
+from gd2raft.core.transactions.phases import (
+    Leftover,
+    Phase,
+    Remembered,
+    Transaction,
+    Undo,
+    plan_fields,
+)
 
 pytestmark = pytest.mark.fast
 
@@ -112,3 +121,26 @@ def test_built_in_records_stay_usable_without_their_secrets() -> None:
     assert after.password != volume.password and len(after.password) == len(volume.password)
     assert authority.root not in ("", "cd" * 16) and authority.signer == ""
     assert found[webhooks.WEBHOOKS + "http://a/"] == b'{"url":"http://a/"}'
+
+
+def test_secret_options_are_left_out_wherever_they_are_stored() -> None:
+    pool, name = Pool(1), "features.s3plugin-seckey"
+    pool.volume("v1", "node1:/b/v1", force=True, options={name: HIDDEN, "user.a": "b"})
+    hook = Hook(operation="set", volume="v1", options=(f"s3plugin-seckey={HIDDEN}",))
+    about = {"options": f"{name}={HIDDEN}"}  # Releases up to 0.8.0 recorded the value.
+    fields = {"id": "t", "command": "c", "initiator": "peer", "started": 0.0, "about": about}
+    request = {"options": {"s3plugin-seckey": HIDDEN}}
+    records = {
+        "txn/t": Transaction(phase=Phase.PREPARING, **fields, **plan_fields(Plan(hook=hook))),
+        f"{model.RESULTS}r": Remembered(command="volume-set", hook=hook),
+        f"{model.EVENTS}e": events.Event(name="VOLUME_SET", at=0.0, peer_id="peer", data=about),
+        model.option_group_key("g"): model.OptionGroup(options={name: HIDDEN}),
+        f"{OPERATIONS}o": Operation(id="o", kind="k", request=request, driver="p", started=0.0),
+    }
+    for key, record in records.items():
+        pool.store(key, record)
+
+    found = exported(pool)
+    assert [key for key, value in found.items() if HIDDEN.encode() in value] == []
+    assert records.keys() <= found.keys() and b"user.a" in found["volumes/v1"]
+    assert HIDDEN not in str(events.listed(model.View(pool.state)))

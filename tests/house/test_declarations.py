@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from unittest.mock import MagicMock
 
 import pytest
@@ -71,3 +72,9 @@ def test_no_option_that_names_a_file_on_a_peer_is_declared_to_stay_in_the_volume
 
 def test_every_setting_of_geo_replication_declares_its_reach() -> None:
     assert [name for name, setting in SETTINGS.items() if setting.reach is None] == []
+
+
+def test_the_manual_lists_every_option_that_reaches_beyond_the_volume() -> None:
+    manual = (Path(__file__).parents[2] / "docs/security.md").read_text()
+    beyond = (name for name, reach in OPTION_REACH.items() if reach != "volume")
+    assert [name for name in beyond if f"`{name}`" not in manual] == []

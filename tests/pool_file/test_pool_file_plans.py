@@ -177,3 +177,40 @@ def test_the_complete_example_of_the_manual_is_well_formed(
     planner.file.write_text(re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.S)[0])
     wanted = planner.document.parse(PoolFile(str(planner.file)).data)
     assert wanted.volumes["home"].quota["/projects"].objects == 100000
+
+
+def test_a_secret_option_is_hidden_and_its_mask_never_replaces_it(planner: Planner) -> None:
+    name = "features.s3plugin-seckey"
+    planner.apply(MINIMAL)
+    with pytest.raises(Problem, match="only stands in for a secret"):
+        planner.apply(f"volumes: {{data: {{options: {{{name}: '[hidden]'}}}}}}")
+    for secret in ("FIRST", "SECOND"):
+        lines = planner.apply(f"volumes: {{data: {{options: {{s3plugin-seckey: {secret}}}}}}}")
+        assert lines == [f"volume set data {name} '[hidden]'"]
+        assert name in planner.spec() and secret not in planner.spec()
+        assert [volume.options[name] for volume in planner.view.volumes()] == [secret]
+
+
+def test_the_secret_parts_of_webhook_urls_are_hidden_in_the_spec(planner: Planner) -> None:
+    planner.apply("webhooks: ['https://a.example/KEY1', 'https://a.example/?k=KEY2']")
+    spec = planner.spec()
+    assert "KEY" not in spec and spec.count("https://a.example/[hidden]") == 2
+    for entry in ("'https://b.example/[hidden]'", "'https://a.example/[hidden]': {state: absent}"):
+        with pytest.raises(Problem, match="write the whole URL"):
+            planner.apply(f"webhooks: {{{entry}}}")
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [("group: virt", "gd2 volume set VOLUME group"), ("user.owner:ann", "a space after the colon")],
+)
+def test_a_slip_in_the_options_is_explained(planner: Planner, options: str, advice: str) -> None:
+    planner.apply(MINIMAL)
+    with pytest.raises(Problem, match=advice):
+        planner.apply(f"volumes: {{data: {{options: {{{options}}}}}}}")
+
+
+@pytest.mark.parametrize("item", ["*long", "{*long : a}"])
+def test_aliases_cannot_expand_a_long_text_without_limit(planner: Planner, item: str) -> None:
+    with pytest.raises(Problem, match="more than 8 MiB"):
+        planner.apply(f"peers: [&long {'x' * 500_000}, {', '.join([item] * 100)}]")

@@ -211,3 +211,15 @@ def test_heketis_role_user_cannot_set_options_that_reach_beyond_the_volume(
     assert heketi_kit.ask(rest, "POST", "/volumes", body).status == 202
     body = {"size": 1, "glustervolumeoptions": ["features.shard on"]}
     assert heketi_kit.ask(rest, "POST", "/volumes", body, **as_user).status == 202
+
+
+def test_only_an_unrestricted_operator_gets_a_secret_option_and_only_by_name(pool: Rest) -> None:
+    name = "features.s3plugin-seckey"
+    answer = pool.ask("POST", OPTIONS, {"options": {name: "PLANTED"}})
+    assert answer.json["options"][name] == "[hidden]"
+    assert b"PLANTED" not in pool.get(OPTIONS).body + pool.get("/v1/volumes").body
+    users = (("viewer", ""), ("admin", "mine"), ("operator", ""))
+    answers = [
+        added(pool, f"an-{role}", role, of)("GET", f"{OPTIONS}/{name}") for role, of in users
+    ]
+    assert [each.json["value"] for each in answers] == ["[hidden]", "[hidden]", "PLANTED"]

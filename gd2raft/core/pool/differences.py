@@ -10,6 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Items, Versioned
 from gd2raft.core.pool.housekeeping import HOUSEKEEPING
+from gd2raft.core.security.secret_options import shown_value
 
 _DESCRIBED = (model.VOLUMES, model.BRICKS, model.PEERS, model.GLOBAL_OPTIONS)
 _GUARD = b"1"
@@ -113,8 +114,8 @@ def _pool_options(view: model.View) -> Mapping[str, str]:
 
 def _of_options(what: str, before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[str]:
     for name in sorted({*before, *after}):
-        old, new = before.get(name, "its default"), after.get(name, "its default")
-        if old != new:
+        old, new = (shown_value(name, o.get(name, "")) or "its default" for o in (before, after))
+        if before.get(name) != after.get(name):
             yield f"{what}: option {name} changes from {old} to {new}"
 
 

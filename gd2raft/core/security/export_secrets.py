@@ -16,23 +16,29 @@ import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
+from gd2raft.core.events import Event
 from gd2raft.core.keyspace import KeySpace, hide_secrets
 from gd2raft.core.kv import Frozen, Versioned
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.plan import Barrier, Change, StepKind
 from gd2raft.core.security import invitations, secret_rotation, volume_authority
-from gd2raft.core.transactions.phases import Leftover, Transaction, plan_fields
+from gd2raft.core.storage import heketi
+from gd2raft.core.transactions.phases import Leftover, Remembered, Transaction, plan_fields
 
 MARK = "export-without-secrets"
 WARNING = (
     "this export was sent over plain HTTP, so it contains none of the pool's secrets. Use HTTPS "
     "for a complete export. After restoring this one, run `gd2 cluster rekey`, stop and start the "
-    "volumes that use auth.allow or TLS, give their clients new certificates, and re-add the "
-    "webhooks that had a token"
+    "volumes that use auth.allow or TLS, give their clients new certificates, re-add the webhooks "
+    "that had a token, and set secret volume options again"
 )
 _LEFT_OUT = (invitations.INVITATIONS, secret_rotation.CHANGES, volume_authority.CLIENTS)
 _BUILT_IN = (
     KeySpace(model.VOLUMES, model.Volume),
+    KeySpace(model.OPTION_GROUPS, model.OptionGroup),
+    KeySpace(model.EVENTS, Event),
+    KeySpace(model.RESULTS, Remembered),
+    KeySpace(heketi.OPERATIONS, heketi.Operation),
     KeySpace(webhooks.WEBHOOKS, webhooks.Webhook),
     KeySpace(volume_authority.KEY, volume_authority.Authority),
 )
@@ -102,8 +108,10 @@ class _Redactor:
             changes=self._changes(plan.changes),
             after=self._barriers(plan.after),
             last=self._changes(plan.last),
+            hook=hide_secrets(plan.hook, self._regenerate),
         )
-        return replace(transaction, **{"plan": {}, "packed": "", **plan_fields(plan)})
+        about = hide_secrets(transaction.about, self._regenerate)
+        return replace(transaction, about=about, **{"plan": {}, "packed": "", **plan_fields(plan)})
 
     def _changes(self, changes: tuple[Change, ...]) -> tuple[Change, ...]:
         kept = []

@@ -28,7 +28,7 @@ NAMED: Mapping[Reach | None, str] = {
     "program": "names a program that the peers run, or its arguments",
     "key": "names a key that the peers use or trust",
     "host": "names a host to connect to",
-    "path": "makes the peers use a path outside the volume",
+    "path": "can make the peers use a path outside the volume",
     "xlator": "names an xlator to load",
     None: "is not declared to stay within the volume",
 }

@@ -26,9 +26,10 @@ _NAMES: Mapping[Reach, str] = {
         client.ta-brick-port features.failover-hosts features.s3plugin-hostname
         features.s3plugin-bucketid features.cloudsync-store-id features.cloudsync-product-id
     """,
+    # The trash follows a symbolic link that a client puts in the place of its directory.
     "path": """
         server.statedump-path changelog.changelog-dir ssl.dh-param nfs.mount-rmtab
-        network.compression.debug
+        network.compression.debug features.trash features.trash-dir
     """,
     "xlator": """
         debug.trace debug.error-gen debug.delay-gen features.cloudsync-storetype
@@ -39,8 +40,7 @@ _NAMES: Mapping[Reach, str] = {
         performance.cache-priority performance.xattr-cache-list auth.allow auth.reject
         auth.ssl-allow ssl.cipher-list ssl.ec-curve features.snapshot-directory features.quota
         features.inode-quota debug.exclude-ops debug.include-ops debug.error-fops
-        storage.batch-fsync-mode storage.gfid2path-separator features.trash-dir
-        features.trash-eliminate-path features.scrub-throttle delay-gen.enable
+        storage.batch-fsync-mode storage.gfid2path-separator features.trash-eliminate-path features.scrub-throttle delay-gen.enable
         features.limit-usage nfs.acl nfs.addr-namelookup nfs.auth-cache-ttl-sec
         nfs.auth-refresh-interval-sec nfs.drc nfs.drc-size nfs.dynamic-volumes nfs.enable-ino32
         nfs.event-threads nfs.export-dir nfs.export-dirs nfs.export-volumes

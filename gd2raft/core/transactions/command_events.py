@@ -10,6 +10,7 @@ from gd2raft.core.events import VALUE_CHARS_MAX, Event, Severity
 from gd2raft.core.monitoring.mutes import MUTES
 from gd2raft.core.monitoring.webhooks import WEBHOOKS, without_secrets
 from gd2raft.core.plan import Change, Plan
+from gd2raft.core.security.secret_options import shown_value
 from gd2raft.core.transactions.phases import Remembered, Transaction
 from gd2raft.core.users import USERS
 from gd2raft.core.wording import listed
@@ -166,7 +167,7 @@ def _options(old: Mapping[str, str], new: Mapping[str, str]) -> str:
     >>> _options({"a": "1", "b": "1"}, {"a": "2", "c": "3"})
     'a=2 c=3 b reset'
     """
-    given = [f"{name}={value}" for name, value in new.items() if old.get(name) != value]
+    given = [f"{name}={shown_value(name, v)}" for name, v in new.items() if old.get(name) != v]
     return " ".join([*given, *(f"{name} reset" for name in old if name not in new)])
 
 

@@ -13,6 +13,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import Change, Plan
 from gd2raft.core.security import volume_tls
+from gd2raft.core.security.secret_options import shown_value
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes import jobs
 from gd2raft.core.wording import listed
@@ -109,8 +110,8 @@ def _of_processes(
 
 def _of_update(view: model.View, old: model.Volume, new: model.Volume) -> Iterator[str]:
     for name in sorted({*old.options, *new.options}):
-        was, value = (volume.options.get(name, "(default)") for volume in (old, new))
-        if was != value:
+        was, value = (shown_value(name, v.options.get(name, "")) or "(default)" for v in (old, new))
+        if old.options.get(name) != new.options.get(name):
             yield f"{name}: {was} -> {value}"
     added = _only_in(new, old)
     sets = (s.bricks for s in new.subvols if s.type is not model.SubvolumeType.DISTRIBUTE)

@@ -35,6 +35,7 @@ VOLFILE_KEYWORDS = frozenset({"volume", "type", "option", "subvolumes", "subvolu
 USER_XLATOR = "user.xlator."
 FIPS = "storage.fips-mode-rchecksum"
 GRANULAR_HEAL = "cluster.granular-entry-heal"
+TRASH_DIRECTORY = "features.trash-dir"
 
 
 class OptionRefused(ValueError):
@@ -135,6 +136,11 @@ def validate(
             client_addresses.check(value, rejects=option.name == client_addresses.REJECT)
     except (ValueRefused, client_addresses.AddressRefused) as error:
         raise OptionRefused(f"option {option.name}: {value!r} {error}") from None
+    if option.name == TRASH_DIRECTORY and ("/" in value or value in (".", "..", ".glusterfs")):
+        raise OptionRefused(
+            f"option {option.name}: {value!r} is not allowed; give the name of a directory in the "
+            "volume's root, without a slash"
+        )
     if option.name == "cluster.quorum-count" and replicas and integer(value) > replicas:
         raise OptionRefused(
             f"option {option.name}: {value!r} is out of range, allowed is 1 to {replicas}, "

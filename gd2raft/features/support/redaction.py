@@ -11,8 +11,11 @@ from collections.abc import Iterable
 
 from gd2raft.core import model
 from gd2raft.core.keyspace import hide_secrets
+from gd2raft.core.security.option_reach import SECRET_OPTIONS
+from gd2raft.core.security.secret_options import HIDDEN, hide_in_text
 
-HIDDEN = "[hidden]"
+SECRET_CHARS_MIN = 6
+"""A shorter value also occurs in ordinary words, so it is recognized only by its option's name."""
 _BY_FORM = re.compile(
     r"""(?x)
     ( (?i: password | secret | authorization ) ["']? (?: \s?[=:]\s? ) ["']? (?:Bearer\ )?
@@ -34,6 +37,8 @@ def volume_secrets(view: model.View) -> set[str]:
 
     for volume in view.volumes():
         hide_secrets(volume, note)
+        values = (volume.options.get(name, "") for name in SECRET_OPTIONS)
+        found.update(value for value in values if len(value) >= SECRET_CHARS_MIN)
     return found
 
 
@@ -45,7 +50,7 @@ def redact(text: str, known: Iterable[str] = ()) -> str:
     >>> redact('url=https://ann:pw@example.com/a password="pw" gd2key-00ff b', known=[" b"])
     'url=https://ann:[hidden]@example.com/a password="[hidden]" gd2key-[hidden][hidden]'
     """
-    text = _BY_FORM.sub(lambda found: (found[1] or found[2]) + HIDDEN, text)
+    text = _BY_FORM.sub(lambda found: (found[1] or found[2]) + HIDDEN, hide_in_text(text))
     for secret in known:
         text = text.replace(secret, HIDDEN)
     return text

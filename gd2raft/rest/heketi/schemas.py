@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from gd2raft.commands.sizing import bytes_of
 from gd2raft.core import model
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices, disk_copies, heketi
 from gd2raft.core.storage.devices import hex_of
 
@@ -312,7 +313,9 @@ def volume(view: model.View, found: model.Volume, cluster_id: str) -> Volume:
         name=found.name,
         durability=durability(found),
         gid=sizing.gid,
-        glustervolumeoptions=[f"{name} {value}" for name, value in sorted(found.options.items())],
+        glustervolumeoptions=[
+            f"{name} {value}" for name, value in sorted(shown_options(found.options).items())
+        ],
         snapshot=Snapshot(enable=sizing.snapshot_factor > 1, factor=sizing.snapshot_factor),
         id=hex_of(found.id),
         cluster=hex_of(cluster_id),

@@ -4,14 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes.options import Option, OptionRefused, OptionTable, default_of, find
 from gd2raft.rest.schemas import GlobalOptionInfo, OptionHelp, OptionInfo
 
 
+def without_secrets(volume: model.Volume) -> model.Volume:
+    return replace(volume, options=shown_options(volume.options))
+
+
 def volume_options(table: OptionTable, volume: model.Volume, op_version: int) -> list[OptionInfo]:
     """Return every option that applies to the volume, plus any others that are set on it."""
+    volume = without_secrets(volume)
     kind = volume.subvols[0].type.value
     possible = [o for o in table.options.values() if o.scope == "volume" and o.only in (None, kind)]
     shown = {o.name: _info(o, volume, op_version) for o in possible}

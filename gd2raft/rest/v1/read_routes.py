@@ -14,6 +14,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import modified
 from gd2raft.rest.pages import from_cursor, paged, wants_page
 from gd2raft.rest.peer_queries import chosen_bricks
+from gd2raft.rest.plain_http import may_be_overheard
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import BRICK, KEY, ONLINE, PAGED, READ, VALUE, Routes
 from gd2raft.rest.v1 import options, transactions
@@ -136,8 +137,12 @@ async def get_options(call: Call) -> Reply:
     path_reach={"option": "volume"},
 )
 async def get_option(call: Call) -> Reply:
-    """Get one option of a volume."""
+    """Get one option of a volume. A secret value is shown only to an operator or admin without a
+    volume restriction, and not over plain HTTP from another machine.
+    """
     volume = lookup.volume(call.view(), call.fields["volume"])
+    if not call.access.includes("operator") or call.access.volume or may_be_overheard(call):
+        volume = options.without_secrets(volume)
     version, name = lookup.op_version(call.view()), call.fields["option"]
     return Reply(body=options.volume_option(call.api.option_table, volume, version, name))
 

@@ -16,6 +16,7 @@ from gd2raft.commands import disk_copies, lookup, shrink
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.wording import some
@@ -137,8 +138,9 @@ def _sets(volume: model.Volume) -> list[set[str]]:
 
 def option_changes(snapshot: Snapshot, volume: model.Volume) -> list[OptionChange]:
     restored = common.options_of(snapshot, volume)
+    now, then = shown_options(volume.options), shown_options(restored)
     return [
-        OptionChange(name, volume.options.get(name), restored.get(name))
+        OptionChange(name, now.get(name), then.get(name))
         for name in sorted(volume.options.keys() | restored.keys())
         if volume.options.get(name) != restored.get(name)
     ]
