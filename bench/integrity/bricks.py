@@ -85,9 +85,9 @@ def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]
 def _compare_entry(
     kind: VolumeType, sets: Sequence[Sequence[Brick]], path: str, wanted: Entry
 ) -> Iterator[str]:
-    is_directory = stat.S_ISDIR(wanted.mode)
-    holders = sets if is_directory else _holders(sets, path)
-    if not is_directory and len(holders) != 1:
+    holders = _holders(sets, path)
+    # A set that was offline lacks new directories. Clients create them there when they need them.
+    if not holders or (len(holders) > 1 and not stat.S_ISDIR(wanted.mode)):
         yield f"{path!r} is on {len(holders)} sets of bricks instead of one"
     gfids = {b.copies[path].gfid for members in holders for b in members if path in b.copies}
     if len(gfids) > 1:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from bench.integrity import bricks
+from bench.integrity import bricks, limits
+from bench.integrity.changes import Effect
 from bench.integrity.pool import POLL_S, Finding, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone
 
-SETTLE_S, STANDSTILL_S = 180.0, 45.0
+SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 2.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 
 
@@ -72,6 +74,9 @@ class Cell:
         self.pools, self.pool = pools, pools[0]
         self.victim, self.partner = victim, 1 - victim
         self.together = rendezvous.together
+        self.limits = [limits.DISPERSED_TIME] if kind.data_bricks else []
+        self.limits_met: dict[str, str] = {}
+        """An example of a difference, by the reason of the limit that explains it."""
 
     def set_up(self, seed: str, sets: int) -> None:
         self.pool.create(self.kind, sets)
@@ -110,24 +115,23 @@ class Cell:
         self.mount = (pool or self.pool).fresh_mount(volume or self.volume)
         self.workload.move_to(self.mount)
 
-    def settle(
-        self, volume: str = "", pool: Pool | None = None, until: str = "", heal: bool = False
-    ) -> list[Finding]:
+    def settle(self, volume: str = "", pool: Pool | None = None, until: str = "") -> list[Finding]:
         """Wait until the volume is healthy or has the finding `until`, and return its findings.
 
-        With `heal`, start self-heal now and then instead of waiting for its next crawl.
+        If nothing changes, start the crawl that self-heal would start within ten minutes.
         """
         pool, volume = pool or self.pool, volume or self.volume
         first_seen: dict[frozenset[Finding], float] = {}
-        deadline, next_heal = time.monotonic() + SETTLE_S, 0.0
+        began = crawled = time.monotonic()
         while (found := pool.problems(volume)) and until not in (f.code for f in found):
-            since = first_seen.setdefault(frozenset(found), time.monotonic())
-            if time.monotonic() > min(deadline, since + STANDSTILL_S):
+            now = time.monotonic()
+            since = first_seen.setdefault(frozenset(found), now)
+            if now > min(began + SETTLE_S, since + STANDSTILL_S):
                 told = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
                 raise NotDone(f"{volume} does not become healthy: {told}")
-            if heal and self.kind.redundant and time.monotonic() > next_heal:
+            if self.kind.redundant and now > max(since, crawled) + CRAWL_S:
                 pool.gluster("volume", "heal", volume, check=False)
-                next_heal = time.monotonic() + 10 * POLL_S
+                crawled = now
             time.sleep(POLL_S)
         return found
 
@@ -137,8 +141,7 @@ class Cell:
         """Compare a fresh mount with the model, and return what it shows."""
         with self._mounted(pool or self.pool, volume or self.volume) as path:
             found, faults = self.workload.inspect(path, recording)
-        if faults:
-            raise WrongBytes(f"a fresh mount of {what}", faults)
+        self.require_none(f"a fresh mount of {what}", faults)
         return found
 
     def judge(
@@ -147,7 +150,6 @@ class Cell:
         volume: str = "",
         recording: int | None = None,
         pool: Pool | None = None,
-        heal: bool = True,
     ) -> None:
         """Pause the workload, and judge the mount and every copy as soon as health says healthy.
 
@@ -156,12 +158,34 @@ class Cell:
         """
         pool, volume = pool or self.pool, volume or self.volume
         self.workload.pause()
-        self.settle(volume, pool, heal=heal)
+        self.settle(volume, pool)
         copies = pool.read_bricks(volume)
         what = f"{what}, which health calls healthy"
         found = self.judge_mount(what, volume, recording, pool)
-        if faults := bricks.differences(self.kind, copies, found):
-            raise WrongBytes(f"the bricks of {what}", faults)
+        self.require_none(f"the bricks of {what}", bricks.differences(self.kind, copies, found))
+
+    def require_none(self, where: str, faults: Sequence[str]) -> None:
+        """Raise WrongBytes with the differences that no known limit of GlusterFS explains."""
+        unexplained = []
+        for fault in faults:
+            if limit := next((limit for limit in self.limits if limit.explains(fault)), None):
+                self.limits_met.setdefault(limit.reason, fault)
+            else:
+                unexplained.append(fault)
+        if unexplained:
+            raise WrongBytes(where, unexplained)
+
+    @contextlib.contextmanager
+    def at_risk(self, reason: str, *effects: Effect) -> Iterator[None]:
+        """Apply a limit to the files that get changes with these effects during the block."""
+        first = self.workload.position()
+        try:
+            yield
+        finally:
+            paths = functools.partial(
+                self.workload.changed_paths, first, self.workload.position(), effects
+            )
+            self.limits.append(limits.confined_to(reason, paths))
 
     @contextlib.contextmanager
     def _mounted(self, pool: Pool, volume: str) -> Iterator[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import enum
 import itertools
 import os
 import random
@@ -35,10 +36,20 @@ class WrongData(Exception):
     """A read returned something other than what the same client had written and synced."""
 
 
+class Effect(enum.Enum):
+    WRITE = "creates a file, or writes to it"
+    NAMES = "changes only directories"
+    OTHER = "changes a file's size, holes or attributes"
+
+
 class Step(NamedTuple):
     what: str
     after: Tree
     perform: Callable[[], object]
+    effect: Effect = Effect.OTHER
+
+    def as_write(self) -> Step:
+        return self._replace(effect=Effect.WRITE)
 
 
 Steps = Iterator[Step]
@@ -119,7 +130,8 @@ class Changes:
     def append(self, path: str) -> Steps:
         record = self._random.randbytes(self._random.randrange(1, 3000, 2))
         after = self._with(path, content=self.tree[path].content + record, mtime_s=None)
-        yield self._on_file("append to", path, after, lambda fd: _write(fd, record), os.O_APPEND)
+        step = self._on_file("append to", path, after, lambda fd: _write(fd, record), os.O_APPEND)
+        yield step.as_write()
 
     def punch_hole(self, path: str, offset: int | None = None) -> Steps:
         old = self.tree[path].content
@@ -247,7 +259,7 @@ class Changes:
             write(self._hot)
             os.fsync(self._hot)
 
-        yield Step(f"write {ranges} to {path!r}", after, perform)
+        yield Step(f"write {ranges} to {path!r}", after, perform, Effect.WRITE)
 
     def close(self) -> None:
         if self._hot is not None:
@@ -268,7 +280,7 @@ class Changes:
         def create(name: str) -> None:
             _synced(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, lambda fd: _write(fd, content))
 
-        return self._on_names(f"create {size} bytes as", after, create, path)
+        return self._on_names(f"create {size} bytes as", after, create, path).as_write()
 
     def _symlink(self, path: str, target: str) -> Step:
         after = self.tree | {path: Entry(next(self._numbers), SYMLINK, content=target.encode())}
@@ -287,7 +299,7 @@ class Changes:
         return self._on_names("rename", after, os.rename, old, new)
 
     def _write(self, path: str, span: tuple[int, int]) -> Step:
-        return self._on_file(f"write {span} to", path, *self._writes(path, [span]))
+        return self._on_file(f"write {span} to", path, *self._writes(path, [span])).as_write()
 
     def _writes(
         self, path: str, ranges: list[tuple[int, int]]
@@ -330,7 +342,7 @@ class Changes:
             for parent in {os.path.dirname(path) for path in paths}:
                 _synced(f"{self.root}/{parent}", os.O_RDONLY, lambda _: None)
 
-        return Step(f"{what} {' to '.join(map(repr, paths))}", after, perform)
+        return Step(f"{what} {' to '.join(map(repr, paths))}", after, perform, Effect.NAMES)
 
     def _with(self, path: str, **fields: object) -> Tree:
         """Return the model with a change to one file, under all of its names."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bench.integrity import disks
+from bench.integrity import disks, limits
 from bench.integrity.cell import Cell
+from bench.integrity.changes import Effect
 from bench.integrity.disks import Disk
 from bench.integrity.pool import PEERS
 
@@ -31,6 +32,8 @@ def power_cut_one(cell: Cell) -> None:
 
 def power_cut_all(cell: Cell) -> None:
     _cut_power(cell, range(PEERS))
+    if cell.kind.data_bricks:
+        cell.limits.append(limits.confined_to(limits.WRITE_HOLE, cell.workload.interrupted_paths))
     cell.workload.pause()
     cell.together(lambda: cell.pool.boot(range(PEERS)))
     _judge_unattended(cell)
@@ -72,14 +75,14 @@ def _back_up(cell: Cell, chosen: Sequence[Disk]) -> None:
 def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     """Judge what clients read from the restored pool, and judge again after the advised refill."""
     cell.workload.work(2 * CHANGES)
-    cell.settle(heal=True)
+    cell.settle()
     cell.run_with_the_others()
     cell.together(lambda: cell.pool.cut_power([cell.victim]))
     cell.together(lambda: cell.pool.boot([cell.victim], chosen))
     cell.workload.work(10)
     cell.workload.pause()
     refilled: set[str] = set()
-    while found := cell.settle(until=STALE, heal=bool(refilled)):
+    while found := cell.settle(until=STALE):
         if not refilled:
             cell.judge_mount("the volume before the refill")
         cell.workload.run()
@@ -93,9 +96,13 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
 
 
 def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
-    cell.run_with_the_others()
-    cell.workload.run(flat_out=True)
-    cell.together(lambda: cell.pool.cut_power(peers))
+    """Cut the power a few changes after the disks have last written everything back."""
+    cell.workload.pause()
+    cell.together(lambda: [cell.pool.brick_disks[at].write_back() for at in peers])
+    with cell.at_risk(limits.UNSYNCED_NAMES, Effect.NAMES):
+        cell.workload.run(flat_out=True)
+        cell.workload.work(5)
+        cell.together(lambda: cell.pool.cut_power(peers))
     cell.workload.run()
 
 
@@ -105,11 +112,11 @@ def _work_while_down(cell: Cell) -> None:
 
 
 def _judge_unattended(cell: Cell) -> None:
-    """Judge the volume without any command, and again after it has proved to be writable."""
-    cell.judge(heal=False)
+    """Judge the volume without any repair, and again after it has proved to be writable."""
+    cell.judge()
     cell.remount()
     cell.workload.work(10)
-    cell.judge("the volume after further writes", heal=False)
+    cell.judge("the volume after further writes")
 
 
 def _enter_maintenance(cell: Cell, at: int) -> None:

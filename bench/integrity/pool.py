@@ -26,7 +26,9 @@ from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import NotDone, wait_for
 
 PEERS = 3
-POLL_S = 0.3
+POLL_S = 0.4
+NOT_ABOUT_DATA = ("LOG_LOST",)
+"""This warning stays after a peer was restored, until that daemon restarts."""
 BRICK_DIRECTORY = "brick"
 """A brick is this directory in a directory, or btrfs subvolume, of its own."""
 
@@ -182,6 +184,7 @@ class Pool(Site):
             Finding(finding["code"], finding["about"]["name"], finding["what"])
             for finding in health["findings"] + health["muted"]
             if finding["severity"] in ("warning", "error")
+            and finding["code"] not in NOT_ABOUT_DATA
             and finding["about"]["volume"] in ("", volume)
         ]
 

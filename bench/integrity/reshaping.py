@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 
+from bench.integrity import limits
 from bench.integrity.cell import SETTLE_S, Cell, Refused
+from bench.integrity.changes import Effect
 from bench.rig.sides import NotDone, wait_for
 
 COMMIT_ATTEMPTS = 3
@@ -48,8 +50,9 @@ def _move_files(cell: Cell, *command: str) -> None:
             raise NotDone(f"`{' '.join(command)}` has the status failed")
         return states == {"completed"}
 
-    cell.attempt(*command, "start")
-    wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
+    with cell.at_risk(limits.REBALANCE, Effect.NAMES, Effect.OTHER):
+        cell.attempt(*command, "start")
+        wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
 
 
 def replace_brick(cell: Cell) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-PASSED, REFUSED, FAILED = "ok", "refused", "FAILED"
+PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
 
 
 class Result(NamedTuple):
@@ -35,6 +35,7 @@ def summary(results: Sequence[Result], seed: int) -> dict[str, Any]:
         "cells": len(results),
         "failed": outcomes.count(FAILED),
         "refused": outcomes.count(REFUSED),
+        "limits": outcomes.count(LIMIT),
         "seed": seed,
         "results": [result._asdict() for result in results],
     }
@@ -44,7 +45,7 @@ def table(results: Sequence[Result]) -> list[list[str]]:
     """Return one row for each operation. A cell that ran several times shows its worst outcome."""
     operations = list(dict.fromkeys(result.operation for result in results))
     types = list(dict.fromkeys(result.volume_type for result in results))
-    order = ["-", PASSED, REFUSED, FAILED]
+    order = ["-", PASSED, LIMIT, REFUSED, FAILED]
 
     def worst(name: str) -> str:
         return max(["-", *(r.outcome for r in results if r.name == name)], key=order.index)

@@ -21,7 +21,7 @@ from bench.common.ending import Ended, ended_by_signals
 from bench.integrity.cell import Cell, Refused, Rendezvous, WrongBytes
 from bench.integrity.operations import OPERATIONS, Operation
 from bench.integrity.pool import pools
-from bench.integrity.results import FAILED, PASSED, REFUSED, Result
+from bench.integrity.results import FAILED, LIMIT, PASSED, REFUSED, Result
 from bench.integrity.volume_types import TYPES
 
 DEADLINE_S = 900.0
@@ -62,8 +62,10 @@ def _run_cell(operation: Operation, cell: Cell, seed: str, directory: Path) -> R
         except Refused as refusal:
             result = result._replace(outcome=REFUSED, reason=str(refusal))
             cell.judge("the volume after the refusal")
-        if wrong_reads := cell.workload.totals().wrong_reads:
-            raise WrongBytes("the workload's own mount", wrong_reads)
+        cell.require_none("the workload's own mount", cell.workload.totals().wrong_reads)
+        if cell.limits_met and result.outcome == PASSED:
+            reasons = [f"{reason} ({fault})" for reason, fault in cell.limits_met.items()]
+            result = result._replace(outcome=LIMIT, reason=_shorten("; ".join(reasons)))
     except Exception as error:
         result = result._replace(outcome=FAILED, reason=_shorten(str(error) or repr(error)))
         lines = error.faults if isinstance(error, WrongBytes) else [traceback.format_exc()]

@@ -10,12 +10,12 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from multiprocessing.managers import BaseManager
 from typing import NamedTuple, TextIO
 
 from bench.integrity import model
-from bench.integrity.changes import Changes, Step, Steps, WrongData
+from bench.integrity.changes import Changes, Effect, Step, Steps, WrongData
 from bench.integrity.model import Change
 from bench.integrity.tree import Tree, read_tree
 from bench.integrity.volume_types import VolumeType
@@ -38,6 +38,15 @@ class Totals(NamedTuple):
     wrong_reads: list[str]
 
 
+class Record(NamedTuple):
+    """What one step changed, or tried to change."""
+
+    effect: Effect
+    paths: set[str]
+    inodes: set[int]
+    succeeded: bool
+
+
 class Writer:
     """A thread that makes one change at a time. It begins in the paused state."""
 
@@ -46,7 +55,7 @@ class Writer:
         self.failed: list[Change] = []
         self.errors: list[str] = []
         self.wrong_reads: list[str] = []
-        self.steps = 0
+        self.records: list[Record] = []
         self.recording: list[Tree] | None = None
         self._choose = choose
         self._journal = journal
@@ -115,14 +124,17 @@ class Writer:
         now = time.time()
         clock = f"{time.strftime('%T', time.gmtime(now))}.{int(now % 1 * 1000):03}"
         self._journal.write(f"{clock} {step.what}: {outcome or 'ok'}\n")
+        change = Change(self.changes.tree, step.after)
+        paths = change.paths()
+        inodes = {tree[path].inode for tree in change for path in paths if path in tree}
         with self._state:
             self._pending = None
+            self.records.append(Record(step.effect, paths, inodes, not outcome))
             if outcome:
-                self.failed.append(Change(self.changes.tree, step.after))
-                self.changes.frozen |= self.failed[-1].paths()
+                self.failed.append(change)
+                self.changes.frozen |= paths
             else:
                 self.changes.tree = step.after
-                self.steps += 1
         return not outcome
 
     def _attempt(self, step: Step) -> str:
@@ -201,9 +213,27 @@ class Workload:
             faults += model.differences(part, history, writer.failed)
         return found, faults
 
+    def position(self) -> int:
+        """Return the number of mixed changes that have ended."""
+        return len(self._mixed.records)
+
+    def changed_paths(self, first: int, last: int, effects: Collection[Effect]) -> set[str]:
+        """Return all names that files have had since certain changes between two positions."""
+        paths: set[str] = set()
+        inodes: set[int] = set()
+        for position, record in enumerate(self._mixed.records[first:], first):
+            chosen = position <= last and (record.effect in effects or not record.succeeded)
+            if chosen or record.inodes & inodes:
+                paths |= record.paths
+                inodes |= record.inodes
+        return paths
+
+    def interrupted_paths(self) -> set[str]:
+        return {path for writer in self._writers for one in writer.failed for path in one.paths()}
+
     def totals(self) -> Totals:
         return Totals(
-            sum(writer.steps for writer in self._writers),
+            sum(record.succeeded for writer in self._writers for record in writer.records),
             [error for writer in self._writers for error in writer.errors],
             [fault for writer in self._writers for fault in writer.wrong_reads],
         )

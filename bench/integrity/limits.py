@@ -1,0 +1,32 @@
+"""Faults of GlusterFS that also occur under glusterd, and that gd2raft cannot prevent.
+
+A cell whose only differences are of these kinds has the outcome `limit`. Each kind is defined as
+narrowly as the judge can, and the manual describes it. Any other difference fails the cell.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+
+class Limit(NamedTuple):
+    reason: str
+    explains: Callable[[str], object]
+    """It is given the description of a difference."""
+
+
+DISPERSED_TIME = Limit(
+    "self-heal does not repair a dispersed file's time that was set back while a brick was offline",
+    re.compile(r"""['"] has the time \d+ instead of \d+$""").search,
+)
+REBALANCE = (
+    "a rebalance can undo a change to a file's name, size or attributes as it moves the file"
+)
+UNSYNCED_NAMES = "bricks ignore the fsync of a directory, so a power cut can undo changes of names"
+WRITE_HOLE = "a power cut of all peers can damage a dispersed file that is being written"
+
+
+def confined_to(reason: str, paths: Callable[[], Collection[str]]) -> Limit:
+    return Limit(reason, lambda fault: any(repr(path) in fault for path in paths()))
