@@ -142,7 +142,7 @@ class Rebalances:
         job = self._mine(volume)
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
-        news = (*bricks, volume.options.get(jobs.LOOKUP_OPTIMIZE, ""))
+        news = (*bricks, jobs.for_clients(volume).options.get(jobs.LOOKUP_OPTIMIZE, ""))
         if self._told.get(volume.name, NEVER_SEEN)[0] != news:
             self._told[volume.name] = news, time.monotonic()
         if job is not None and self._stored(job) is None:

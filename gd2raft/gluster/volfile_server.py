@@ -24,6 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, multiplexing
 from gd2raft.gluster.former_connections import FormerConnections
@@ -154,7 +155,7 @@ class VolfileServer:
             )
             return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
-        spec = gd2volgen.client_volfile(describer.describe(volume), trusted)
+        spec = gd2volgen.client_volfile(describer.describe(jobs.for_clients(volume)), trusted)
         if trusted and (volume.tls or is_for_peers_only(volume.name)):
             # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
@@ -178,10 +179,8 @@ class VolfileServer:
 
     def client_volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         """Return the client volfile. Local clients are `trusted`, and remote ones are not."""
-        return gd2volgen.client_volfile(
-            self._describer().describe(volume),
-            trusted,
-        )
+        described = self._describer().describe(jobs.for_clients(volume))
+        return gd2volgen.client_volfile(described, trusted)
 
     def _brick_reply(
         self, request: GetspecRequest, view: model.View, key: str, describer: Describer

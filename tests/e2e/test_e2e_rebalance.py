@@ -133,9 +133,9 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
 def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_ends(
     make_pool: MakePool,
 ) -> None:
-    """With the option that the manual advises: its client never looks at the root, where a
-    rebalance says that layouts can't be trusted. It reads a new layout while the files lie by the
-    old one, and keeps an old one when they have moved.
+    """The client never looks at the root, where a rebalance says that layouts cannot be trusted.
+
+    It reads a new layout before the files have moved, and keeps an old one afterwards.
     """
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
@@ -146,7 +146,6 @@ def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_en
         filler.write(f"folder/{name}", 100)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
     with staying_in(pool.mount("v").path / "folder") as missing:
-        pool[0].gd2_done("volume", "set", "v", "cluster.lookup-optimize", "off")
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")
         assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
         until(lambda: not rebalance_pids(pool, "v"), "the process ends")

@@ -179,16 +179,16 @@ def test_the_process_waits_for_clients_only_when_they_have_something_to_learn(
     peer: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.2)
-    off = msgspec.structs.replace(peer.volume, options={jobs.LOOKUP_OPTIMIZE: "off"})
+    changed = msgspec.structs.replace(peer.volume, options={jobs.LOOKUP_OPTIMIZE: "on"})
 
     async def work(made: Rebalances) -> None:
         made.tend(peer.volume)
         await until(lambda: made.spec(peer.volume))
-        made.tend(off)
-        assert made.spec(off) is None
-        await until(lambda: made.spec(off))
-        made.tend(off)
-        assert made.spec(off) is not None
+        made.tend(changed)
+        assert made.spec(changed) is None
+        await until(lambda: made.spec(changed))
+        made.tend(changed)
+        assert made.spec(changed) is not None
 
     during(peer, work)
 

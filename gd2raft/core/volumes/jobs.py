@@ -24,11 +24,18 @@ DHT marks directories with the commit hash, so that it can recognize layouts of 
 rebalance.
 """
 LOOKUP_OPTIMIZE = "cluster.lookup-optimize"
-"""An option that the manual advises turning off before a job.
 
-With it, a client trusts the layout of any directory that has the volume's commit hash. The client
-learns a job's new hash only when it looks up the root.
-"""
+
+def for_clients(volume: model.Volume) -> model.Volume:
+    """Turn LOOKUP_OPTIMIZE off once the volume has had a job, unless it was set explicitly.
+
+    With it, a client trusts the layout of any directory that has the volume's commit hash. The
+    client learns a job's new hash only when it looks up the root, which it may never do. Until
+    then it misses files, and creates or renames a second file under the same name.
+    """
+    if not volume.job:
+        return volume
+    return msgspec.structs.replace(volume, options={LOOKUP_OPTIMIZE: "off", **volume.options})
 
 
 class Kind(enum.Enum):
