@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, NamedTuple
+
+from bench.common import report
+from bench.integrity.volume_types import TYPES
+from bench.rig.sides import NotDone
 
 PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
 
@@ -29,22 +35,47 @@ class Result(NamedTuple):
         return "\n    ".join([f"{self.outcome:8}{self.name} ({facts})", *details])
 
 
-def summary(results: Sequence[Result], seed: int) -> dict[str, Any]:
-    outcomes = [result.outcome for result in results]
-    return {
-        "cells": len(results),
-        "failed": outcomes.count(FAILED),
-        "refused": outcomes.count(REFUSED),
-        "limits": outcomes.count(LIMIT),
-        "seed": seed,
-        "results": [result._asdict() for result in results],
-    }
+class Run(NamedTuple):
+    seed: int
+    results: list[Result]
+    seconds: int
+    against: str = ""
+
+    @classmethod
+    def load(cls, path: Path) -> Run:
+        """Read the saved output of a run with --json."""
+        try:
+            saved = json.loads(path.read_text().splitlines()[-1])
+            results = [Result(**result) for result in saved["results"]]
+            return cls(saved["seed"], results, saved["seconds"], saved["against"])
+        except (OSError, ValueError, LookupError, TypeError) as error:
+            raise NotDone(f"{path} does not end with the line of --json: {error}") from None
+
+    def names(self, outcome: str) -> list[str]:
+        return [result.name for result in self.results if result.outcome == outcome]
+
+    def summary(self) -> dict[str, Any]:
+        return {
+            "cells": len(self.results),
+            "failed": len(self.names(FAILED)),
+            "refused": len(self.names(REFUSED)),
+            "limits": len(self.names(LIMIT)),
+            **self._asdict(),
+            "results": [result._asdict() for result in self.results],
+        }
+
+    def totals(self) -> str:
+        return (
+            "Seed {seed}: {cells} cells in {seconds} s, of which {failed} failed, {refused} were "
+            "refused and {limits} met a limit of GlusterFS."
+        ).format(**self.summary())
 
 
-def table(results: Sequence[Result]) -> list[list[str]]:
+def table(runs: Sequence[Run]) -> list[list[str]]:
     """Return one row for each operation. A cell that ran several times shows its worst outcome."""
+    results = [result for run in runs for result in run.results]
     operations = list(dict.fromkeys(result.operation for result in results))
-    types = list(dict.fromkeys(result.volume_type for result in results))
+    types = [name for name in TYPES if any(result.volume_type == name for result in results)]
     order = ["-", PASSED, LIMIT, REFUSED, FAILED]
 
     def worst(name: str) -> str:
@@ -52,3 +83,8 @@ def table(results: Sequence[Result]) -> list[list[str]]:
 
     rows = [[row, *(worst(f"{row}/{column}") for column in types)] for row in operations]
     return [["operation", *types], *rows]
+
+
+def write_docs(runs: Sequence[Run]) -> None:
+    facts = [run.totals() for run in runs]
+    report.write_section("integrity", "Data integrity", facts, report.markdown(table(runs)))

@@ -20,7 +20,7 @@ from bench.common import arguments, report
 from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
-from bench.integrity.results import FAILED, Result
+from bench.integrity.results import FAILED, Result, Run
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import unpack
 from bench.rig import namespaces
@@ -44,7 +44,14 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--jobs", type=arguments.count, default=2, help="rows that run at once (default: 2)")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
-    arguments.output(parser, docs="")
+    add(
+        "--render",
+        nargs="+",
+        type=Path,
+        metavar="FILE",
+        help="run nothing, and report the saved output of runs with --json as one table",
+    )
+    arguments.output(parser)
     options = parser.parse_args(words)
     if unknown := [name for name in options.names if name not in CELLS]:
         parser.error(f"there is no cell {unknown[0]!r}; --help lists operations and volume types")
@@ -137,21 +144,28 @@ def _environment(against: str | None) -> Iterator[dict[str, str]]:
         yield os.environ | {"PYTHONPATH": path}
 
 
-def main(words: list[str]) -> int:
-    options = parse(words)
+def _run(options: argparse.Namespace) -> Run:
     if reason := namespaces.why_not():
         raise NotDone(reason)
     cells, began = choose(options), time.monotonic()
     print(f"Running {len(cells)} cells with seed {options.seed}.", flush=True)
     with _environment(options.against) as environment:
         found = Runner(options, environment).run(cells)
-    summary = results.summary(found, options.seed) | {"seconds": round(time.monotonic() - began)}
+    return Run(options.seed, found, round(time.monotonic() - began), options.against or "")
+
+
+def main(words: list[str]) -> int:
+    options = parse(words)
+    runs = [Run.load(path) for path in options.render] if options.render else [_run(options)]
     print()
-    report.show(results.table(found))
-    print("\n{cells} cells, {failed} failed, {refused} refused, {seconds} s.".format(**summary))
-    if failed := [result.name for result in found if result.outcome == FAILED]:
-        against = f" --against {options.against}" if options.against else ""
-        print(f"Repeat: ./dev bench integrity {' '.join(failed)} --seed {options.seed}{against}")
-    if options.json:
-        print(json.dumps(summary))
-    return int(bool(failed))
+    report.show(results.table(runs))
+    for run in runs:
+        print(f"\n{run.totals()}")
+        if failed := run.names(FAILED):
+            against = f" --against {run.against}" if run.against else ""
+            print(f"Repeat: ./dev bench integrity {' '.join(failed)} --seed {run.seed}{against}")
+        if options.json:
+            print(json.dumps(run.summary()))
+    if options.write_docs:
+        results.write_docs(runs)
+    return int(any(run.names(FAILED) for run in runs))

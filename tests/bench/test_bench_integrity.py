@@ -6,12 +6,14 @@ import json
 import os
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from bench.integrity import disks, run
+from bench.integrity import disks, limits, run
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import pools
+from bench.integrity.results import Result, Run
 from bench.integrity.volume_types import TYPES
 
 
@@ -25,8 +27,10 @@ def summary_of(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str,
 @pytest.mark.real
 @pytest.mark.timeout(600)
 def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
-    summary = summary_of(capsys, "snapshot/sharded", "replace-brick/arbiter", "--jobs", "1")
-    assert (summary["cells"], summary["failed"], summary["refused"]) == (2, 0, 0), summary
+    """The pool of the power cut is young, and the growing volume has had only one set."""
+    cells = ["snapshot/sharded", "grow/replica2", "power-cut-all/arbiter"]
+    summary = summary_of(capsys, *cells, "--jobs", "1")
+    assert (summary["cells"], summary["failed"], summary["refused"]) == (3, 0, 0), summary
 
 
 @pytest.mark.real
@@ -53,6 +57,30 @@ def test_one_wrong_byte_in_a_replica_a_fragment_or_a_shard_fails_the_cell(tmp_pa
                 os.pwrite(file.fileno(), bytes([byte[0] ^ 1]), 100)
             with pytest.raises(WrongBytes, match=r"'mixed/large' has \d+ wrong bytes"):
                 cell.judge()
+
+
+@pytest.mark.fast
+def test_a_limit_excuses_only_the_differences_that_it_explains() -> None:
+    cell = Cell(TYPES["disperse21"], [Mock()], Rendezvous(1), victim=0)
+    cell.limits.append(limits.confined_to("moved", lambda: {"a"}))
+    excused = ["'a' is missing", "'b' has the time 1 instead of 2"]
+    wrong = ["'ab' is missing", "'b' has the time 1 instead of 2, 3 wrong bytes from offset 0"]
+    with pytest.raises(WrongBytes) as caught:
+        cell.require_none("the mount", excused + wrong)
+    assert caught.value.faults == wrong
+    assert list(cell.limits_met.values()) == excused
+
+
+@pytest.mark.fast
+def test_saved_runs_are_rendered_with_the_worst_outcome_of_each_cell(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for seed, outcome in enumerate(("FAILED", "ok")):
+        cells = [Result("grow", "arbiter", outcome), Result("clone", "sharded", "refused")]
+        (tmp_path / str(seed)).write_text(f"log\n{json.dumps(Run(seed, cells, 9).summary())}\n")
+    assert run.main(["--render", str(tmp_path / "0"), str(tmp_path / "1")]) == 1
+    words = " ".join(capsys.readouterr().out.split())
+    assert words.startswith("operation arbiter sharded grow FAILED - clone - refused")
 
 
 @pytest.mark.fast
