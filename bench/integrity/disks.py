@@ -41,9 +41,6 @@ class Disk:
             self._mount_command(),
         )
 
-    def write_back(self) -> None:
-        self.host.run(["sync", "--file-system", self.mount_point])
-
     def cut_power(self) -> None:
         """Discard everything that has not been written to the device. This needs XFS."""
         fd = os.open(self.host.path(self.mount_point), os.O_RDONLY)

@@ -98,7 +98,7 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
 def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
     """Cut the power a few changes after the disks have last written everything back."""
     cell.workload.pause()
-    cell.together(lambda: [cell.pool.brick_disks[at].write_back() for at in peers])
+    cell.together(lambda: cell.pool.write_back(peers))
     with cell.at_risk(limits.UNSYNCED_NAMES, Effect.NAMES):
         cell.workload.run(flat_out=True)
         cell.workload.work(5)

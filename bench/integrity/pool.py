@@ -216,6 +216,10 @@ class Pool(Site):
 
     # Power
 
+    def write_back(self, peers: Sequence[int]) -> None:
+        for at in peers:
+            self.run("sync", "--file-system", disks.BRICKS, at=at)
+
     def cut_power(self, peers: Sequence[int]) -> None:
         """Kill every process of the peers, and then discard what their disks had not stored."""
         with ThreadPoolExecutor(len(peers)) as threads:

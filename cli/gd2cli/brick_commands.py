@@ -28,8 +28,8 @@ STYLES = {
     "waiting": "warn",
 }
 MIGRATION_RISK = (
-    "GlusterFS can undo a rename, a truncation or a change of attributes that a client makes while "
-    "the file is being moved; pause applications that depend on such changes"
+    "\nnote: GlusterFS can undo a rename, a truncation or a change of attributes that a client "
+    "makes while the file is being moved"
 )
 MOVE_OLD = (
     "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
@@ -127,10 +127,9 @@ def remove_brick(session: Session, words: Parsed) -> None:
         "commit" if action == "force" else action,
         body=body,
     )
-    if action == "start":
-        session.warn((MIGRATION_RISK,))
     if action in ("start", "stop"):
-        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n")
+        risk = MIGRATION_RISK if action == "start" else ""
+        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n", risk)
     else:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
 
@@ -172,13 +171,13 @@ def rebalance(session: Session, words: Parsed) -> None:
             )
         body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
     answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
-    if action == "start" and not words.flag("fix-layout"):
-        session.warn((MIGRATION_RISK,))
     hint = (
         f"\ncheck the progress with: gd2 volume rebalance {name} status"
         if action == "start" and not words.flag("wait")
         else ""
     )
+    if action == "start" and not words.flag("fix-layout"):
+        hint = MIGRATION_RISK + hint
     show_job(session, words, answer, f"volume rebalance {action}: {name}: success\n", hint)
 
 

@@ -10,41 +10,46 @@ A mark has no effect while there is one set, so the step needs no undo.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
-import threading
 
 from gd2raft.commands.step_kinds import CLAIM_DIRECTORIES, ClaimDirectories
 from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.step import Facts, StepCode, StepContext, nothing_to_undo
+from gd2raft.steps.threads import in_thread
 
 MARK, NOTHING_PENDING = "trusted.glusterfs.dht.mds", bytes(4)
 INTERNAL = ".glusterfs"
+BATCH = 100
+"""The step can be cancelled after this many directories."""
 
 
 async def do(context: StepContext, arguments: ClaimDirectories) -> Facts:
-    ended = threading.Event()
-    try:
-        await asyncio.to_thread(claim, arguments.path, ended)
-    finally:
-        ended.set()
+    with explained(arguments.path):
+        pending = await in_thread(_top_directories, arguments.path)
+        while pending:
+            await in_thread(_claim_some, pending)
     return {}
 
 
-def claim(brick: str, ended: threading.Event) -> None:
-    """Mark every directory below the brick's root. A brick whose disk is lost is left alone."""
+def _top_directories(brick: str) -> list[str]:
+    """Return the directories in the brick's root, or none if its disk is lost."""
     if volume_id_of(brick) is None:
-        return
-    with explained(brick):
-        pending = [path for path in _subdirectories(brick) if not _is_internal(path)]
-        while pending and not ended.is_set():
+        return []
+    return [path for path in _subdirectories(brick) if not _is_internal(path)]
+
+
+def _claim_some(pending: list[str]) -> None:
+    """Mark some of the directories, and replace them in the list with their subdirectories."""
+    for _ in range(BATCH):
+        # Clients delete and rename directories meanwhile.
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):
             path = pending.pop()
-            # Clients delete and rename directories meanwhile.
-            with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-                with contextlib.suppress(FileExistsError):
-                    os.setxattr(path, MARK, NOTHING_PENDING, os.XATTR_CREATE, follow_symlinks=False)
-                pending += _subdirectories(path)
+            with contextlib.suppress(FileExistsError):
+                os.setxattr(path, MARK, NOTHING_PENDING, os.XATTR_CREATE, follow_symlinks=False)
+            pending += _subdirectories(path)
+        if not pending:
+            return
 
 
 def _is_internal(path: str) -> bool:

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
-import threading
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from gd2raft.commands.step_kinds import ClaimDirectories
 from gd2raft.steps.brick_paths import VOLUME_ID
-from gd2raft.steps.directories_claim import MARK, claim
+from gd2raft.steps.directories_claim import BATCH, MARK, do
 
 pytestmark = pytest.mark.real  # Only root can set trusted attributes.
 
 
 def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path) -> None:
     brick = tmp_path / "brick"
-    wanted = {"a", "a/.glusterfs", "new\nline", ".shard", "marked"}
+    wanted = {"a", "a/.glusterfs", "new\nline", ".shard", "marked", *map(str, range(BATCH))}
     for name in (*wanted, ".glusterfs/00", "../outside"):
         (brick / name).mkdir(parents=True, exist_ok=True)
     (brick / "a/file").touch()
@@ -27,9 +29,9 @@ def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path
         paths = tmp_path.rglob("*")
         return {os.path.relpath(path, brick) for path in paths if MARK in os.listxattr(path)}
 
-    claim(str(brick), threading.Event())
+    asyncio.run(do(Mock(), ClaimDirectories(volume="v", path=str(brick))))
     assert marked() == {"marked"}, "a directory that is not a brick is left alone"
     os.setxattr(brick, VOLUME_ID, bytes(16))
-    claim(str(brick), threading.Event())
+    asyncio.run(do(Mock(), ClaimDirectories(volume="v", path=str(brick))))
     assert marked() == wanted
     assert os.getxattr(brick / "marked", MARK) == b"\xff" * 4
