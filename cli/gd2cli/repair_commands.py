@@ -16,6 +16,10 @@ ACCEPT_LOSS = (
     "With accept-loss, the command proceeds even if the brick has data that self-heal has not "
     "copied yet."
 )
+RESET = (
+    "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "
+    "VOLUME BRICK refill [accept-loss] | VOLUME BRICK trust"
+)
 
 
 def brick_of(text: str) -> tuple[str, str]:
@@ -59,11 +63,8 @@ def replace_brick(session: Session, words: Parsed) -> None:
 
 def reset_brick(session: Session, words: Parsed) -> None:
     name = words.name(0)
-    if words.flag("start") == words.flag("commit"):
-        raise WordError(
-            "start or commit is missing",
-            "reset-brick VOLUME BRICK start | reset-brick VOLUME BRICK BRICK commit [force]",
-        )
+    if sum(map(words.flag, ("start", "commit", "refill", "trust"))) != 1:
+        raise WordError("one of start, commit, refill and trust is needed", f"reset-brick {RESET}")
     peer, path = brick_of(words.name(1))
     new_peer, new_path = brick_of(words.name(2) or words.name(1))
     if new_path != path:
@@ -71,7 +72,22 @@ def reset_brick(session: Session, words: Parsed) -> None:
             "reset-brick cannot move a brick, so both bricks must have the same path",
             "use replace-brick to move it",
         )
+    if words.flag("trust"):
+        _trust(session, name, words.name(1))
+        return
     confirm_outage(session, name, [words.name(1)])
+    if words.flag("refill"):
+        body = {"peerid": peer, "path": path, **words.given("accept-loss")}
+        session.show(
+            session.write("POST", "volumes", name, "resetbrick", "refill", body=body),
+            lambda _: (
+                f"volume reset-brick: {name}: success\nSelf-heal is filling the brick. Follow it "
+                f"with: gd2 volume heal {name} --wait\nThe old files are in "
+                f"{words.name(1).rstrip('/')}/.glusterfs/stale, and take up space until you "
+                "delete that directory."
+            ),
+        )
+        return
     if words.flag("start"):
         answer = session.write(
             "POST",
@@ -96,6 +112,19 @@ def reset_brick(session: Session, words: Parsed) -> None:
     session.show(answer, lambda _: f"volume reset-brick: {name}: success")
 
 
+def _trust(session: Session, name: str, brick: str) -> None:
+    peer, path = brick_of(brick)
+    session.confirm(
+        f"Give up the writes that brick {brick} lacks? Any newer replicas of it go offline, and "
+        "keep their files until you refill them."
+    )
+    body = {"peerid": peer, "path": path}
+    session.show(
+        session.write("POST", "volumes", name, "resetbrick", "trust", body=body),
+        lambda _: f"volume reset-brick: {name}: success\n`gd2 health` shows what is left to do.",
+    )
+
+
 COMMANDS = {
     "replace-brick": Spec(
         Grammar(
@@ -117,12 +146,14 @@ COMMANDS = {
     ),
     "reset-brick": Spec(
         Grammar(
-            "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force]",
+            RESET,
             names=("VOLUME", "BRICK"),
             optional=("BRICK",),
             words=(
                 Word("start", help="Stop the brick."),
                 Word("commit", help="Bring the brick back."),
+                Word("refill", help="Set the brick's files aside, and fill it from the others."),
+                Word("trust", help="Continue with a brick that was rolled back."),
                 Word("force", help="With commit, accept a brick that still has its data."),
                 Word(
                     "accept-loss",
@@ -132,11 +163,14 @@ COMMANDS = {
         ),
         "Take a brick out of service to work on its disk, and bring it back.\n\n"
         "Use start to stop the brick, and commit to bring it back with an empty directory. Use "
-        "commit force if the brick still has its data.\n\n" + ACCEPT_LOSS,
+        "commit force if the brick still has its data.\n\n"
+        "A brick that was restored from a backup is kept offline. Use refill to bring it up to "
+        "date, or trust if no newer copy is left.\n\n" + ACCEPT_LOSS,
         reset_brick,
         examples=(
             "gd2 volume reset-brick data node3:/bricks/data start",
             "gd2 volume reset-brick data node3:/bricks/data node3:/bricks/data commit",
+            "gd2 volume reset-brick data node3:/bricks/data refill",
         ),
     ),
 }

@@ -263,7 +263,7 @@ COMMANDS = {
                 Word(
                     "force",
                     help="Restore although the snapshot has no copy of some replicas. You must "
-                    "then empty those bricks and bring them back with reset-brick.",
+                    "then bring those bricks back with reset-brick refill.",
                 ),
             ),
         ),

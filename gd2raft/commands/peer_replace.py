@@ -48,6 +48,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import invitations
 from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.transactions.requests import ADDED, FOUND
+from gd2raft.core.volumes import generations
 
 REMEDY = (
     "move that directory away on the new machine and repeat the command with force, so that "
@@ -93,7 +94,7 @@ def plan_replace(view: View, request: PeerReplace, ids: Ids) -> Plan:
         for i, s in enumerate(looks, 1 + len(checks))
         if s.kind == PREPARE_BRICK.name
     }
-    handed = [handed_over(volume, old, new) for volume in volumes]
+    handed = [handed_over(_emptied(v, old) if request.force else v, old, new) for v in volumes]
     admit = ADMIT_PEER.at(view.initiator, InvitePeer(address=found.address, peer_id=new.id))
     return Plan(
         locks=tuple(
@@ -279,6 +280,13 @@ def good_copies(
                 good,
                 MarkReplica(volume=volume.name, path=good.path, clients=[client], lasting=True),
             )
+
+
+def _emptied(volume: model.Volume, old: model.Peer) -> model.Volume:
+    """Let the lost peer's bricks start again with empty directories."""
+    return volume.with_bricks(
+        lambda b: generations.emptied(b) if b.peer_id == old.id and not b.reset else b
+    )
 
 
 def handed_over(volume: model.Volume, old: model.Peer, new: model.Peer) -> model.Volume:

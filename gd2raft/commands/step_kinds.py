@@ -63,6 +63,14 @@ class HoldBrick(Arguments, frozen=True, kw_only=True):
     path: str
 
 
+class SetAside(Arguments, frozen=True, kw_only=True):
+    """Move the files of a stopped brick to the directory `name` in .glusterfs/stale."""
+
+    volume: str
+    path: str
+    name: str
+
+
 class MarkPendingHeal(Arguments, frozen=True, kw_only=True):
     """Mark the other copies so that self-heal fills the brick `<volume>-client-<index>`.
 
@@ -325,6 +333,20 @@ HOLD_BRICK = StepKind(
     missed="the process of brick {path} was not stopped beforehand",
     left="brick {path} may still be prevented from starting",
 )
+RESUME_BRICK = StepKind(
+    "brick.resume",
+    HoldBrick,
+    timeout_s=40,
+    missed="brick {path} was not started; start it with `gd2 volume start {volume} force`",
+)
+SET_ASIDE = StepKind(
+    "brick.set-aside",
+    SetAside,
+    undoable=True,
+    timeout_s=60,
+    left="the files of brick {path} may still be in its directory .glusterfs/stale/{name}",
+)
+BRICK_CURRENT = StepKind("brick.current", HoldBrick, undoable=True, timeout_s=40, traceless=True)
 MARK_PENDING_HEAL = StepKind(
     # This is the wire name. In AFR, a copy with a pending mark "blames" another copy.
     "brick.blame",

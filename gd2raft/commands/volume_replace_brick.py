@@ -79,6 +79,8 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         device=spots[0].device.id if spots else "",
         size=spots[0].size if spots else 0,
         host=place.host,
+        epoch=0,
+        valid_from=0,
     )
     checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [old])
     make = sizing.make(spots)

@@ -12,13 +12,15 @@ import msgspec
 from gd2raft.commands import brick_change, lookup, refusals, stale_copies
 from gd2raft.commands.layout import BrickPlace
 from gd2raft.commands.new_bricks import claims_with_facts, resolve
-from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
+from gd2raft.commands.step_kinds import BRICK_CURRENT, PREPARE_BRICK, HoldBrick, PrepareBrick
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.security.inputs import VolumeText, reaches
 from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.volumes import generations
 
 REMEDY = "move the directory away and commit the reset again, so that self-heal fills the brick"
 
@@ -63,12 +65,16 @@ def plan_commit(view: View, request: VolumeResetBrickCommit, ids: Ids) -> Plan:
             code="not-reset",
         )
     refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
-    back = msgspec.structs.replace(brick, reset=False, host=new_host(view, brick, request.hostname))
+    host = new_host(view, brick, request.hostname)
+    back = msgspec.structs.replace(generations.emptied(brick), reset=False, host=host)
     changed = brick_change.with_brick(volume, brick, back)
     before: list[plan.Barrier] = [(prepare(request, volume, brick),)]
     after = [follow_on_peers(volume)]
     if volume.kind != "distribute":
         brick_change.check_sources(view, volume, position)
+        if request.force and enabled(view, "brick-generations"):
+            kept = HoldBrick(volume=volume.name, path=brick.path)
+            before.append((BRICK_CURRENT.at(brick.peer_id, kept),))
         if request.force and (compare := stale_copies.comparisons(view, volume, [brick], REMEDY)):
             before.append(compare)
         before.append((brick_change.mark_pending(volume, position, brick.peer_id, brick.path),))

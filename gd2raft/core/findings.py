@@ -280,20 +280,19 @@ CODES = (
     Code(
         "BRICK_STALE",
         Severity.WARNING,
-        "After its peer crashed or was restored from a backup, a brick differs from another copy, "
-        "and self-heal has no record of the difference. The brick keeps running, so clients can "
-        "read old data from it ([restored bricks](../operate/recovery.md#restored-bricks)).",
-        "Stop the brick with `gd2 volume reset-brick VOLUME BRICK start`, move its directory "
-        "away, and run `gd2 volume reset-brick VOLUME BRICK BRICK commit`. Self-heal then fills "
-        "the brick. If the finding names two bricks that may be older, repair only the one whose "
-        "machine was restored.",
+        "A brick was rolled back to an earlier state, for example by a restore of its server or "
+        "its disk. Self-heal has no record of the writes that it lost, so the brick is kept offline "
+        "while another copy is newer ([restored bricks](../operate/recovery.md#restored-bricks)).",
+        "Run `gd2 volume reset-brick VOLUME BRICK refill`, which sets the old files aside and fills "
+        "the brick from a current copy. If no such copy is left, `gd2 volume reset-brick VOLUME "
+        "BRICK trust` gives up the lost writes.",
     ),
     Code(
         "VOLUME_DEGRADED",
         Severity.WARNING,
         "Clients can use a volume, but a copy of its data is missing or out of date. A brick is "
-        "offline, its peer is offline, self-heal has not finished, or the brick is in doubt after "
-        "a crash or a restore. Another failure could make "
+        "offline, its peer is offline, self-heal has not finished, or the brick was rolled back. "
+        "Another failure could make "
         "files inaccessible. The finding shows how many files are known to need healing. That "
         "number can rise while self-heal enters new directories. Writes in progress do not count.",
         "Bring offline bricks back or replace them. Self-heal then runs automatically, and "

@@ -147,6 +147,8 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
         is empty if the user chose the directory.
     host: The peer name with which the brick was created, or "" for the peer's own host name.
     tls: Overrides the volume's options while it switches TLS (core/security/volume_tls.py).
+    epoch: Rises when a command replaces the brick's contents (core/volumes/generations.py).
+    valid_from: Generations of earlier epochs are void, because the set was restored since.
     """
 
     id: str
@@ -160,6 +162,8 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
     size: int = 0
     host: str = ""
     tls: Literal["", "on", "off"] = ""
+    epoch: int = 0
+    valid_from: int = 0
 
 
 class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):

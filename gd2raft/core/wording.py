@@ -27,3 +27,14 @@ def listed(names: Sequence[str], most: int, separator: str = ", ") -> str:
     'a, b and 3 more'
     """
     return separator.join(names[:most]) + (f" and {len(names) - most} more" if names[most:] else "")
+
+
+def duration(seconds: float) -> str:
+    """
+    >>> duration(1.2), duration(100), duration(200_000)
+    ('1 second', '100 seconds', '2 days')
+    """
+    for unit, length_s in (("day", 86400), ("hour", 3600), ("minute", 60)):
+        if seconds >= 2 * length_s:
+            return counted(round(seconds / length_s), unit)
+    return counted(round(seconds), "second")

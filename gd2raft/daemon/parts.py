@@ -31,10 +31,9 @@ from gd2raft.daemon.admission import built_in
 from gd2raft.daemon.admission.peer_lookup import PeerLookup
 from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
-from gd2raft.daemon.controllers import key_rotation, stale_volfiles
+from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
-from gd2raft.daemon.controllers.restored_bricks import RestoredBricks
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.history_rpc import HistoryRpc
@@ -52,6 +51,9 @@ from gd2raft.devices.manager import MOUNTS, Storage
 from gd2raft.extension.controller import Controller
 from gd2raft.gluster import tls_files
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.generations.counter import Counter
+from gd2raft.gluster.generations.exchange import Exchange
+from gd2raft.gluster.generations.gate import Gate
 from gd2raft.gluster.glusterd_files import keeper
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
@@ -133,6 +135,7 @@ class Parts:
         self._make_peer_rpc(config, pool)
         self._make_peer_changes(config, pool)
         self._make_gluster(config, pool)
+        self._make_generations()
         self._make_steps(config, pool)
         self._make_pool_switch(config, pool)
         self._make_servers(config, pool)
@@ -241,6 +244,7 @@ class Parts:
             processes=self.processes,
             features=self.features,
             misplaced=lambda: self.mover.misplaced() or pool.member.superseded,
+            stale=self.context.instance(Gate).holds,
             quorum=self.quorum,
             certificates=VolumeTls(config.state, pool),
             global_threading=config.globalthreading,
@@ -252,6 +256,15 @@ class Parts:
         self.queries = VolumeQueries(pool, self.peers, self.gluster, self.context)
         self.queries.add(*registry.queries.values())
         self.context.connect(self.gluster, self.queries)
+
+    def _make_generations(self) -> None:
+        """Create the parts that keep a rolled-back brick offline."""
+        gate = self.context.instance(Gate)
+        gate.exchange = Exchange(gate.bricks, self.queries.ask_peer)
+        gate.bricks.on_verdict = lambda: self.controllers.wake(rolled_back_bricks.NAME)
+        self.generations = Counter(self.context, gate.bricks, gate.exchange)
+        self.queries.add(gate.exchange.query)
+        self.processes.admit_with(gate.admit)
 
     def _make_steps(self, config: Config, pool: PoolMembership) -> None:
         """Create the step runner and the device storage that steps work on."""
@@ -399,10 +412,9 @@ class Parts:
 
     def _make_controllers(self) -> None:
         evacuation = Evacuation(pending=self.queries.pending_heals, heal=self.queries.launch_heal)
-        self.restored = RestoredBricks(self.context, self.switch.boot_token)
         own = (
             evacuation.controller(),
-            self.restored.controller(),
+            rolled_back_bricks.CONTROLLER,
             HealAfterRestart(self.queries).controller(),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.gluster.certificates),
@@ -433,7 +445,7 @@ class Parts:
         secret_change = SecretChange(pool, self.service_tls.wake, self._spawn)
         own_volumes = OwnVolumes(
             lambda: pool.view().bricks_of(pool.peer_id).volumes,
-            (*self.controllers.own_volume_listeners(), self.restored.on_events),
+            self.controllers.own_volume_listeners(),
         )
         listeners = [
             *self.controllers.listeners(),
@@ -453,7 +465,7 @@ class Parts:
             listeners.append(Listener.of(self.gluster.features_changed, *watches))
         self._listeners = Listeners(listeners)
         self.workers: list[Worker] = [
-            self.restored,
+            self.generations,
             self.gluster,
             self.hooks,
             self.quorum,
@@ -482,6 +494,7 @@ class Parts:
     def _process_changed(self, key: str) -> None:
         self.gluster.rebalances.process_changed(key)
         self.observer.process_changed()
+        self.generations.wake()
         self.glusterd_files.process_changed()
 
     def _accept_peer(self, hello: HelloInfo) -> Refusal | None:

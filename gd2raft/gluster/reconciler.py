@@ -54,7 +54,8 @@ class Reconciler(Worker):
     """Keeps this peer's processes in line with the state.
 
     `host` is the address at which bricks and services reach this daemon. `misplaced` returns true
-    while no brick may run here, because clients would mistake it for another peer's.
+    while no brick may run here, because clients would mistake it for another peer's. `stale` returns
+    whether the brick at a path is kept offline because it was rolled back.
     """
 
     task_name = "brick and service management"
@@ -70,6 +71,7 @@ class Reconciler(Worker):
         processes: ProcessManager,
         features: FeatureServices,
         misplaced: Callable[[], bool],
+        stale: Callable[[str], bool],
         quorum: ServerQuorum,
         certificates: volume_tls.VolumeTls,
         global_threading: bool = False,
@@ -79,6 +81,7 @@ class Reconciler(Worker):
         self._membership = membership
         self._workdir = workdir
         self._misplaced = misplaced
+        self._stale = stale
         self._processes = processes
         self._quorum = quorum
         self._features = features
@@ -283,7 +286,12 @@ class Reconciler(Worker):
             keys = [key for key in self._processes.keys() if self._volume_of.get(key) == volume]
         if found is not None and self._membership.peer_id in found.peer_ids():
             keys += self._features.keys_of(found)
-        return [str(p) for p in await self._processes.settled(keys, timeout_s)]
+        return await self._problems(keys, timeout_s)
+
+    async def _problems(self, keys: list[str], timeout_s: float) -> list[str]:
+        """Wait for the processes. A stale brick is offline on purpose, so it fails no command."""
+        problems = await self._processes.settled(keys, timeout_s)
+        return [str(problem) for problem in problems if not self._stale(problem.key)]
 
     async def notify(self, volume: str) -> None:
         """Apply the volume's state now, and notify the processes whose volfile has changed."""
@@ -300,7 +308,7 @@ class Reconciler(Worker):
         await self.follow()
         paths = self._local_paths(volume)
         self._processes.retry(paths)
-        return [str(p) for p in await self._processes.settled(paths, timeout_s)]
+        return await self._problems(paths, timeout_s)
 
     async def cancel_start(self, volume: str, timeout_s: float) -> None:
         """Stop the bricks that `start_early` has started."""

@@ -16,6 +16,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
+from gd2raft.core.volumes import suspect_copies
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse
@@ -163,9 +164,11 @@ class LocalWatch:
             if self._processes.status(key).online and (pulse := self._files.pulses.get(key)):
                 yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
             if (disk := self._files.disks.get(key)) is not None:
+                # The heal index of a rolled-back brick describes the past.
+                heals = disk.heals and suspect_copies.find(self._membership.view(), brick) is None
                 used = f"{disk.percent} % used"
                 yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.percent > 0
-                yield msgspec.structs.replace(plain, code="HEAL_PENDING"), disk.heals
+                yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
                 if disk.split:

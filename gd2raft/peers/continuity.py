@@ -68,14 +68,12 @@ class Consequences(NamedTuple):
 
     `reopen(secret)` closes the store and opens the adopted state. `detached(why)` leaves the pool.
     `changed` is called when a divergence begins or ends. `secret` returns the pool's REST secret.
-    `went_back` is called before this peer adopts a history with changes that it has missed.
     """
 
     reopen: Callable[[str], object]
     detached: Callable[[str], None]
     changed: Callable[[], None]
     secret: Callable[[], str]
-    went_back: Callable[[], None]
 
 
 class Continuity(Worker):
@@ -354,8 +352,6 @@ class Continuity(Worker):
             state = await self.client.state(other)
             await asyncio.to_thread(self._verify, state.data, theirs)
             founder = self._member.identity.role == "founder"
-            if theirs.changed > history.shared_index(self._store.history(), theirs):
-                self._then.went_back()
             await self._store.stage_adoption(state.data, founder=founder)
             self._leaving = True
         except (*UNREACHABLE, StorageError, DiskFull) as error:

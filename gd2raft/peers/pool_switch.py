@@ -21,7 +21,6 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool import feature_levels
 from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend, takeover_arrival
-from gd2raft.peers.boot_token import BootToken
 from gd2raft.peers.continuity import Consequences, Continuity
 from gd2raft.peers.divergence import DETACHED_NOTE, Divergence
 from gd2raft.peers.duplicate_identity import DuplicateIdentity
@@ -73,7 +72,6 @@ class PoolSwitch:
         self._config = config
         self._state = config.state
         self.pool = pool
-        self.boot_token = BootToken(config.state)
         self._dependencies = dependencies
         self._server = server
         self._duplicates = duplicates
@@ -123,7 +121,6 @@ class PoolSwitch:
             detached=self.found_detached,
             changed=lambda: self._dependencies.changed(None),
             secret=lambda: self.pool.secret,
-            went_back=self.boot_token.went_back,
         )
         client = HistoryClient(
             self._dependencies.connections,

@@ -12,7 +12,7 @@ import hashlib
 import os
 import signal
 import tempfile
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -97,6 +97,13 @@ class ProcessManager:
     def attach_with(self, attacher: Attacher) -> None:
         """Set what sends requests to shared processes. Call this before `start`."""
         self._sharing.attacher = attacher
+
+    def admit_with(self, admit: Callable[[str], Awaitable[int]]) -> None:
+        """Set the check that runs before each start of a brick.
+
+        It returns the port that the brick should prefer, or 0, and raises Refusal or OSError.
+        """
+        self._resources.admit = admit
 
     async def start(self) -> None:
         """Adopt the processes that already run with our rundir.
@@ -219,6 +226,11 @@ class ProcessManager:
         for key in keys:
             if supervisor := self._supervisors.get(key):
                 supervisor.retry()
+
+    def withdraw(self, key: str) -> None:
+        """Stop a brick. It starts again only if the check of `admit_with` passes."""
+        if supervisor := self._supervisors.get(key):
+            supervisor.withdraw()
 
     def resume(self, selects: Callable[[str], bool] = lambda key: True) -> None:
         """Start the processes that an administrator stopped, if `selects` accepts their key."""

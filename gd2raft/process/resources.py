@@ -41,6 +41,7 @@ class Resources:
     changed: Callable[[str, bool], None]
     done: Callable[[str], None]
     executor: Executor | None = None
+    admit: Callable[[str], Awaitable[int]] | None = None
 
     def in_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.get_running_loop().run_in_executor(self.executor, work)

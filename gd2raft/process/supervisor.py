@@ -62,7 +62,7 @@ class Supervisor:
         self._deadline = 0.0
         self._online_at: float | None = None
         """The event loop time at which this run first came online, or None if it has not."""
-        self._fit = False
+        self._fit = self._withdrawn = False
         self._stopping = self._spawning = False
         self._early: int | None = None
         self._served = False
@@ -90,6 +90,11 @@ class Supervisor:
 
     def retry(self) -> None:
         self._forgive()
+        self._touch()
+
+    def withdraw(self) -> None:
+        """Stop the process, so that its next start has to be admitted."""
+        self._withdrawn = True
         self._touch()
 
     def resume(self) -> None:
@@ -326,14 +331,33 @@ class Supervisor:
             )
             await self._stop()
 
+    async def _admitted(self) -> bool:
+        self._withdrawn = False
+        try:
+            if self._resources.admit is not None and self.key.startswith("/"):
+                port = await self._resources.admit(self.key)
+                self._port = self._port if self._restarts else self._port or port
+        except Refusal as refusal:
+            self._refusal = refusal
+            self._fail(refusal.cause)
+        except OSError as error:
+            self._fail(f"cannot read the brick's disk: {error.strerror or 'it does not respond'}")
+        else:
+            return True
+        self._touch()
+        return False
+
     async def _start(self) -> None:
+        self._online_at = None
+        if not await self._admitted():
+            return
         async with self._resources.slots:
-            if (launch := self.wanted) is None or self.handle is not None or self.stopped:
+            launch = self.wanted
+            if launch is None or self.handle is not None or self.stopped or self._withdrawn:
                 return
             self._early = None
             self._served = False
             self._spawning = True
-            self._online_at = None
             self._touch()
             try:
                 await self._launch(launch)
@@ -497,7 +521,7 @@ class Supervisor:
 
     def _fits(self) -> bool:
         """Return whether a process is running and matches the desired launch."""
-        return self._fit and self.handle is not None
+        return self._fit and self.handle is not None and not self._withdrawn
 
     def _is_as_wanted(self, handle: Running) -> bool:
         if isinstance(handle, Member):

@@ -1,12 +1,12 @@
 """brick.hold: stop a brick's process and keep it stopped until the transaction ends.
 
 Clients that still use the old graph then see the brick as down, and record the writes that it
-misses until another brick replaces it.
+misses until another brick replaces it. brick.resume ends the hold earlier.
 """
 
 from __future__ import annotations
 
-from gd2raft.commands.step_kinds import HOLD_BRICK, HoldBrick
+from gd2raft.commands.step_kinds import HOLD_BRICK, RESUME_BRICK, HoldBrick
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 
@@ -26,4 +26,4 @@ async def undo(context: StepContext, arguments: HoldBrick) -> Facts:
     return {}
 
 
-STEP = StepCode(HOLD_BRICK, do, undo)
+STEPS = (StepCode(HOLD_BRICK, do, undo), StepCode(RESUME_BRICK, undo))

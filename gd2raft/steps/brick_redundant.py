@@ -21,7 +21,7 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.conditions import stored
-from gd2raft.core.volumes import heal_sources
+from gd2raft.core.volumes import heal_sources, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
@@ -46,11 +46,15 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
         behind, found = await _behind(context, volume, number, arguments.leaving, confirm=last)
         if not behind:
             return {}
-        if last:
+        if last or any(marks.stale for marks in _of(behind, found)):
             raise _refusal(context.view(), volume, arguments, behind, found)
         sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
         await context.ask(volume, "heal-launch", {"type": "index", "sets": sets}, list(sets))
         await asyncio.sleep(POLL_S)
+
+
+def _of(bricks: list[model.Brick], found: Found) -> list[Marks]:
+    return [found[brick.id] for brick in bricks if brick.id in found]
 
 
 async def marks_on(
@@ -75,7 +79,13 @@ async def _behind(
     left.
     """
     subvol = volume.subvols[number]
-    marks = partial(marks_on, context, list({b.peer_id for b in subvol.bricks}), volume, number)
+    peers = list({b.peer_id for b in subvol.bricks})
+    stale = {brick.id for brick, _ in suspect_copies.of_volume(context.view(), volume)}
+
+    async def marks(**more: list[str]) -> Found:
+        read = await marks_on(context, peers, volume, number, **more)
+        return {**read, **dict.fromkeys(stale & read.keys(), Marks(lost=True, stale=True))}
+
     found = await marks()
     if subvol.type is model.SubvolumeType.REPLICATE:
         doubted = _doubts(context.view(), subvol)
@@ -98,6 +108,9 @@ def _doubts(view: model.View, subvol: model.Subvolume) -> dict[str, str]:
         for condition in stored(view, peer_id).found
         if condition.code == "HEAL_PENDING"
     } & {brick.id for brick in subvol.bricks}
+    for brick in subvol.bricks:  # The heal index of a rolled-back brick describes the past.
+        if (suspect := suspect_copies.find(view, brick)) and suspect.rollback:
+            sources = sources - {brick.id} | ({brick.id} if suspect.rollback.source else set())
     doubts = {}
     for brick in subvol.bricks:
         peer = view.peer(brick.peer_id)
@@ -129,6 +142,12 @@ def _refusal(
             first.append(f"mount the disk of {where} on the new machine")
         elif brick.id not in found:
             first.append(f"bring back the peer or disk of {where}, which does not respond")
+        elif found[brick.id].stale and brick in leaving:
+            trust = suspect_copies.command(view, volume, brick, "trust")
+            first.append(f"bring a complete copy online, or keep this brick with `{trust}`")
+        elif found[brick.id].stale:
+            refill = suspect_copies.command(view, volume, brick, "refill")
+            first.append(f"{where} holds a stale copy, so run `{refill}`")
         elif is_lost(brick, found) and brick in leaving:
             first.append(f"mount the disk of {where}")
         elif brick.reset:

@@ -6,14 +6,18 @@ replace-brick client pid. Under its own locks, AFR then marks the root of every 
 mark and fills the brick directory by directory.
 
 The mark refers to the client index, which the new brick inherits, so it is in place before any
-client learns of the new brick. Disperse sets need no mark, because their version counters reveal
-what is missing. An undone step may leave the mark behind. Self-heal then compares the old brick
-with the others once and clears the mark.
+client learns of the new brick. An undone step may leave the mark behind. Self-heal then compares
+the old brick with the others once and clears the mark.
+
+In a disperse set, version counters reveal what is missing. But the self-heal daemon looks at the
+root only when it sees a brick connect, and it can miss that. Changing the root while the brick is
+offline puts the root into the heal index, where health sees it too.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from pathlib import Path
 
@@ -24,6 +28,7 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
 REPLACED = "trusted.replace-brick"
+TOUCHED = "trusted.gd2raft.new-brick"
 CLIENT_PID = -12
 """The special client pid for adding or replacing bricks.
 
@@ -38,6 +43,8 @@ async def do(context: StepContext, arguments: MarkPendingHeal) -> Facts:
         await _others_serve(root, arguments)
         if arguments.replicate:
             await in_thread(_mark, root, arguments)
+        else:
+            await in_thread(_touch, root)
     return {}
 
 
@@ -79,6 +86,13 @@ def _is_connected(private: Path) -> bool:
         return "connected = 1" in private.read_text().splitlines()
     except OSError:
         return False
+
+
+def _touch(root: Path) -> None:
+    # A read-only volume refuses this, and then depends on the self-heal daemon alone.
+    with contextlib.suppress(OSError):
+        os.setxattr(root, TOUCHED, b"1")
+        os.removexattr(root, TOUCHED)
 
 
 def _mark(root: Path, arguments: MarkPendingHeal) -> None:

@@ -29,6 +29,7 @@ from gd2raft.features.georep import takeover as georep
 from gd2raft.features.quota import takeover as limits
 from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
+from gd2raft.gluster.generations import stamp_file
 from gd2raft.peers import identity as identities
 from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
@@ -173,6 +174,7 @@ def _join(
         identities.save_secret(state, secret)
         if (old := identities.load(state)) is None or old.pool_id != identity.pool_id:
             _forget_pool(state)
+            _forget_generations(state, known)
             identities.save(state, identity)
     return msgspec.structs.replace(journal, pool=identity.pool_id, joins=True)
 
@@ -200,6 +202,7 @@ def _go_over(config: Config, journal: Journal) -> Journal:
         imported, warnings = webhooks.records(workdir)
         for warning in warnings:
             print(f"Warning: {warning}", file=sys.stderr)
+        _forget_generations(state, known)
         _found_pool(state, journal, found | own | imported)
     return msgspec.structs.replace(journal, quotas={v.name: v.quota for v in known.volumes})
 
@@ -207,6 +210,15 @@ def _go_over(config: Config, journal: Journal) -> Journal:
 def _forget_pool(state: Path) -> None:
     (state / identities.FILE).unlink(missing_ok=True)
     shutil.rmtree(state / "raft", ignore_errors=True)
+
+
+def _forget_generations(state: Path, known: glusterd.GlusterdDirectory) -> None:
+    """Delete the generations of an earlier takeover, because glusterd has not kept them current."""
+    stamp_file.forget_others(state, set())
+    for volume in known.volumes:
+        for brick in volume.bricks.values():
+            if brick["uuid"] == known.own["UUID"]:
+                stamp_file.remove(brick["path"])
 
 
 def _found_pool(state: Path, journal: Journal, found: dict[str, model.Record]) -> None:

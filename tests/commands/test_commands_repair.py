@@ -12,6 +12,7 @@ from pool_kit import Pool, host, peer_id
 from gd2raft.core import model
 from gd2raft.core.model import BrickType, Volume
 from gd2raft.core.plan import Conflict, NotFound, Plan, Refused
+from gd2raft.core.volumes.generations import emptied
 
 pytestmark = pytest.mark.fast
 
@@ -182,7 +183,7 @@ def test_a_brick_is_reset_once_and_comes_back_as_it_was() -> None:
         "old data needs force"
     )
     assert pool.do("volume-reset-brick-commit", None, **brick, force=True).outcome == "done"
-    assert now(pool) == before
+    assert now(pool) == before.with_bricks(lambda b: emptied(b) if b.path == "/b/2" else b)
 
 
 def test_the_last_copy_is_never_reset() -> None:

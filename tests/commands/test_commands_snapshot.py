@@ -10,6 +10,7 @@ from snapshot_kit import do, names, refusal, started, survey, take, volume
 
 from gd2raft.core import model
 from gd2raft.core.storage import disk_copies
+from gd2raft.core.volumes.generations import rewritten
 from gd2raft.features.snapshot import health, records
 
 pytestmark = pytest.mark.fast
@@ -153,7 +154,8 @@ def test_a_restore_resets_options_and_quota_limits_but_not_access_rules() -> Non
     do(pool, "snapshot-restore", snapshot="s")
     assert volume(pool).options == then.options | {"auth.allow": "10.1.*"}
     assert [item.value for _, item in pool.list("quota/v/")] == limits
-    assert (volume(pool).subvols, names(pool)) == (then.subvols, ["s", "later"])
+    assert volume(pool).subvols == then.with_bricks(rewritten).subvols
+    assert names(pool) == ["s", "later"]
     do(pool, "snapshot-clone", snapshot="later", clonename="c")
     assert len(pool.list("quota/c/")) == 2 and volume(pool, "c").options["features.shard"] == "on"
 

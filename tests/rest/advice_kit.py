@@ -20,7 +20,9 @@ from gd2raft.core.glusterd import takeover
 from gd2raft.core.plan import Plan, Refused
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, plan_fields
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, suspect_copies
+from gd2raft.core.volumes.generations import Generation, Rollback
+from gd2raft.core.volumes.suspect_copies import Suspect
 from gd2raft.daemon.registry import abilities
 from gd2raft.rest.backend import Answered
 
@@ -126,6 +128,13 @@ class Events:
         for peer in job.peers:
             progress = jobs.Progress(status=jobs.Status[status], **counts)
             self.api.put(jobs.result_key(job.id, peer), progress)
+
+    def rolled_back(self, host: str) -> None:
+        """Record that the peer's brick of volume v is kept offline."""
+        peer_id, volume = self.id_of(host), self.api.view().volume("v")
+        suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True))
+        bricks = {brick.id: suspect for brick in volume.bricks() if brick.peer_id == peer_id}
+        self.api.put(suspect_copies.key_of(peer_id), suspect_copies.Suspects(bricks=bricks))
 
     def joining(self, still: bool) -> None:
         volume = self.api.view().volume("v")

@@ -59,6 +59,8 @@ REPAIRS = (
     "volume-replace-brick",
     "volume-reset-brick-start",
     "volume-reset-brick-commit",
+    "volume-reset-brick-refill",
+    "volume-reset-brick-trust",
     "volume-barrier",
     "takeover-back",
     "volume-profile-start",

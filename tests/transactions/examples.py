@@ -23,6 +23,8 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo
+from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.generations import Generation, Rollback
 from gd2raft.daemon.registry import commands
 from gd2volgen.tables import option_table
 
@@ -113,6 +115,14 @@ def an_undo_left_to_node3(state: KeyValueState) -> None:
 def all_features(state: KeyValueState) -> None:
     cluster = model.Cluster(id="pool", feature_level=FEATURE_LEVEL)
     apply(state, Commit(put=(Put(model.CLUSTER, model.dump(cluster)),)))
+
+
+def rolled_back(state: KeyValueState) -> None:
+    """Record that the second brick of v1 is kept offline."""
+    brick = list(View(state).volume("v1").bricks())[1]
+    suspect = suspect_copies.Suspect(volume="v1", rollback=Rollback(lacks=Generation(), held=True))
+    record = model.dump(suspect_copies.Suspects(bricks={brick.id: suspect}))
+    apply(state, Commit(put=(Put(suspect_copies.key_of(brick.peer_id), record),)))
 
 
 def with_authority(state: KeyValueState) -> None:
@@ -354,6 +364,8 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
             {**BRICK_2, "force": True}, (CREATED, STARTED, ("volume-reset-brick-start", BRICK_2))
         ),
     ),
+    "volume-reset-brick-refill": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
+    "volume-reset-brick-trust": (Example(BRICK_2, (all_features, CREATED, STARTED, rolled_back)),),
     "volume-reset-brick-start": (Example(BRICK_2, (CREATED, STARTED)),),
     "volume-reset": (
         Example(

@@ -24,7 +24,7 @@ from gd2raft.core.security.rest_options import plain_http
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, suspect_copies
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.wording import counted
 
@@ -94,6 +94,7 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
     down |= {c.brick: c.why for c in said.values() if c.code == "BRICK_OFFLINE"}
     failed = {c.brick: c for c in said.values() if c.code == "DISK_FAILED"}
     down = dict.fromkeys(failed, "its disk has failed") | down
+    down |= dict.fromkeys(suspect_copies.held_bricks(view), "it holds a stale copy")
     sources = {c.brick for c in said.values() if c.code == "HEAL_PENDING"}
     found = [
         *_of_pool(view, seen),
@@ -114,9 +115,9 @@ def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) 
             found += _of_volume(view, volume, down, failed)
             copies = redundancy.copies_of(volume, down.keys(), seen.online, sources)
             found += redundancy.degraded(view, volume, copies, seen.pending_heals)
-            found += redundancy.stale_bricks(view, volume)
             found += _of_volume_tls(volume)
             found += _of_unknown_bricks(volume, down, seen, said)
+        found += redundancy.stale_bricks(view, volume)
     found = [finding if finding.since else _dated(finding, said) for finding in found]
     return sorted(found, key=lambda finding: _rank(finding.code))
 
@@ -347,6 +348,7 @@ def _of_volume(
             what = f"volume {volume.name}: brick {name}{cause}"
             commit = shlex.join(("gd2", "volume", "reset-brick", volume.name, name, "commit"))
             do = f"When its disk is ready, run: {commit}" if brick.reset else ""
+            do = redundancy.repair(view, volume, brick) or do
             if (disk := failed.get(brick.id)) is not None and not brick.reset:
                 do = redundancy.replace_disk(view, volume, brick)
                 text = f"volume {volume.name}: the disk of brick {name} has failed: {disk.why}"

@@ -8,7 +8,8 @@ from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Finding, brick_name
-from gd2raft.core.volumes import availability, suspect_copies
+from gd2raft.core.monitoring.conditions import lost_bricks
+from gd2raft.core.volumes import availability, generations, suspect_copies
 from gd2raft.core.volumes.availability import Copies, Copy, Level
 from gd2raft.core.wording import counted
 
@@ -45,12 +46,8 @@ def degraded(
     view: model.View, volume: model.Volume, copies: Copies, pending: Mapping[str, int]
 ) -> Iterator[Finding]:
     """Report a usable volume that lacks a copy. `pending` counts heal entries by brick id."""
-    suspects = {
-        brick.id: suspect_copies.describe(view, volume, suspect)
-        for brick, suspect in suspect_copies.of_volume(view, volume)
-        if availability.copy_of(brick, copies) in (Copy.COMPLETE, Copy.STALE)
-    }
-    copies = {**copies, **dict.fromkeys(suspects, Copy.STALE)}
+    suspects = {b.id: "holds a stale copy" for b, _ in suspect_copies.of_volume(view, volume)}
+    copies = {**dict.fromkeys(suspects, Copy.STALE), **copies}
     lacking = availability.incomplete(volume, copies)
     lost = {b.id for b in lacking if availability.copy_of(b, copies) is not Copy.STALE}
     # Without enough bricks, VOLUME_OFFLINE or VOLUME_UNKNOWN applies instead.
@@ -72,12 +69,34 @@ def degraded(
 
 
 def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
-    """Report the bricks that differ from another copy without the knowledge of self-heal."""
-    for brick, suspect in suspect_copies.of_volume(view, volume):
-        if suspect.path and not brick.reset:
+    """Report the bricks that have lost writes without the knowledge of self-heal."""
+    for brick in volume.bricks():
+        if (suspect := suspect_copies.find(view, brick)) is not None:
             name, why = brick_name(view, brick), suspect_copies.describe(view, volume, suspect)
-            what = f"volume {volume.name}: brick {name} {why}"
-            yield Finding("BRICK_STALE", what, About.BRICK, name, brick.peer_id, volume.name)
+            what, do = f"volume {volume.name}: brick {name} {why}", repair(view, volume, brick)
+            yield Finding("BRICK_STALE", what, About.BRICK, name, brick.peer_id, volume.name, do=do)
+
+
+def repair(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
+    """Return the advice for a brick that holds a stale copy, or "" for any other brick."""
+    refill, trust = (suspect_copies.command(view, volume, brick, a) for a in ("refill", "trust"))
+    if (suspect := suspect_copies.find(view, brick)) is None:
+        left = generations.is_left_behind(brick)
+        return f"The rest of its set was restored, so fill it again: {refill}" if left else ""
+    if not suspect.is_outdated:
+        return f"Restore the lost files if you can, and then clear this finding: {trust}"
+    if not suspect_copies.is_held(view, volume, suspect):
+        return f"If this brick's machine was restored, run `{refill}`. Otherwise run `{trust}`."
+    subvol = next(subvol for subvol in volume.subvols if brick in subvol.bricks)
+    others = [b for b in subvol.bricks if b != brick and b.type is model.BrickType.BRICK]
+    lost = lost_bricks(view, others)
+    current = [b for b in others if b.id not in lost and not suspect_copies.find(view, b)]
+    if len(current) >= subvol.data_count:
+        return f"Fill it from the current copy, which keeps its old files aside: {refill}"
+    return (
+        f"No current copy is online, so you must choose. Bring one back and run `{refill}`. Or "
+        f"give up the newer writes and continue with this brick: `{trust}`."
+    )
 
 
 def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> str:

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 INDEX = ".glusterfs/indices/xattrop"
 """Contains a link, named by gfid, for each file whose other copies may be missing changes."""
+STAMP = ".glusterfs/gd2raft-generation"
+"""The brick's generation (generations.py). GlusterFS ignores this file."""
+SET_ASIDE_DIRECTORY = ".glusterfs/stale"
+"""Has a directory with the brick's former files for each time that the brick was refilled."""
 
 
 def is_entry(name: str) -> bool:

@@ -22,11 +22,13 @@ class Marks(msgspec.Struct, frozen=True):
 
     `lost` means that the brick is missing or unreadable. `pending` lists the ids of the replicas
     that it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
+    `stale` means that the brick counts as lost because it was rolled back.
     """
 
     lost: bool = False
     pending: list[str] = []
     versions: dict[str, Version] = {}
+    stale: bool = False
 
 
 Found = Mapping[str, Marks]

@@ -1,7 +1,11 @@
-"""Records the bricks that may have gone back in time together with their machine.
+"""Records the bricks that have gone back in time, for example with a restored machine.
 
-Self-heal has no marks for the writes that such a brick has lost. Its peer compares it with the
-other copies (daemon/controllers/restored_bricks.py), and until they agree it is not complete.
+Self-heal has no marks for the writes that such a brick has lost. Its peer detects the rollback
+(generations.py), keeps the brick offline and stores the proof here, where health and every decision
+about copies can see it.
+
+Daemons up to 0.8.0 compared files instead, and their records name a file that differs. Such a
+record applies until the brick is refilled or trusted.
 
 Keys:
     health/copies/PEER-ID    Suspects, written by that peer
@@ -9,27 +13,39 @@ Keys:
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
+from typing import Literal
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.volumes.generations import Rollback
+from gd2raft.core.wording import duration
 
 SUSPECTS = "health/copies/"
 
 
 class Suspect(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """A brick that has yet to be compared, or whose file `path` differs from that on `other`.
+    """A brick that was rolled back in `epoch`. `other` is the id of a newer brick, if one is known.
 
-    `other` is the id of a brick. `path` is Latin-1 text, as in a listing.
+    A record without `rollback` comes from an older daemon. That brick has yet to be compared, or its
+    file `path` differs from that on `other`. `path` is Latin-1 text, as in a listing.
     """
 
     volume: str
     path: str = ""
     other: str = ""
+    epoch: int = 0
+    rollback: Rollback | None = None
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether another copy may have data that this brick lacks."""
+        return self.rollback is None or self.rollback.held
 
 
 class Suspects(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """One peer's suspect bricks by id, and its last token (peers/boot_token.py)."""
+    """One peer's suspect bricks by id. Only daemons up to 0.8.0 use `token`."""
 
     token: str = ""
     bricks: dict[str, Suspect] = {}
@@ -44,20 +60,61 @@ def stored(view: model.View, peer_id: str) -> Suspects:
 
 
 def find(view: model.View, brick: model.Brick) -> Suspect | None:
-    return stored(view, brick.peer_id).bricks.get(brick.id)
+    suspect = stored(view, brick.peer_id).bricks.get(brick.id)
+    return suspect if suspect is not None and suspect.epoch == brick.epoch else None
 
 
 def of_volume(view: model.View, volume: model.Volume) -> Iterator[tuple[model.Brick, Suspect]]:
+    """Yield the bricks that do not count as complete copies."""
     if volume.kind != "distribute":
-        yield from ((b, found) for b in volume.bricks() if (found := find(view, b)))
+        for brick in volume.bricks():
+            if (found := find(view, brick)) and found.is_outdated:
+                yield brick, found
+
+
+def held_bricks(view: model.View) -> Iterator[str]:
+    """Yield the ids of all bricks that are kept offline."""
+    records = model.read_all(view.reader, SUSPECTS, Suspects)
+    names = {suspect.volume for record in records for suspect in record.bricks.values()}
+    for volume in filter(None, map(view.volume, names)):
+        yield from (
+            b.id for b, suspect in of_volume(view, volume) if is_held(view, volume, suspect)
+        )
+
+
+def is_held(view: model.View, volume: model.Volume, suspect: Suspect) -> bool:
+    """Return whether the brick must stay offline."""
+    if suspect.rollback is not None:
+        return suspect.rollback.held
+    return any(b.id == suspect.other and find(view, b) is None for b in volume.bricks())
+
+
+def command(
+    view: model.View, volume: model.Volume, brick: model.Brick, action: Literal["refill", "trust"]
+) -> str:
+    """Return the command line that refills or trusts a brick."""
+    name = brick_name(view, brick)
+    return shlex.join(("gd2", "volume", "reset-brick", volume.name, name, action))
 
 
 def describe(view: model.View, volume: model.Volume, suspect: Suspect) -> str:
     """Return the words that follow the brick's name in a sentence."""
     other = next((brick for brick in volume.bricks() if brick.id == suspect.other), None)
+    if (rollback := suspect.rollback) is not None:
+        return _describe_rollback(rollback, brick_name(view, other) if other else "")
     if other is None:
-        return "has yet to be compared with the other copies after a crash or a restore"
+        return "was not compared with the other copies after a crash or a restore"
     path, name = suspect.path.encode("latin-1").decode(errors="replace"), brick_name(view, other)
     if find(view, other):
         return f"or brick {name} holds a stale copy ({path!r} differs, and either may be older)"
     return f"holds a stale copy ({path!r} differs from brick {name})"
+
+
+def _describe_rollback(rollback: Rollback, newer: str) -> str:
+    lost_s = rollback.lacks.at - rollback.since
+    span = f" by {duration(lost_s)}" if rollback.since and lost_s >= 1 else ""
+    what = "has been emptied" if rollback.empty else f"was rolled back{span}"
+    if not rollback.held:
+        return f"{what}, and no other brick has the writes that it lost"
+    why = f"brick {newer} is newer" if newer else "another copy may be newer"
+    return f"holds a stale copy and is kept offline (it {what}, and {why})"

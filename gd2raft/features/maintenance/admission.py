@@ -12,9 +12,11 @@ from gd2raft.commands import brick_change, lookup, shrink
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_reset_brick_commit import VolumeResetBrickCommit
+from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
 from gd2raft.commands.volume_reset_brick_start import VolumeResetBrickStart
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core import model
+from gd2raft.core.monitoring import redundancy
 from gd2raft.core.plan import Refused, Request
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -76,8 +78,9 @@ def _removed(
 
 async def _after_start(context: FeatureContext, request: VolumeStart) -> list[str]:
     view = context.view()
-    peers = filter(None, map(view.peer, lookup.volume(view, request.volume).peer_ids()))
-    return [
+    volume = lookup.volume(view, request.volume)
+    peers = filter(None, map(view.peer, volume.peer_ids()))
+    return [f"{found.what}. {found.do}" for found in redundancy.stale_bricks(view, volume)] + [
         f"the bricks on {peer.name} stay stopped until `gd2 peer maintenance {peer.name} exit`"
         for peer in peers
         if peer.bricks_suspended
@@ -86,7 +89,7 @@ async def _after_start(context: FeatureContext, request: VolumeStart) -> list[st
 
 ENTRIES = (
     Admission(requests=(PeerMaintenanceEnter,), prepare=_with_survey),
-    _guard((VolumeResetBrickStart, VolumeResetBrickCommit), _reset),
+    _guard((VolumeResetBrickStart, VolumeResetBrickCommit, VolumeResetBrickRefill), _reset),
     _guard((VolumeReplaceBrick,), _replaced),
     _guard((RemoveBrickCommit,), _removed),
     Admission(requests=(VolumeStart,), warnings=_after_start),

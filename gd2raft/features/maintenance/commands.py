@@ -117,6 +117,7 @@ NEED_BRICKS = (
     "volume-expand",
     "volume-replace-brick",
     "volume-reset-brick-commit",
+    "volume-reset-brick-refill",
 )
 """The commands that `check_peers_in_service` applies to."""
 

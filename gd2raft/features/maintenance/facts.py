@@ -72,11 +72,8 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
             if fault := _stored_fault(view, brick) or seen:
                 found[brick.id] = fault
         for brick, suspect in suspect_copies.of_volume(view, volume):
-            why, fault = suspect_copies.describe(view, volume, suspect), found.get(brick.id)
-            if suspect.path and (fault is None or fault.copy is not Copy.OFFLINE):
-                found[brick.id] = Fault(Copy.STALE, why, passing=False)
-            elif fault is None:
-                found[brick.id] = Fault(Copy.UNKNOWN, why, passing=True)
+            copy = Copy.OFFLINE if suspect_copies.is_held(view, volume, suspect) else Copy.STALE
+            found[brick.id] = Fault(copy, suspect_copies.describe(view, volume, suspect), False)
         return found
 
 

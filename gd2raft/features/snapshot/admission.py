@@ -152,8 +152,8 @@ def restore_effects(view: model.View, snapshot: records.Snapshot) -> list[str]:
         for name, current, restored in restore.option_changes(snapshot, volume)
     ]
     effects += [
-        f"brick {brick} is not restored and stays stopped; empty it, start the volume, and run "
-        f"`gd2 volume reset-brick {volume.name} {brick} {brick} commit`"
+        f"brick {brick} is not restored and stays stopped; start the volume, and run "
+        f"`gd2 volume reset-brick {volume.name} {brick} refill`"
         for brick in restore.uncopied(view, snapshot, volume)
     ]
     if snapshot.quota_limits is None:

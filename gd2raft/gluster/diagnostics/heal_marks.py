@@ -1,4 +1,7 @@
-"""Reads self-heal's markers directly from the bricks' disks, so the bricks may be down."""
+"""Reads self-heal's markers directly from the bricks' disks, so the bricks may be down.
+
+The markers of a brick that was rolled back describe the past, so such a brick counts as lost.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,7 @@ from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.gluster.generations.gate import Gate
 from gd2raft.process.heal_index import file_of
 
 SEARCH_S, DISK_S = 4.0, 8.0
@@ -46,6 +50,9 @@ async def read(
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(DISK_S):
                 marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids)
+                own = brick.peer_id == context.peer_id
+                if own and not marks.lost and await context.instance(Gate).is_stale(volume, brick):
+                    marks = Marks(lost=True, stale=True)
             found[brick.id] = msgspec.to_builtins(marks)
 
     wanted = arguments.get("bricks") or [

@@ -149,4 +149,5 @@ AMEND: dict[str, Amend] = {
     "volume-expand": _assign_stand_ins,
     "volume-replace-brick": _assign_stand_ins,
     "volume-reset-brick-commit": _assign_stand_ins,
+    "volume-reset-brick-refill": _assign_stand_ins,
 }

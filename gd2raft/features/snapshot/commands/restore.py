@@ -2,7 +2,7 @@
 
 The bricks keep their paths, and all snapshots remain. A replica of which the snapshot has no copy
 still holds newer data, and nothing marks that data as stale. Such a brick is therefore taken out of
-service as by `reset-brick start`, until an administrator has emptied it.
+service as by `reset-brick start`, until an administrator refills it.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.core.transactions.requests import FOUND
+from gd2raft.core.volumes.generations import left_behind, rewritten
 from gd2raft.core.wording import some
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands import common
@@ -29,7 +30,7 @@ from gd2raft.features.snapshot.records import Snapshot
 class SnapshotRestore(Request, frozen=True, kw_only=True):
     """`force` restores although the snapshot has no copy of some replicas.
 
-    Those bricks then stay stopped until `reset-brick ... commit`.
+    Those bricks then stay stopped until `reset-brick ... refill`.
     """
 
     snapshot: str
@@ -51,7 +52,7 @@ def plan_restore(view: View, request: SnapshotRestore, ids: Ids) -> Plan:
     copies = usable_copies(view, snapshot, volume)
     _check(view, snapshot, volume, request.force)
     restored = replace(
-        volume.with_bricks(lambda brick: replace(brick, reset=brick.id not in copies)),
+        volume.with_bricks(lambda b: rewritten(b) if b.id in copies else left_behind(b)),
         options=common.options_of(snapshot, volume),
         quota_version=snapshot.source.quota_version,
     )
@@ -81,7 +82,7 @@ def _check(view: View, snapshot: Snapshot, volume: model.Volume, force: bool) ->
         raise Refused(
             f"snapshot {snapshot.name} has no copy of {some(missing)}",
             hint=f"run `gd2 snapshot restore {snapshot.name} force` to restore the other bricks; "
-            "each brick without a copy must then be emptied, so that self-heal can refill it",
+            "each brick without a copy then stays offline until you refill it",
             code="snapshot-incomplete",
         )
     if volume.state is model.VolumeState.STARTED:

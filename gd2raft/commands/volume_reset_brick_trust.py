@@ -1,0 +1,82 @@
+"""volume reset-brick trust: continue with a brick that was rolled back, and give up its later writes.
+
+Self-heal knows nothing of the difference between that brick and newer replicas. Those replicas are
+therefore taken out of service, as by `reset-brick start`, until they are refilled. Fragments have
+versions, so the other bricks of a disperse set stay as they are.
+"""
+
+from __future__ import annotations
+
+from gd2raft.commands import brick_change, lookup, refusals
+from gd2raft.commands.volume_change import follow_on_peers
+from gd2raft.core import model, plan
+from gd2raft.core.findings import brick_name
+from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.volumes import generations, suspect_copies
+from gd2raft.core.volumes.suspect_copies import Suspect
+
+
+class VolumeResetBrickTrust(Request, frozen=True, kw_only=True):
+    """`peerid` is the id, name or address of the brick's peer."""
+
+    volume: str
+    peerid: VolumeText
+    path: VolumeText
+
+
+def plan_trust(view: View, request: VolumeResetBrickTrust, ids: Ids) -> Plan:
+    feature_levels.require(
+        view, "brick-generations", "a brick cannot be trusted until all peers are upgraded"
+    )
+    volume = lookup.volume(view, request.volume)
+    position = brick_change.find(view, volume, request.peerid, request.path)
+    brick = position.brick
+    suspect = _suspect(view, volume, brick)
+    refusals.check_online(view, brick.peer_id, f"the peer of brick {brick.path}")
+    new = {brick.id: generations.rewritten(brick)}
+    if suspect_copies.is_held(view, volume, suspect):
+        _check_has_data(view, volume, brick, suspect)
+        for other in position.others if volume.kind == "replicate" else ():
+            new[other.id] = generations.left_behind(other)
+    changed = volume.with_bricks(lambda each: new.get(each.id, each))
+    return Plan(
+        locks=(f"volume/{volume.name}",),
+        changes=(plan.put(view, model.volume_key(volume.name), changed),),
+        after=(follow_on_peers(changed),),
+        result={"volume": volume.name},
+    )
+
+
+def _suspect(view: View, volume: model.Volume, brick: model.Brick) -> Suspect:
+    if (suspect := suspect_copies.find(view, brick)) is None:
+        raise Refused(
+            f"brick {brick_name(view, brick)} of volume {volume.name} was not rolled back",
+            hint="`gd2 health` lists the bricks that were as BRICK_STALE",
+            code="not-stale",
+        )
+    return suspect
+
+
+def _check_has_data(view: View, volume: model.Volume, brick: model.Brick, suspect: Suspect) -> None:
+    empty = suspect.rollback is not None and suspect.rollback.empty
+    if empty or brick.type is model.BrickType.ARBITER:
+        raise Refused(
+            f"brick {brick_name(view, brick)} {'is empty' if empty else 'is an arbiter'}, so it "
+            "cannot replace the other copies",
+            hint="bring a brick with the data online, and run "
+            + suspect_copies.command(view, volume, brick, "refill"),
+            code="no-data",
+        )
+
+
+COMMAND = Command(
+    name="volume-reset-brick-trust",
+    request=VolumeResetBrickTrust,
+    role="admin",
+    plan=plan_trust,
+    route=Route("POST", "/v1/volumes/{volume}/resetbrick/trust", 200, "volume"),
+    summary="Continue with a brick that was rolled back, and give up the writes that it lacks.",
+    audited=("peerid", "path"),
+)

@@ -1,0 +1,175 @@
+"""Brick generations: the rules that tell a brick that was rolled back from one that crashed.
+
+While a brick is in use, its daemon keeps raising a number in a stamp on the brick. It stores each
+number durably, and only then reports it to the brick's witnesses, which are the other bricks of its
+set. They remember it in their own stamps. A crash can therefore never leave a brick behind what a
+witness remembers, and a restore from a backup always does. The check takes constant time.
+
+Every start of a brick begins a new run with a random id. A brick that was rolled back and has
+counted past the remembered number since is then still recognized, because it lacks the run.
+
+Commands that replace a brick's contents on purpose raise its epoch (`Brick.epoch`), which
+supersedes everything that is remembered of earlier epochs.
+"""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core import model
+
+RUNS_KEPT = 32
+VOID = "void"
+"""Stands for the run of a witness that a restore has left behind. No brick has this run."""
+
+
+class Generation(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """One point in the history of a brick.
+
+    at: The time on the brick's peer, in epoch seconds. It is only shown to people.
+    source: The brick had changes that self-heal had yet to copy to other bricks.
+    port: The port on which the brick listened.
+    """
+
+    epoch: int = 0
+    run: str = ""
+    number: int = 0
+    at: float = 0.0
+    source: bool = False
+    port: int = 0
+
+
+class Stamp(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What a brick knows about its own history, and about that of its witnesses.
+
+    runs: The id and the first number of each recent run, oldest first.
+    seen: The latest generation of each witness while both bricks were running, by brick id.
+    """
+
+    brick: str
+    own: Generation = Generation()
+    runs: tuple[tuple[str, int], ...] = ()
+    seen: dict[str, Generation] = {}
+
+    def includes(self, generation: Generation | None) -> bool:
+        """Return whether the brick has everything that it had at that generation."""
+        if generation is None or generation.epoch < self.own.epoch:
+            return True
+        if generation.epoch > self.own.epoch:
+            return False
+        ends = (*(first for _, first in self.runs[1:]), self.own.number + 1)
+        for (run, _), end in zip(self.runs, ends, strict=False):
+            if run == generation.run:
+                return generation.number < end
+        return len(self.runs) == RUNS_KEPT and generation.number < self.runs[0][1]
+
+    def started(self, run: str, epoch: int) -> Stamp:
+        """Return the stamp with a new run. `advanced` takes its first number."""
+        runs = (*self.runs, (run, self.own.number + 1))[-RUNS_KEPT:]
+        own = replace(self.own, run=run, epoch=max(epoch, self.own.epoch))
+        return replace(self, own=own, runs=runs)
+
+    def advanced(self, *, at: float, source: bool, port: int) -> Stamp:
+        own = replace(self.own, number=self.own.number + 1, at=at, source=source, port=port)
+        return replace(self, own=own)
+
+
+class Memory(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What a peer keeps about one of its bricks in its state directory, which is another disk.
+
+    last: The latest generation that this peer wrote.
+    lost: A generation that the brick lacked when it started as the best copy that there was.
+    witnessed: A generation that the brick lacked although the brick `witness` remembered it.
+    """
+
+    last: Generation | None = None
+    lost: Generation | None = None
+    witnessed: Generation | None = None
+    witness: str = ""
+
+
+class Rollback(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The proof that a brick has lost writes.
+
+    lacks: The generation that it once had.
+    since: The time of its latest generation, or 0 if it has none or has run again.
+    witness: The id of a brick that was running at `lacks`, if one is known.
+    held: The brick must stay offline, because another copy is newer or may be.
+    source: The brick may have data that the other copies lack.
+    empty: The brick has no files at all.
+    """
+
+    lacks: Generation
+    since: float = 0.0
+    witness: str = ""
+    held: bool = False
+    source: bool = False
+    empty: bool = False
+
+
+def valid_stamp(brick: model.Brick, found: Stamp | None, *, empty: bool) -> Stamp:
+    """Return the stamp that applies to a brick, given the one that was `found` on its disk."""
+    if found is None or found.brick != brick.id:
+        found = Stamp(brick=brick.id)
+    if (empty and not found.runs) or is_void(brick, found):
+        return Stamp(brick=brick.id, own=Generation(epoch=brick.epoch))
+    return found
+
+
+def is_void(brick: model.Brick, found: Stamp | None) -> bool:
+    """Return whether the stamp predates a restore of the volume, or the trust in another brick."""
+    return (found.own.epoch if found and found.brick == brick.id else 0) < brick.valid_from
+
+
+def rollback_of(stamp: Stamp, memory: Memory, *, redundant: bool, heard: bool) -> Rollback | None:
+    """Decide whether a brick was rolled back. `heard` means that all its witnesses have answered."""
+    for lacks, witness, held in (
+        (memory.witnessed, memory.witness, redundant),
+        (memory.last, "", redundant and not heard),
+        (memory.lost, "", False),
+    ):
+        if lacks is not None and not stamp.includes(lacks):
+            ran_again = stamp.own.at > lacks.at and stamp.own.run != lacks.run
+            return Rollback(
+                lacks=lacks,
+                since=0.0 if ran_again else stamp.own.at,
+                witness=witness,
+                held=held,
+                source=lacks.source or (ran_again and stamp.own.source),
+            )
+    return None
+
+
+def witnesses(volume: model.Volume, brick: model.Brick) -> list[model.Brick]:
+    """Return the bricks that remember a brick's generation. The relation is symmetric.
+
+    A brick of a distribute volume has no other copy, so its two neighbours take that role.
+    """
+    for subvol in volume.subvols:
+        if volume.kind != "distribute" and any(b.id == brick.id for b in subvol.bricks):
+            return [b for b in subvol.bricks if b.id != brick.id]
+    ring = list(volume.bricks())
+    places = [place for place, b in enumerate(ring) if b.id == brick.id]
+    beside = {ring[(place + step) % len(ring)] for place in places for step in (-1, 1)}
+    return sorted((b for b in beside if b.id != brick.id), key=lambda b: b.index)
+
+
+def is_left_behind(brick: model.Brick) -> bool:
+    """Return whether the brick must be emptied, because the rest of its set was restored."""
+    return brick.valid_from > brick.epoch
+
+
+def emptied(brick: model.Brick) -> model.Brick:
+    """Return the brick after a command that lets it start again with an empty directory."""
+    return replace(brick, epoch=brick.epoch + 1)
+
+
+def rewritten(brick: model.Brick) -> model.Brick:
+    """Return the brick after a restore, from which on whatever it holds counts as current."""
+    return replace(brick, epoch=brick.epoch + 1, valid_from=brick.epoch + 1, reset=False)
+
+
+def left_behind(brick: model.Brick) -> model.Brick:
+    """Return the brick after a restore of the rest of its set. It is offline until it is emptied."""
+    return replace(brick, epoch=brick.epoch + 1, valid_from=brick.epoch + 2, reset=True)

@@ -1,0 +1,75 @@
+"""Publishes this peer's rolled-back bricks in the pool's state, and refills those that are empty."""
+
+from __future__ import annotations
+
+import structlog
+
+from gd2raft.commands import volume_reset_brick_refill
+from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
+from gd2raft.core import model
+from gd2raft.core.kv import Commit, Put
+from gd2raft.core.plan import CommandError
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.generations.local_brick import LocalBricks
+
+NAME = "record of rolled-back bricks"
+COMMIT_S, REFILL_S, RETRY_S = 5.0, 120.0, 10.0
+
+log = structlog.get_logger("generations")
+
+
+async def reconcile(context: FeatureContext) -> float | None:
+    bricks, view = context.instance(Gate).bricks, context.view()
+    before = suspect_copies.stored(view, context.peer_id)
+    claims = view.brick_claims(context.peer_id)
+    own = {claim.brick: path for path, claim in claims.items()}
+    if bricks.known.keys() - own.keys():
+        bricks.keep_only(set(own))
+    in_question = before.bricks.keys() | {id for id, b in bricks.known.items() if b.rollback}
+    found = {id: _suspect_at(bricks, own[id]) for id in sorted(in_question & own.keys())}
+    suspects = {id: suspect for id, suspect in found.items() if suspect is not None}
+    if suspects != before.bricks:
+        record = model.dump(Suspects(token=before.token, bricks=suspects))
+        put = Put(suspect_copies.key_of(context.peer_id), record)
+        await context.store.commit(Commit((), (put,)), timeout_s=COMMIT_S)
+    refilled = [await _refill_if_empty(context, own[id], each) for id, each in suspects.items()]
+    return None if all(refilled) else RETRY_S
+
+
+def _suspect_at(bricks: LocalBricks, path: str) -> Suspect | None:
+    if (local := bricks.at(path)) is None:
+        return None
+    if (rollback := local.rollback) is not None:
+        volume, epoch = local.volume.name, local.brick.epoch
+        return Suspect(volume=volume, other=rollback.witness, epoch=epoch, rollback=rollback)
+    stored = suspect_copies.find(bricks.context.view(), local.brick)
+    if stored is None or stored.rollback is not None:
+        return None if local.examined else stored
+    # An older daemon's record ends with a reset, and an older leader does not raise the epoch.
+    ended = local.brick.reset and not enabled(bricks.context.view(), "brick-generations")
+    return None if ended else stored
+
+
+async def _refill_if_empty(context: FeatureContext, path: str, suspect: Suspect) -> bool:
+    """Refill a brick that has nothing to keep. Return False if that must be tried again.
+
+    GlusterFS's guides replace a disk by emptying the brick and forcing the volume to start.
+    """
+    rollback, status = suspect.rollback, context.processes.status(path)
+    if rollback is None or not (rollback.empty and rollback.held) or status.state == "down":
+        return True
+    request = VolumeResetBrickRefill(volume=suspect.volume, peerid=context.peer_id, path=path)
+    try:
+        await context.run_command(volume_reset_brick_refill.COMMAND.name, request, REFILL_S)
+    except CommandError as error:
+        log.warning("cannot refill an empty brick yet", brick=path, why=str(error))
+        return False
+    return True
+
+
+CONTROLLER = Controller(name=NAME, reconcile=reconcile, watches_own_volumes=True)

@@ -1,0 +1,12 @@
+"""Keeps a brick that was rolled back from serving clients or healing other bricks.
+
+The rules are in core/volumes/generations.py. In this package:
+
+    stamp_file.py   stores a brick's stamp on the brick, and its peer's memory in the state directory
+    local_brick.py  holds what the daemon knows about one of its bricks
+    exchange.py     compares stamps with those of the witnesses
+    gate.py         decides whether a brick may start
+    counter.py      raises the generations of the bricks that are in use
+
+daemon/controllers/rolled_back_bricks.py publishes the rollbacks in the pool's state.
+"""

@@ -1,0 +1,110 @@
+"""Compares the stamps of this peer's bricks with those of their witnesses.
+
+One query carries stamps in both directions, and both peers apply the same rules to what they
+receive. Each peer judges only its own bricks.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core.volumes import generations
+from gd2raft.core.volumes.generations import Stamp
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import PeerQuery
+from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
+from gd2raft.rest.backend import Answered
+
+QUERY = "brick-generations"
+QUERY_S = 3.0
+
+AskPeer = Callable[[str, str, str, Mapping[str, Any], float], Awaitable[Answered]]
+"""Sends a query to a peer even if it does not count as online, as none does just after a boot."""
+
+
+class Report(msgspec.Struct, frozen=True):
+    volume: str
+    stamp: Stamp
+    running: bool
+
+
+class Reports(msgspec.Struct, frozen=True):
+    """With `from_disk`, the receiver also answers for witnesses that are not running."""
+
+    reports: list[Report] = []
+    from_disk: bool = False
+
+
+class Exchange:
+    def __init__(self, bricks: LocalBricks, ask_peer: AskPeer) -> None:
+        self._bricks = bricks
+        self._ask_peer = ask_peer
+        self.query = PeerQuery(QUERY, self._answer, Reports)
+
+    async def with_peer(
+        self, peer_id: str, own: Sequence[tuple[LocalBrick, Stamp]], *, from_disk: bool = False
+    ) -> list[Report] | None:
+        """Exchange stamps with a peer. Return its reports, or None if it did not answer."""
+        sent = Reports([_report(local, stamp) for local, stamp in own], from_disk)
+        answer = await self._ask_peer(peer_id, "", QUERY, msgspec.to_builtins(sent), QUERY_S)
+        if answer.error:
+            return None
+        reports = msgspec.convert(answer.value, Reports).reports
+        by_brick = {report.stamp.brick: report for report in reports}
+        for local, stamp in own:
+            for witness in local.witnesses:
+                if witness.peer_id == peer_id:
+                    local.reported[witness.id] = stamp.own
+                    if report := by_brick.get(witness.id):
+                        # The witness may already know a generation that followed the one sent.
+                        _compare(local, local.stamp or stamp, report)
+        return reports
+
+    async def _answer(self, context: FeatureContext, received: Reports) -> Reports:
+        answers = {}
+        for report in received.reports:
+            for local in self._witnesses_of(context, report):
+                if (stamp := await _stamp_of(local, received.from_disk)) is not None:
+                    _compare(local, stamp, report)
+                    answers[local.brick.id] = _report(local, stamp)
+        return Reports(list(answers.values()))
+
+    def _witnesses_of(self, context: FeatureContext, report: Report) -> Iterator[LocalBrick]:
+        if (volume := context.view().volume(report.volume)) is None:
+            return
+        volume = volume.with_joining()
+        for brick in (b for b in volume.bricks() if b.id == report.stamp.brick):
+            for witness in generations.witnesses(volume, brick):
+                if witness.peer_id == context.peer_id:
+                    yield self._bricks.of(volume, witness)
+
+
+async def _stamp_of(local: LocalBrick, from_disk: bool) -> Stamp | None:
+    if local.stamp is not None and local.running:
+        return local.stamp
+    if from_disk or local.running:
+        with contextlib.suppress(OSError):
+            found = await local.read()
+            return local.stamp if local.stamp is not None and local.running else found
+    return None
+
+
+def _report(local: LocalBrick, stamp: Stamp) -> Report:
+    seen = {**stamp.seen, **local.seen} if stamp is local.stamp else stamp.seen
+    return Report(local.volume.name, replace(stamp, seen=seen), local.running)
+
+
+def _compare(local: LocalBrick, stamp: Stamp, other: Report) -> None:
+    """Learn from a witness whether the local brick was rolled back, and remember the witness."""
+    witness = other.stamp.brick
+    local.accuse(stamp, other.stamp.seen.get(local.brick.id), witness)
+    known = local.seen.get(witness) or stamp.seen.get(witness)
+    both_run = other.running and local.running and stamp is local.stamp and not local.held
+    # A witness that was rolled back must not erase the proof.
+    if both_run and other.stamp.runs and other.stamp.own != known and other.stamp.includes(known):
+        local.seen[witness] = other.stamp.own

@@ -1,0 +1,157 @@
+"""Decides, each time before a brick's process starts, whether the brick was rolled back.
+
+The decision needs no quorum, only the peers of the brick's witnesses. If they cannot be reached,
+the brick starts, because a server must be able to boot alone. A witness that returns later repeats
+the comparison, and does not start its own brick until a stale one has stopped.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.volumes import availability, generations
+from gd2raft.core.volumes.generations import Stamp
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.generations.exchange import Exchange, Report
+from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
+from gd2raft.process.specs import Refusal
+from gd2raft.tasks import loop_time
+
+BOOT_S = 6.0
+"""How long a daemon that has just started waits for the first witness, which may be booting too."""
+STOP_S = 15.0
+"""How long a brick waits for a stale witness to stop, before its start counts as failed."""
+AGAIN_S, CONNECT_S = 0.3, 1.0
+STALE = "it holds a stale copy"
+
+
+class Hearing(NamedTuple):
+    """The reports of a brick's witnesses by brick id, and the witnesses whose peer is silent."""
+
+    reports: Mapping[str, Report]
+    silent: list[model.Brick]
+
+
+class Gate:
+    """This daemon's one instance is `context.instance(Gate)`. Set `exchange` before using it."""
+
+    exchange: Exchange
+
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self.bricks = LocalBricks(context)
+        self._patient_until = loop_time() + BOOT_S
+
+    def holds(self, path: str) -> bool:
+        """Return whether the brick is kept offline because it is stale."""
+        return (local := self.bricks.at(path)) is not None and local.held
+
+    async def admit(self, path: str) -> int:
+        """Return when the brick may start. Raises Refusal or OSError.
+
+        The result is the brick's previous port, or 0. Its witnesses look for it there.
+        """
+        if (local := self.bricks.at(path)) is None:
+            return 0
+        async with local.lock:
+            known, local.stamp = local.stamp, None
+            if (stamp := await local.read()) is None:
+                return 0  # The process reports what is wrong with the directory.
+            # A brick that only crashed while this daemon watched need not wait for anyone.
+            stamp = await self._examine(local, stamp, patient=known is None)
+            local.begin(stamp)
+            if enabled(self._context.view(), "brick-generations"):
+                with contextlib.suppress(OSError):  # A full disk must not keep the brick offline.
+                    await local.store(advance=True)
+            return stamp.own.port
+
+    async def is_stale(self, volume: model.Volume, brick: model.Brick) -> bool:
+        """Return whether a local brick lacks writes that self-heal does not know about."""
+        if generations.is_left_behind(brick):
+            return True
+        local = self.bricks.of(volume, brick)
+        if local.running or local.lock.locked():
+            return local.held
+        with contextlib.suppress(OSError):
+            async with local.lock:
+                if (stamp := await local.read()) is not None:
+                    online = self._context.online()
+                    peers = {witness.peer_id for witness in local.witnesses}
+                    hearing = await self._hear(local, stamp, peers & online)
+                    local.judge(stamp, heard=not hearing.silent)
+        return local.held
+
+    async def _examine(self, local: LocalBrick, stamp: Stamp, *, patient: bool) -> Stamp:
+        patient &= local.redundant and enabled(self._context.view(), "brick-generations")
+        deadline = loop_time() + STOP_S
+        while True:
+            hearing = await self._hear(local, stamp, {b.peer_id for b in local.witnesses})
+            local.judge(stamp, heard=not hearing.silent)
+            if local.held:
+                raise Refusal(STALE, "run `gd2 health` for the command that refills it")
+            if stale := self._stale_and_running(local, stamp, hearing):
+                if loop_time() > deadline:
+                    raise Refusal(
+                        f"brick {stale} was rolled back and has not stopped yet",
+                        "stop that brick, or self-heal could copy its old files to this one",
+                    )
+            elif not patient or hearing.reports or not hearing.silent:
+                return stamp
+            elif loop_time() > self._patient_until:
+                await self._check_not_served(local, stamp, hearing.silent)
+                return stamp
+            await asyncio.sleep(AGAIN_S)
+
+    async def _hear(self, local: LocalBrick, stamp: Stamp, peers: set[str]) -> Hearing:
+        answers = await asyncio.gather(
+            *(self.exchange.with_peer(peer, [(local, stamp)], from_disk=True) for peer in peers)
+        )
+        answered = {peer for peer, answer in zip(peers, answers, strict=True) if answer is not None}
+        reports = {report.stamp.brick: report for answer in answers for report in answer or ()}
+        return Hearing(reports, [b for b in local.witnesses if b.peer_id not in answered])
+
+    def _stale_and_running(self, local: LocalBrick, stamp: Stamp, hearing: Hearing) -> str:
+        """Return the name of a running witness that this brick knows to be stale, or ""."""
+        for witness in local.witnesses if local.redundant else ():
+            report = hearing.reports.get(witness.id)
+            if report and report.running and not report.stamp.includes(stamp.seen.get(witness.id)):
+                return brick_name(self._context.view(), witness)
+        return ""
+
+    async def _check_not_served(
+        self, local: LocalBrick, stamp: Stamp, silent: list[model.Brick]
+    ) -> None:
+        """Raise Refusal if bricks without a daemon serve the set, because they may be newer.
+
+        Clients can work without this brick in that case, so waiting causes no outage.
+        """
+        view = self._context.view()
+        ports = {b: stamp.seen[b.id].port for b in silent if b.id in stamp.seen}
+        found = await asyncio.gather(*(_listens(view.host(b.peer_id), ports[b]) for b in ports))
+        serving = [brick for brick, listens in zip(ports, found, strict=True) if listens]
+        subvols = tuple(s for s in local.volume.subvols if local.brick in s.bricks)
+        own_set = msgspec.structs.replace(local.volume, subvols=subvols)
+        if availability.usable(own_set, {b.id for b in own_set.bricks() if b not in serving}):
+            raise Refusal(
+                f"brick {brick_name(view, serving[0])} is running without its daemon, so it "
+                "cannot confirm that this brick is current",
+                f"start gd2raft on peer {view.host(serving[0].peer_id)}",
+            )
+
+
+async def _listens(host: str, port: int) -> bool:
+    try:
+        async with asyncio.timeout(CONNECT_S):
+            _, writer = await asyncio.open_connection(host, port)
+    except OSError:
+        return False
+    writer.close()
+    return True

@@ -1,0 +1,220 @@
+"""Holds what the daemon knows about the generation of each of its bricks."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
+
+import structlog
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.volumes import generations, suspect_copies
+from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.generations import stamp_file
+
+T = TypeVar("T")
+THREADS_MAX = 64
+"""Each brick on a hung disk blocks one thread, so the daemon's shared threads are not used."""
+DISK_S = 10.0
+
+log = structlog.get_logger("generations")
+
+
+class LocalBrick:
+    """One brick of this peer. Hold `lock` to write its stamp or to decide whether it may start."""
+
+    def __init__(self, bricks: LocalBricks, volume: model.Volume, brick: model.Brick) -> None:
+        self._bricks, self._context = bricks, bricks.context
+        self.volume, self.brick = volume, brick
+        self.lock = asyncio.Lock()
+        self.stamp: Stamp | None = None
+        """The stamp of a brick that was allowed to start or was found running."""
+        self.seen: dict[str, Generation] = {}
+        """The generations of witnesses that are not in the stamp yet."""
+        self.reported: dict[str, Generation] = {}
+        """The latest generation that each witness has received, by brick id."""
+        self.rollback: Rollback | None = None
+        self.examined = False
+        self.empty = False
+        self._memory: Memory | None = None
+        self._has_run = False  # The stamp has a run for the current process.
+
+    @property
+    def witnesses(self) -> list[model.Brick]:
+        return generations.witnesses(self.volume, self.brick)
+
+    @property
+    def redundant(self) -> bool:
+        return self.volume.kind != "distribute" and self.volume.set_size > 1
+
+    @property
+    def running(self) -> bool:
+        """Whether the brick's process exists or is about to be started."""
+        status = self._context.processes.status(self.brick.path)
+        return bool(status.pid) or (self.stamp is not None and status.state == "starting")
+
+    @property
+    def held(self) -> bool:
+        """Whether the brick must not run."""
+        if self.rollback is not None:
+            return self.rollback.held
+        view = self._context.view()
+        suspect = suspect_copies.find(view, self.brick)
+        if suspect is None or (self.examined and suspect.rollback is not None):
+            return False
+        return suspect_copies.is_held(view, self.volume, suspect)
+
+    @property
+    def memory(self) -> Memory:
+        return self._memory or Memory()
+
+    async def read(self) -> Stamp | None:
+        """Return the stamp on the disk, or None if the brick is missing. Raises OSError."""
+        if self._memory is None:
+            recalled = await self._on_disk(
+                lambda: stamp_file.recall(self._context.state_dir, self.brick.id)
+            )
+            self._memory = self._memory or recalled
+        found = await self._on_disk(lambda: stamp_file.read(self.volume, self.brick))
+        if found is None:
+            return None
+        self.empty = found.empty
+        return generations.valid_stamp(self.brick, found.stamp, empty=found.empty)
+
+    def accuse(self, stamp: Stamp, remembered: Generation | None, witness: str) -> None:
+        """Note what a witness remembers, and stop the brick if that proves a rollback."""
+        if stamp.includes(remembered) or not stamp.includes(self.memory.witnessed):
+            return
+        if generations.is_left_behind(self.brick):
+            return
+        self._remember(replace(self.memory, witnessed=remembered, witness=witness))
+        self.judge(stamp, heard=True)
+        if self.held:
+            self._context.processes.withdraw(self.brick.path)
+
+    def judge(self, stamp: Stamp, *, heard: bool) -> None:
+        """Decide from this peer's memory and the pool's record whether the brick was rolled back."""
+        memory, suspect = self.memory, suspect_copies.find(self._context.view(), self.brick)
+        known = suspect.rollback if suspect else None
+        if known is not None and known.witness and stamp.includes(memory.witnessed):
+            memory = replace(memory, witnessed=known.lacks, witness=known.witness)
+        elif known is not None and not known.held and stamp.includes(memory.lost):
+            memory = replace(memory, lost=known.lacks)
+        found = generations.rollback_of(stamp, memory, redundant=self.redundant, heard=heard)
+        found = found and replace(found, empty=self.empty and not stamp.runs)
+        if found is not None and found != self.rollback:
+            log.warning(
+                "a brick was rolled back to an earlier state; run `gd2 health` for advice",
+                volume=self.volume.name,
+                brick=self.brick.path,
+                kept_offline=found.held,
+            )
+        changed = found != self.rollback or (suspect is not None and not self.examined)
+        self.rollback, self.examined = found, True
+        if changed:
+            self._bricks.on_verdict()
+
+    def begin(self, stamp: Stamp) -> None:
+        """Note that a new process serves the brick, which has this stamp."""
+        if self.rollback is not None and not self.rollback.witness:
+            self._remember(replace(self.memory, lost=self.rollback.lacks))
+        self.stamp, self.seen, self.reported, self._has_run = stamp, {}, {}, False
+
+    async def store(self, *, advance: bool) -> None:
+        """Write the stamp, with a new generation or only with those of the witnesses.
+
+        Raises OSError. A generation is reported to the witnesses only after this has succeeded.
+        """
+        assert self.stamp is not None and self.lock.locked()
+        stamp, news, path = self.stamp, dict(self.seen), self.brick.path
+        port = self._context.processes.port_of(path) or stamp.own.port
+        if not self._has_run:
+            stamp, advance = stamp.started(secrets.token_hex(6), self.brick.epoch), True
+        stamp = replace(stamp, seen=self._seen_of_witnesses({**stamp.seen, **news}))
+
+        def write(stamp: Stamp) -> Stamp:
+            if advance:
+                source = self.redundant and stamp_file.has_pending_heals(path)
+                stamp = stamp.advanced(at=round(time.time(), 1), source=source, port=port)
+            stamp_file.write(path, stamp)
+            return stamp
+
+        # This has no deadline, because an abandoned write could overtake a later one.
+        self.stamp = await self._bricks.in_thread(lambda: write(stamp))
+        self._has_run = True
+        self.seen = {brick: g for brick, g in self.seen.items() if news.get(brick) != g}
+        if advance:
+            self._remember(self._relevant(replace(self.memory, last=self.stamp.own)))
+
+    def _seen_of_witnesses(self, seen: dict[str, Generation]) -> dict[str, Generation]:
+        """Drop former witnesses, and make sure that one that was left behind cannot start."""
+        kept = {}
+        for witness in self.witnesses:
+            if generations.is_left_behind(witness):
+                kept[witness.id] = Generation(epoch=witness.epoch, run=generations.VOID)
+            elif witness.id in seen:
+                kept[witness.id] = seen[witness.id]
+        return kept
+
+    def _relevant(self, memory: Memory) -> Memory:
+        """Drop the proofs that a new epoch has superseded."""
+        return memory if self.rollback is not None else Memory(last=memory.last)
+
+    def _remember(self, memory: Memory) -> None:
+        self._memory = memory
+        self._bricks.remember(self.brick.id, memory)
+
+    async def _on_disk(self, work: Callable[[], T]) -> T:
+        async with asyncio.timeout(DISK_S):  # TimeoutError is an OSError.
+            return await self._bricks.in_thread(work)
+
+
+class LocalBricks:
+    """This peer's bricks. `on_verdict` is called when a rollback is found or has ended."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        self.context = context
+        self.on_verdict: Callable[[], None] = lambda: None
+        self.known: dict[str, LocalBrick] = {}
+        self._threads = ThreadPoolExecutor(THREADS_MAX, thread_name_prefix="stamp")
+        self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")
+
+    def of(self, volume: model.Volume, brick: model.Brick) -> LocalBrick:
+        """Return a brick, updated with its current record. `volume` includes joining bricks."""
+        if (local := self.known.get(brick.id)) is None:
+            local = self.known[brick.id] = LocalBrick(self, volume, brick)
+        if local.brick.epoch != brick.epoch:
+            local.rollback, local.examined = None, False
+        local.volume, local.brick = volume, brick
+        return local
+
+    def at(self, path: str) -> LocalBrick | None:
+        """Return the brick with this path, or None if no volume has one on this peer."""
+        view, me = self.context.view(), self.context.peer_id
+        claim = view.brick_claims(me).get(path)
+        if claim is None or (volume := view.volume(claim.volume)) is None:
+            return None
+        volume = volume.with_joining()
+        found = (b for b in volume.bricks() if (b.peer_id, b.path) == (me, path))
+        return next((self.of(volume, brick) for brick in found), None)
+
+    def keep_only(self, brick_ids: set[str]) -> None:
+        """Forget the bricks that this peer no longer has."""
+        self.known = {id: local for id, local in self.known.items() if id in brick_ids}
+        self._memory_thread.submit(stamp_file.forget_others, self.context.state_dir, brick_ids)
+
+    def remember(self, brick_id: str, memory: Memory) -> None:
+        self._memory_thread.submit(stamp_file.remember, self.context.state_dir, brick_id, memory)
+
+    def in_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
+        return asyncio.get_running_loop().run_in_executor(self._threads, work)
+
+    async def close(self) -> None:
+        self._threads.shutdown(wait=False, cancel_futures=True)
+        self._memory_thread.shutdown(wait=False)
