@@ -100,6 +100,12 @@ def mirror() -> str:
     return found[0]
 
 
+def minimal_root(release: int) -> Path:
+    """Return a system with only python3 and git, as on a newcomer's machine. It is shared too."""
+    folder = CACHE / f"debian{release}-minimal"
+    return _once(folder, lambda: _bootstrap(release, folder, ("python3", "git")))
+
+
 def _bootstrap(release: int, folder: Path, packages: Sequence[str]) -> None:
     print(f"making Debian {release} in {folder} (once, a few minutes)", file=sys.stderr)
     # with namespaces of their own they leave no mount or process behind, however they end
@@ -120,7 +126,8 @@ def _bootstrap(release: int, folder: Path, packages: Sequence[str]) -> None:
 
 def _locked_packages(release: int) -> Path:
     """An environment of the release's Python with requirements.lock in it."""
-    entries = re.split(r"\n(?=\S)", (CHECKOUT / "requirements.lock").read_text())
+    lock = re.sub(r" +# via .*\n", "", (CHECKOUT / "requirements.lock").read_text())
+    entries = re.split(r"\n(?=\S)", lock)
     wanted = [entry for entry in entries if not NOT_INSTALLED.match(entry)]
     folder = CACHE / f"python{release}-{_digest(*wanted)}"
 

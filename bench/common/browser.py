@@ -8,8 +8,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from selenium.common.exceptions import WebDriverException
-
 from bench.rig.ours import CLIENT_PORT
 from bench.rig.sides import wait_for
 
@@ -34,7 +32,7 @@ FIND = """const [css, text] = arguments;
 
 @contextlib.contextmanager
 def open_page() -> Iterator[Page]:
-    # here: every worker of the tests imports this file, and these take half a second
+    # The first tier of the tests imports this file, and does not install Selenium.
     from selenium.webdriver.chrome.options import Options
     from selenium.webdriver.chrome.service import Service
     from selenium.webdriver.chrome.webdriver import WebDriver
@@ -74,6 +72,8 @@ class Page:
     def find(
         self, css: str, text: str = "", then: Callable[[WebElement], None] = lambda _: None
     ) -> WebElement:
+        from selenium.common.exceptions import WebDriverException
+
         found: list[WebElement] = []
 
         def shown() -> bool:

@@ -5,6 +5,7 @@ set-up is locked.
 from __future__ import annotations
 
 import importlib.machinery
+import importlib.metadata
 import importlib.util
 import re
 import subprocess
@@ -22,9 +23,9 @@ ROOT = Path(__file__).resolve().parents[2]
 COMMANDS = (
     "demo",
     "test",
+    "python",
     "setup",
     "check",
-    "python",
     "bench",
     "docs",
     "release",
@@ -70,13 +71,12 @@ def module(monkeypatch, tmp_path) -> ModuleType:
         "RERUN_RECORD": ".dev/rerun",
         "VENV": ".venv",
         "PYTHON": ".venv/bin/python",
-        "STAMP": ".venv/stamp",
         "LOCK_FILE": "lock",
     }.items():
         monkeypatch.setattr(loaded, name, tmp_path / path)
     (tmp_path / ".venv").mkdir()
     (tmp_path / "lock").write_text((ROOT / "requirements.lock").read_text())
-    (tmp_path / "pyproject.toml").write_text("[project]\n")
+    (tmp_path / "pyproject.toml").write_text((ROOT / "pyproject.toml").read_text())
     return loaded
 
 
@@ -137,78 +137,111 @@ def test_the_locked_versions_lie_within_the_bounds_of_the_project():
     assert "99" not in bounds["aiohttp"], "rest/protocol.py uses aiohttp's private fields"
 
 
-def test_the_build_tools_are_locked_too(module):
-    chosen = module.build_requirements((ROOT / "requirements.lock").read_text())
-    assert tuple(re.findall(r"^([\w-]+)==", chosen, re.M)) == module.BUILD_TOOLS
+def test_the_demo_gets_the_daemons_dependencies_and_the_build_tools_only(module):
+    def needed(name: str) -> set[str]:
+        requirements = map(Requirement, importlib.metadata.requires(name) or [])
+        direct = [r.name for r in requirements if not r.marker or r.marker.evaluate({"extra": ""})]
+        return {module.package_name(name)}.union(*map(needed, direct))
+
+    wanted = needed("gd2raft") - {"gd2raft"} | set(module.BUILD_TOOLS)
+    # The lock is made for Python 3.11. Later versions do without typing-extensions.
+    assert set(module.locked_entries("")) == wanted | {"typing-extensions"}
 
 
-def test_a_second_set_up_runs_nothing(module, monkeypatch):
+def test_the_first_tier_gets_no_linter_plotter_or_browser(module):
+    names = set(module.locked_entries("test"))
+    assert {"pytest", "execnet", "aiohttp"} <= names
+    assert not names & {"mypy", "ruff", "matplotlib", "numpy", "selenium"}
+
+
+@pytest.fixture
+def installed(module, monkeypatch) -> list[str]:
+    """Replace pip, and return the list of what it installs from now on. The demo is set up."""
+    names: list[str] = []
+    site = module.VENV / "lib/python3.11/site-packages"
+
+    def pip(venv: Path, command: str, *words: object) -> None:
+        if "-e" in words:
+            names.append("gd2raft")
+        elif command == "install":
+            text = Path(str(words[words.index("-r") + 1])).read_text()
+            for name, version in re.findall(r"^([\w-]+)==(\S+)", text, re.M):
+                info = site / f"{name.replace('-', '_')}-{version}.dist-info"
+                info.mkdir(parents=True, exist_ok=True)
+                (info / "INSTALLER").touch()
+                names.append(name)
+
     module.PYTHON.parent.mkdir()
     module.PYTHON.touch()
-    module.write_stamp(module.wanted_stamp())
-    monkeypatch.setattr(module.subprocess, "run", lambda *words, **_: pytest.fail(f"ran {words}"))
-    module.ensure_python_packages()
+    monkeypatch.setattr(module, "pip", pip)
+    monkeypatch.setattr(module, "venv_is_sound", lambda venv: True)
+    module.ensure_python_packages(module.VENV, "")
+    assert tuple(names[: len(module.BUILD_TOOLS)]) == module.BUILD_TOOLS
+    names.clear()
+    return names
 
 
-@pytest.mark.parametrize(
-    ("changed", "steps"),
-    [
-        ("pyproject.toml", ["install -e"]),
-        ("lock", ["install build tools", "download lock", "install lock", "install -e"]),
-    ],
-)
-def test_only_what_a_change_asks_for_is_installed_again(module, monkeypatch, changed, steps):
-    module.PYTHON.parent.mkdir()
-    module.PYTHON.touch()
-    module.write_stamp(module.wanted_stamp())
-    (module.ROOT / changed).write_text("changed==1 --hash=sha256:00\n")
-    done = []
-    kinds = {"-e": "-e", str(module.LOCK_FILE): "lock"}
-    monkeypatch.setattr(
-        module,
-        "pip",
-        lambda command, *words, **_: done.append(
-            f"{command} " + next((kinds[str(w)] for w in words if str(w) in kinds), "build tools")
-        ),
-    )
-    monkeypatch.setattr(module, "venv_is_sound", lambda stamp: True)
-    module.ensure_python_packages()
-    assert done == steps
-    assert module.read_stamp() == module.wanted_stamp()
+def test_a_later_command_installs_only_what_is_missing_and_says_so(module, installed, capsys):
+    module.ensure_python_packages(module.VENV, "")
+    assert installed == []
+    module.ensure_python_packages(module.VENV, "test")
+    assert set(installed) == set(module.locked_entries("test")) - set(module.locked_entries(""))
+    assert f"into .venv: {' '.join(installed)}\n" in capsys.readouterr().err
 
 
-def test_a_set_up_that_was_cut_short_is_not_taken_for_a_finished_one(module, monkeypatch):
-    module.PYTHON.parent.mkdir()
-    module.PYTHON.touch()
-    module.write_stamp({**module.wanted_stamp(), "lock": "of yesterday"})
-    monkeypatch.setattr(module, "venv_is_sound", lambda stamp: True)
+def test_only_what_has_changed_is_installed_again(module, installed):
+    module.LOCK_FILE.write_text(re.sub(r"\nyarl==\S+", "\nyarl==99", module.LOCK_FILE.read_text()))
+    module.ensure_python_packages(module.VENV, "")
+    assert installed == ["yarl"]
+    with (module.ROOT / "pyproject.toml").open("a") as file:
+        file.write("# changed\n")
+    module.ensure_python_packages(module.VENV, "")
+    assert installed == ["yarl", "gd2raft"]
 
-    def broken(*words: str, **_: object) -> None:
-        raise module.Stop("no network")
 
-    monkeypatch.setattr(module, "pip", broken)
-    with pytest.raises(module.Stop):
-        module.ensure_python_packages()
-    assert module.read_stamp() == {}
+def test_a_package_whose_installation_was_interrupted_is_installed_again(module, installed):
+    next(module.VENV.glob("lib/*/*/yarl-*/INSTALLER")).unlink()
+    module.ensure_python_packages(module.VENV, "")
+    assert installed == ["yarl"]
 
 
 def test_a_checkout_that_moved_gets_a_new_venv(module):
     module.PYTHON.parent.mkdir()
-    module.PYTHON.symlink_to(sys.executable)
-    assert not module.venv_is_sound({"root": "/somewhere/else"})
+    module.PYTHON.write_text("#!/bin/sh\n")
+    module.PYTHON.chmod(0o755)
+    assert module.venv_is_sound(module.VENV)
+    module.write_stamp(module.VENV, {"root": "/somewhere/else"})
+    assert not module.venv_is_sound(module.VENV)
 
 
-def test_without_root_one_line_says_which_packages_to_install(module, monkeypatch, capsys):
+def test_without_root_one_line_says_which_packages_to_install(module, monkeypatch):
     monkeypatch.setattr(module.os, "geteuid", lambda: 1000)
-    monkeypatch.setattr(
-        module.shutil,
-        "which",
-        lambda program, path=None: None if program in ("glusterfsd", "getfattr") else program,
-    )
-    assert module.ensure_debian_packages() == ["attr", "glusterfs-server"]
-    assert capsys.readouterr().err.splitlines() == [
-        "dev: GlusterFS tests and the demo need more packages: as root, apt-get install attr glusterfs-server"
-    ]
+    monkeypatch.setattr(module.shutil, "which", lambda program, path=None: None)
+    with pytest.raises(module.Stop, match=r"as root, apt-get install binutils git$"):
+        module.cmd_package([])
+
+
+def test_only_the_services_of_new_packages_are_disabled(module, monkeypatch, tmp_path):
+    etc, units = tmp_path / "etc", tmp_path / "units"
+    monkeypatch.setattr(module, "ETC", etc)
+    monkeypatch.setattr(module, "UNIT_DIRECTORIES", [units])
+    monkeypatch.setattr(module, "SYSTEMD_RUNNING", tmp_path / "absent")
+    for directory in (units, etc / "init.d", etc / "rc2.d", etc / "systemd/system/a.target.wants"):
+        directory.mkdir(parents=True)
+
+    def install(name: str) -> None:
+        (units / f"{name}.service").touch()
+        (etc / "init.d" / name).touch()
+        (etc / f"rc2.d/S01{name}").symlink_to(f"../init.d/{name}")
+        for link in (f"a.target.wants/{name}.service", f"{name}-alias.service"):
+            (etc / "systemd/system" / link).symlink_to(units / f"{name}.service")
+
+    install("old")
+    with pytest.raises(KeyboardInterrupt), module.new_services_disabled():
+        install("new")
+        raise KeyboardInterrupt
+    links = {path.name for path in etc.rglob("*") if path.is_symlink()}
+    assert links == {"old.service", "old-alias.service", "S01old", "K01new"}
 
 
 def test_no_service_starts_while_packages_are_installed(module, monkeypatch, tmp_path):
@@ -320,16 +353,28 @@ def test_a_memory_without_extended_attributes_is_left_alone(
     assert "PYTEST_DEBUG_TEMPROOT" not in module.os.environ
 
 
-def test_building_the_package_installs_nothing_that_only_tests_need(module, monkeypatch):
-    installed = []
+@pytest.mark.parametrize(
+    ("command", "packages", "extra"),
+    [
+        ("demo", "glusterfs-client glusterfs-server", ""),
+        ("test", "git glusterfs-client glusterfs-server procps", "test"),
+        ("check", "", "dev"),
+        ("docs", "", ""),
+        ("package", "binutils git", ""),
+        ("bundle", "", ""),
+    ],
+)
+def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, packages, extra):
+    installed, extras = [], []
+    monkeypatch.delenv("GD2_LONG", raising=False)
     monkeypatch.setattr(module.os, "geteuid", lambda: 0)
     monkeypatch.setattr(module.shutil, "which", lambda name, path=None: {"apt-get": name}.get(name))
     monkeypatch.setattr(module, "apt_install", installed.extend)
-    monkeypatch.setattr(module, "ensure_python_packages", lambda: None)
-    monkeypatch.setattr(module, "become", lambda *words: 0)
-    module.cmd_package([])
-    module.cmd_bundle([])
-    assert installed == ["binutils", "git"]
+    monkeypatch.setattr(module, "ensure_python_packages", lambda _, extra: extras.append(extra))
+    for name in ("become", "run", "keep_tests_in_memory"):
+        monkeypatch.setattr(module, name, lambda *words, **_: 0)
+    module.COMMANDS[command]([])
+    assert (installed, extras) == (packages.split(), [extra])
 
 
 @pytest.mark.parametrize(("failures", "code", "second"), [(1, 0, "passed"), (2, 1, "FAILED AGAIN")])
