@@ -82,6 +82,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"Skipped tests: {listed}.")
     if file := terminalreporter.config.getoption("failed_to"):
         failed = (report.nodeid for kind in ("failed", "error") for report in stats.get(kind, []))
-        # conftest.py appends "@DIRECTORY.FILE" to the tests that must share a worker.
-        names = {re.sub(r"@\w+\.\w+$", "", name) for name in failed}
+        # conftest.py appends "@DIRECTORY.FILE" to the tests that must share a worker. If a test
+        # has parameters, pytest adds a second closing bracket after that.
+        names = {re.sub(r"@\w+\.\w+\]?$", "", name) for name in failed}
         file.write_text("".join(f"{name}\n" for name in sorted(names)))

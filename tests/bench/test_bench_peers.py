@@ -261,7 +261,7 @@ def test_a_curve_has_the_terms_that_the_points_show_and_no_others() -> None:
     assert fit([(3, 1.0)]) is None, "one point is on every curve"
 
 
-@pytest.mark.fast
+@pytest.mark.system  # It needs nft.
 def test_more_glusterds_than_the_machine_can_hold_are_refused_before_anything_is_started(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -45,7 +45,7 @@ def test_every_key_of_the_daemon_is_in_its_page() -> None:
     assert [key.replace("\\-", "-") for key in found] == list(HELP)
 
 
-@pytest.mark.fast
+@pytest.mark.system
 @pytest.mark.skipif(
     shutil.which("groff") is None, reason="groff is not installed (Debian: groff-base)"
 )
@@ -144,6 +144,7 @@ def test_two_bundles_are_not_made_at_once(tmp_path: Path) -> None:
     assert not second.is_alive()
 
 
+@pytest.mark.system
 @pytest.mark.skipif(
     shutil.which("vagrant") is None, reason="vagrant is not installed (Debian: vagrant)"
 )

@@ -4,6 +4,7 @@ that spares bricks and is well formed.
 
 from __future__ import annotations
 
+import asyncio
 import configparser
 import os
 import shutil
@@ -12,7 +13,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
@@ -80,14 +80,10 @@ def test_a_service_tells_systemd_that_it_is_ready_alive_and_stopping(
     address = f"127.{demo.free_net(1)}.0.1"
     process = daemon(folder, address)
     assert systemd.recv(100) == b"READY=1", (folder / "out").read_text()
-    ready = time.monotonic()
     with urllib.request.urlopen(f"http://{address}:24007/ping", timeout=DEADLINE_S) as answer:
         assert answer.status == 200
     for _ in range(3):
         assert systemd.recv(100) == b"WATCHDOG=1"
-    assert time.monotonic() - ready < 2 * WATCHDOG_S, (
-        "three pings are due in two thirds of a period"
-    )
 
     process.send_signal(signal.SIGSTOP)
     systemd.setblocking(False)
@@ -103,6 +99,19 @@ def test_a_service_tells_systemd_that_it_is_ready_alive_and_stopping(
         pass
     assert last == b"STOPPING=1"
     assert process.wait(DEADLINE_S) == 0
+
+
+@pytest.mark.fast
+def test_the_watchdog_is_pinged_three_times_in_each_period(monkeypatch: pytest.MonkeyPatch) -> None:
+    supervisor, pauses = Supervisor("", 30.0), []
+
+    async def sleep(seconds: float) -> None:
+        pauses.append(seconds)
+        supervisor.watchdog_s = 0.0
+
+    monkeypatch.setattr(asyncio, "sleep", sleep)
+    asyncio.run(supervisor.ping())
+    assert pauses == [10.0]
 
 
 def said_now(sock: socket.socket) -> bytes:
@@ -191,7 +200,7 @@ def test_the_unit_spares_bricks_and_mounts() -> None:
     assert spoilers == []
 
 
-@pytest.mark.fast
+@pytest.mark.system
 @pytest.mark.skipif(
     shutil.which("systemd-analyze") is None,
     reason="systemd-analyze is not installed (Debian: systemd)",

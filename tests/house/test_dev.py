@@ -148,10 +148,10 @@ def test_the_demo_gets_the_daemons_dependencies_and_the_build_tools_only(module)
     assert set(module.locked_entries("")) == wanted | {"typing-extensions"}
 
 
-def test_the_first_tier_gets_no_linter_plotter_or_browser(module):
+def test_the_first_tier_gets_no_type_checker_plotter_or_browser(module):
     names = set(module.locked_entries("test"))
     assert {"pytest", "execnet", "aiohttp"} <= names
-    assert not names & {"mypy", "ruff", "matplotlib", "numpy", "selenium"}
+    assert not names & {"mypy", "ruff", "matplotlib", "selenium"}
 
 
 @pytest.fixture

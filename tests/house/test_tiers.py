@@ -94,6 +94,23 @@ def test_a_test_in_two_tiers_fails_the_collection(project: Path) -> None:
     assert "test_alone is marked for two tiers" in done.stderr
 
 
+def test_the_listed_failures_of_a_parallel_run_can_be_run_again(project: Path) -> None:
+    (project / "test_mixed.py").write_text(
+        "import pytest\n@pytest.mark.parametrize('text', ['a@b.c', 'd e'])\n"
+        "def test_with(text): assert False\ndef test_without(): assert False\n"
+    )
+    run(
+        project,
+        "-pxdist.plugin",
+        "-n1",
+        "--dist=loadgroup",
+        "-otimeout=9",
+        "-ppytest_timeout",
+        "--failed-to=failed",
+    )
+    assert "3 failed" in run(project, *(project / "failed").read_text().splitlines()).stdout
+
+
 def test_one_line_reports_the_tests_that_need_root(project: Path) -> None:
     done = run(project, ".", LACKS="root")
     assert (done.returncode, passed(done)) == (0, "plain system")
