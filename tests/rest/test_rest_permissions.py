@@ -115,7 +115,7 @@ def test_a_restricted_admin_can_tune_a_session_but_not_choose_its_programs(
         return ann("POST", f"{SESSION}/{route}", body)
 
     texts = [name for name, each in SETTINGS.items() if not (each.choices or each.bounds)]
-    for name in (*texts, "ssh_command", "slave-gluster-command-dir", "ssh-port"):
+    for name in (*texts, "ssh_command", "slave-gluster-command-dir", "ssh-port", "use-meta-volume"):
         assert is_refused_as_restricted(change(name, "2222")), name
     assert change("sync-jobs", "4").status == 200
     assert ann("DELETE", f"{SESSION}/config", ["sync-jobs"]).status == 200

@@ -199,7 +199,7 @@ async def get_logging(call: Call) -> Reply:
 
 
 def not_offered(route: str, name: str, text: str) -> None:
-    @ROUTES.add(route, name, status=501, summary=f"Not offered: {text}.")
+    @ROUTES.read(route, name, status=501, summary=f"Not offered: {text}.")
     async def handle(call: Call) -> Reply:
         raise NotOffered(text)
 

@@ -82,7 +82,7 @@ SETTINGS: Mapping[str, Setting] = {
     "sync-method": Setting("rsync", ("rsync", "tarssh"), reach="volume"),
     "sync-xattrs": _flag(True),
     "tar-command": Setting("tar", reach="program"),
-    "use-meta-volume": _flag(False),
+    "use-meta-volume": _flag(False)._replace(reach="path"),
     "use-rsync-xattrs": _flag(False),
     **{f"{prefix}log-level": _LOG_LEVEL for prefix in _LOGS},
 }
