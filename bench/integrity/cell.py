@@ -99,7 +99,7 @@ class Cell:
         ):
             raise Refused(message)
         if done.returncode:
-            raise NotDone(f"gd2 {' '.join(arguments)}: exit {done.returncode}: {message}")
+            raise NotDone(f"gd2 {' '.join(arguments)[:100]}: exit {done.returncode}: {message}")
         return done.stdout
 
     def run_with_the_others(self) -> None:
@@ -136,11 +136,19 @@ class Cell:
         return found
 
     def judge_mount(
-        self, what: str, volume: str = "", recording: int | None = None, pool: Pool | None = None
+        self,
+        what: str,
+        volume: str = "",
+        recording: int | None = None,
+        pool: Pool | None = None,
+        options: Sequence[str] = (),
     ) -> Tree:
         """Compare a fresh mount with the model, and return what it shows."""
-        with self._mounted(pool or self.pool, volume or self.volume) as path:
+        path = (pool or self.pool).fresh_mount(volume or self.volume, *options)
+        try:
             found, faults = self.workload.inspect(path, recording)
+        finally:
+            self.pool.clients.unmount(path)
         self.require_none(f"a fresh mount of {what}", faults)
         return found
 
@@ -186,11 +194,3 @@ class Cell:
                 self.workload.changed_paths, first, self.workload.position(), effects
             )
             self.limits.append(limits.confined_to(reason, paths))
-
-    @contextlib.contextmanager
-    def _mounted(self, pool: Pool, volume: str) -> Iterator[str]:
-        path = pool.fresh_mount(volume)
-        try:
-            yield path
-        finally:
-            pool.clients.unmount(path)

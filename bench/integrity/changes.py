@@ -22,7 +22,7 @@ from bench.integrity.tree import ACL, Entry, Tree
 from bench.integrity.volume_types import VolumeType
 
 SHARD = 4 << 20
-HOT_BYTES, HOT_WRITES = 128 << 10, 8
+HOT_BYTES = 128 << 10
 FILES_MAX = 30
 PUNCH_HOLE = 0x03  # FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
 DIRECTORIES = ("a", "a/deep", "b c", "ü")
@@ -64,6 +64,8 @@ class Changes:
         self.tree: Tree = {}
         self.frozen: set[str] = set()
         """Paths that are not changed again, because they are fixtures or a change of them failed."""
+        self.hot_writes = 4
+        """The number of writes between two fsync calls."""
         self._random = random.Random(seed)
         self._numbers = itertools.count(1)
         self._deck: list[Callable[[str], Steps]] = []
@@ -246,7 +248,7 @@ class Changes:
             self.close()
             yield self._create(f"{self.top}/image{next(self._numbers)}", HOT_BYTES)
             return
-        path, part = files[0], HOT_BYTES // HOT_WRITES
+        path, part = files[0], HOT_BYTES // self.hot_writes
         ranges = [
             (start + self._random.randrange(part - 700), self._random.randint(1, 700))
             for start in range(0, HOT_BYTES, part)
@@ -259,7 +261,7 @@ class Changes:
             write(self._hot)
             os.fsync(self._hot)
 
-        yield Step(f"write {ranges} to {path!r}", after, perform, Effect.WRITE)
+        yield Step(f"write {len(ranges)} ranges to {path!r}", after, perform, Effect.WRITE)
 
     def close(self) -> None:
         if self._hot is not None:

@@ -75,6 +75,7 @@ def _back_up(cell: Cell, chosen: Sequence[Disk]) -> None:
 def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     """Judge what clients read from the restored pool, and judge again after the advised refill."""
     cell.workload.work(2 * CHANGES)
+    cell.together(lambda: cell.pool.write_back([cell.victim], disks.STATE))
     cell.settle()
     cell.run_with_the_others()
     cell.together(lambda: cell.pool.cut_power([cell.victim]))
@@ -98,7 +99,7 @@ def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
 def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
     """Cut the power a few changes after the disks have last written everything back."""
     cell.workload.pause()
-    cell.together(lambda: cell.pool.write_back(peers))
+    cell.together(lambda: cell.pool.write_back(peers, disks.BRICKS))
     with cell.at_risk(limits.UNSYNCED_NAMES, Effect.NAMES):
         cell.workload.run(flat_out=True)
         cell.workload.work(5)

@@ -58,13 +58,13 @@ class Client:
         create = manager.Workload  # type: ignore[attr-defined]
         return cast(Workload, create(root, seed, journal, kind))
 
-    def mount(self, servers: Sequence[Host], volume: str) -> str:
+    def mount(self, servers: Sequence[Host], volume: str, *more: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
         target = self.host.folder / f"{Path(volume).name}-{next(self._numbers)}"
         target.mkdir()
         options = [f"--volfile-server={server.name}" for server in servers]
         options += [f"--volfile-id={volume}", f"--log-file={target}.log", "--acl"]
-        self.host.run(["glusterfs", *options, target])
+        self.host.run(["glusterfs", *options, *more, target])
         return str(target)
 
     def unmount(self, path: str) -> None:
@@ -169,8 +169,8 @@ class Pool(Site):
             parts.append(self.hosts[at].run(["sh", "-c", listing, path], check=False).stdout)
         return "\n".join(parts)
 
-    def fresh_mount(self, volume: str) -> str:
-        return self.clients.mount(self.hosts[::-1], volume)
+    def fresh_mount(self, volume: str, *options: str) -> str:
+        return self.clients.mount(self.hosts[::-1], volume, *options)
 
     # Health
 
@@ -216,9 +216,9 @@ class Pool(Site):
 
     # Power
 
-    def write_back(self, peers: Sequence[int]) -> None:
+    def write_back(self, peers: Sequence[int], mount_point: str) -> None:
         for at in peers:
-            self.run("sync", "--file-system", disks.BRICKS, at=at)
+            self.run("sync", "--file-system", mount_point, at=at)
 
     def cut_power(self, peers: Sequence[int]) -> None:
         """Kill every process of the peers, and then discard what their disks had not stored."""

@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from bench.integrity.cell import Cell
+from bench.integrity.volume_types import VolumeType
 
-SNAPSHOTS = 3
+SNAPSHOTS, DISPERSED_SNAPSHOTS = 2, 4
+"""Only some snapshots catch a write between two fragments, so dispersed volumes get more."""
 
 
 def snapshot(cell: Cell) -> None:
-    taken = dict(_take(cell, number) for number in range(SNAPSHOTS))
+    count = DISPERSED_SNAPSHOTS if cell.kind.data_bricks else SNAPSHOTS
+    taken = dict(_take(cell, number) for number in range(count))
     cell.workload.pause()
     for name, recording in taken.items():
         cell.pool.gluster("snapshot", "activate", name)
-        cell.judge_mount(f"snapshot {name}", f"/snaps/{name}/{cell.volume}", recording)
+        for options in _ways_to_read(cell.kind):
+            path = f"/snaps/{name}/{cell.volume}"
+            cell.judge_mount(
+                " ".join(["snapshot", name, *options]), path, recording, options=options
+            )
         cell.pool.gluster("snapshot", "deactivate", name)
     cell.judge()
 
@@ -36,6 +43,15 @@ def restore(cell: Cell) -> None:
     cell.attempt("snapshot", "restore", name)
     cell.pool.gluster("volume", "start", cell.volume)
     cell.judge("the restored volume", recording=recording)
+
+
+def _ways_to_read(kind: VolumeType) -> list[list[str]]:
+    """Return options for enough mounts to read every fragment of a dispersed volume."""
+    if not kind.data_bricks:
+        return [[]]
+    bricks = [str(number) for number in range(kind.width)]
+    masks = (bricks[: kind.data_bricks], bricks[-kind.data_bricks :])
+    return [[f"--xlator-option=*-disperse-*.ec-read-mask={':'.join(mask)}"] for mask in masks]
 
 
 def _take(cell: Cell, number: int = 0) -> tuple[str, int]:

@@ -169,6 +169,7 @@ class Workload:
     def run(self, flat_out: bool = False) -> None:
         """Keep writing in the background. With `flat_out`, a write is always in flight."""
         self._mixed.set_pace(PACE_S)
+        self._hot.changes.hot_writes = 64 if flat_out else 4
         self._hot.set_pace(0 if flat_out else 2 * PACE_S)
 
     def work(self, count: int) -> None:
