@@ -221,7 +221,7 @@ class DesiredProcesses:
         mine = [b for b in volume.with_joining().bricks() if b.peer_id == self._membership.peer_id]
         description = Describer(view, self._membership.peer_id, self._workdir).describe(volume)
         heal = (
-            self._heal_spec(description, volume.rekeys)
+            self._heal_spec(description, volume.rekeys, sum(b.epoch for b in volume.bricks()))
             if gd2volgen.needs_shd(description)
             else None
         )
@@ -287,12 +287,13 @@ class DesiredProcesses:
         sharing = multiplexing.sharing_of(volume, volfile, bricks_max)
         return msgspec.structs.replace(spec, sharing=sharing)
 
-    def _heal_spec(self, volume: Description, rekeys: int) -> ServiceSpec:
+    def _heal_spec(self, volume: Description, rekeys: int, epochs: int) -> ServiceSpec:
         """Return the spec of the volume's part of the self-heal daemon, which all volumes share.
 
         Replacing a brick changes only the address in an xlator's options, and a running self-heal
         daemon would stay connected to the old brick. A digest of the bricks makes the supervisor
-        detach the volume and attach it again instead.
+        detach the volume and attach it again instead. That is also needed when a brick was emptied,
+        which raises `epochs`, because the daemon creates its own directory on a brick only once.
         """
         node = f"*replicate*.node-uuid={self._membership.peer_id}"
         places = repr(
@@ -303,6 +304,8 @@ class DesiredProcesses:
             places += repr(tls)
         if rekeys:
             places += f"rekeys {rekeys}"
+        if epochs:
+            places += f"epochs {epochs}"
         digest = hashlib.sha256(places.encode()).hexdigest()[:16]
         return ServiceSpec(
             name=f"shd/{volume.name}",
