@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 
 from bench.integrity import disks, limits
@@ -11,6 +12,8 @@ from bench.integrity.disks import Disk
 from bench.integrity.pool import PEERS
 
 STALE = "BRICK_STALE"
+BACKUP_AGE_S = 3.0
+"""The manual says that a backup from the last two seconds can go unnoticed."""
 CHANGES = 25
 """More than the workload has kinds of changes, so that each phase has all of them."""
 
@@ -74,10 +77,12 @@ def _back_up(cell: Cell, chosen: Sequence[Disk]) -> None:
 
 def _roll_back(cell: Cell, chosen: Sequence[Disk]) -> None:
     """Judge what clients read from the restored pool, and judge again after the advised refill."""
+    old_enough = time.monotonic() + BACKUP_AGE_S
     cell.workload.work(2 * CHANGES)
     cell.together(lambda: cell.pool.write_back([cell.victim], disks.STATE))
     cell.settle()
     cell.run_with_the_others()
+    time.sleep(max(0.0, old_enough - time.monotonic()))
     cell.together(lambda: cell.pool.cut_power([cell.victim]))
     cell.together(lambda: cell.pool.boot([cell.victim], chosen))
     cell.workload.work(10)

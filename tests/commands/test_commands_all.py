@@ -17,8 +17,9 @@ def test_every_command_and_step_has_one_name_and_every_undoable_step_an_undo() -
     )
     for name, code in steps().items():
         assert code.kind.name == name and (code.undo is not None or not code.kind.undoable)
-        # Only steps that copy or restore the data of a brick may take longer.
-        assert 0 < code.kind.timeout_s <= (6 * 3600 if name.startswith("diskcopy.") else 60)
+        # Only steps that copy, restore or walk a whole brick may take longer.
+        is_long = name.startswith(("diskcopy.", "directories."))
+        assert 0 < code.kind.timeout_s <= (6 * 3600 if is_long else 60)
 
 
 def test_every_request_refuses_fields_that_it_does_not_know() -> None:
