@@ -411,7 +411,7 @@ class Parts:
         return AdmissionRunner(self.context, self.names.addresses, (*own, *self.registry.admission))
 
     def _make_controllers(self) -> None:
-        evacuation = Evacuation(pending=self.queries.pending_heals, heal=self.queries.launch_heal)
+        evacuation = Evacuation(heal=self.queries.launch_heal)
         own = (
             evacuation.controller(),
             rolled_back_bricks.CONTROLLER,

@@ -132,16 +132,6 @@ class VolumeQueries:
             return await self._gluster.rebalances.progress(job)
         return await self._peers.job(peer_id, job.id)
 
-    async def pending_heals(self, volume: model.Volume, peers: Sequence[str]) -> dict[str, int]:
-        """Return the number of entries pending heal by brick id, omitting unreachable bricks."""
-        answers = await self.ask(volume, "heal-count", {}, peers=peers, timeout_s=HEAL_S)
-        counts = {
-            brick: told.get("entries")
-            for answered in answers.values()
-            for brick, told in answered.value.items()
-        }
-        return {brick: int(count) for brick, count in counts.items() if count is not None}
-
     async def launch_heal(self, volume: model.Volume, number: int, peers: Sequence[str]) -> None:
         """Start an index heal of subvolume `number` on these peers."""
         arguments = {"type": "index", "sets": {peer: [number] for peer in peers}}

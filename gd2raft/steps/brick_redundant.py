@@ -23,11 +23,11 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring.conditions import stored
 from gd2raft.core.volumes import heal_sources, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
+from gd2raft.gluster.survey import Surveyor
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEAL_S, POLL_S = 10.0, 0.5
 """Time allowed for self-heal. A script that resets bricks in turn leaves it little to do."""
-IN_FLIGHT_S = 0.2
 
 
 async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
@@ -74,27 +74,15 @@ async def _behind(
 ) -> tuple[list[model.Brick], Found]:
     """Return the bricks of set `number` that still need the `leaving` ones, and the marks found.
 
-    With `confirm`, wait for in-flight writes to fragments and compare again. This is not done on
+    With `confirm`, wait for in-flight writes to fragments. This is not done on
     every poll, because self-heal could finish the sampled files meanwhile and still have others
     left.
     """
     subvol = volume.subvols[number]
-    peers = list({b.peer_id for b in subvol.bricks})
-    stale = {brick.id for brick, _ in suspect_copies.of_volume(context.view(), volume)}
-
-    async def marks(**more: list[str]) -> Found:
-        read = await marks_on(context, peers, volume, number, **more)
-        return {**read, **dict.fromkeys(stale & read.keys(), Marks(lost=True, stale=True))}
-
-    found = await marks()
+    found, now = await Surveyor.of_daemon(context.features).marks(volume, number, wait=confirm)
     if subvol.type is model.SubvolumeType.REPLICATE:
         doubted = _doubts(context.view(), subvol)
         return heal_sources.replicas_behind(subvol, leaving, found, doubted), found
-    gfids = list({gfid for one in found.values() for gfid in one.versions})
-    now = await marks(gfids=gfids)
-    if confirm and heal_sources.fragments_behind(subvol, leaving, found, now):
-        await asyncio.sleep(IN_FLIGHT_S)
-        now = await marks(gfids=gfids)
     return heal_sources.fragments_behind(subvol, leaving, found, now), now
 
 

@@ -11,9 +11,9 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import two_servers
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.volumes.brick_survey import BrickReport, Survey, revision_of, subvolume_faults
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.features.maintenance import commands
-from gd2raft.features.maintenance.facts import BrickReport, Survey, revision_of, subvolume_faults
 from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
 
 pytestmark = pytest.mark.fast

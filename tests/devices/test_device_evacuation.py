@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -21,9 +22,13 @@ from gd2raft.core.model import Brick, Subvolume, SubvolumeType, Volume, VolumeSt
 from gd2raft.core.plan import Refused, delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
+from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.brick_survey import BrickReport, Fault
+from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
 from gd2raft.daemon.controllers.runner import ControllerRunner
+from gd2raft.rest.backend import Answered
 from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
@@ -43,7 +48,9 @@ class World:
         self.waiting: dict[str, int] = {}
         self.known = KnownPool("p1", self.store)
         self.known.run_command = self.run  # type: ignore[attr-defined]
-        evacuation = Evacuation(pending=self.pending, heal=self.heal)
+        self.known.query_peers = self.query  # type: ignore[attr-defined]
+        self.store.status = lambda: SimpleNamespace(voters=(), leader="")  # type: ignore[attr-defined]
+        evacuation = Evacuation(heal=self.heal)
         self.runner = ControllerRunner(self.known, [evacuation.controller()])  # type: ignore[arg-type]
 
     async def run(self, command: str, request: Any, timeout_s: float) -> None:
@@ -58,8 +65,13 @@ class World:
         )
         await self.commit(make_commit(self.store, (), (delete(key),)))
 
-    async def pending(self, volume: Volume, peers: Sequence[str]) -> dict[str, int]:
-        return self.waiting
+    async def query(self, volume: Volume, name: str, arguments: Any, *, peers: Any, timeout_s: Any):
+        answers = dict.fromkeys(peers, Answered(error="the peer is down"))
+        for brick, entries in self.waiting.items():
+            marks = Marks(pending=["a"] if entries else [])
+            report = BrickReport(online=True, mounts=0, entries=entries, marks=marks)
+            answers[f"p-{brick}"] = Answered(value={brick: msgspec.to_builtins(report)})
+        return answers
 
     async def heal(self, volume: Volume, number: int, peers: Sequence[str]) -> None:
         self.healed.append((number, tuple(peers)))
@@ -200,11 +212,8 @@ def test_a_brick_of_a_disperse_set_is_whole_when_enough_others_say_so() -> None:
         disperse_count=6,
         redundancy_count=2,
     )
-    assert is_whole(made, "a", {"a": 0, "b": 0, "c": 0, "d": 0, "e": 0})
-    assert not is_whole(made, "a", {"a": 0, "b": 0, "c": 0, "d": 0}), (
-        "three others are too few to fill it"
-    )
-    assert not is_whole(made, "a", {"b": 0, "c": 0, "d": 0, "e": 0, "f": 0}), (
-        "it was not asked itself"
-    )
-    assert not is_whole(made, "a", {"a": 0, "b": 0, "c": 0, "d": 0, "e": 1})
+    unknown, stale = Fault(Copy.UNKNOWN, "", passing=True), Fault(Copy.STALE, "", passing=True)
+    assert is_whole(made, "a", {"f": unknown})
+    assert not is_whole(made, "a", {"e": unknown, "f": unknown}), "three others are too few"
+    assert not is_whole(made, "a", {"a": unknown}), "the brick itself did not answer"
+    assert not is_whole(made, "a", {"a": stale})

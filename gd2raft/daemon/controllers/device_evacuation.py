@@ -21,8 +21,10 @@ from gd2raft.core.plan import CommandError, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.volumes.availability import Copy, shortages
+from gd2raft.core.volumes.brick_survey import Fault
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.survey import Surveyor
 from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
@@ -35,8 +37,6 @@ MOVE_S = 180.0
 COMMIT_S = 10.0
 NOTED_MAX = 3
 
-Pending = Callable[[model.Volume, Sequence[str]], Awaitable[dict[str, int]]]
-"""(volume, peer ids) -> entries that wait for self-heal, for each brick id that answered."""
 Heal = Callable[[model.Volume, int, Sequence[str]], Awaitable[None]]
 """(volume, subvolume number, peer ids): launch self-heal of the subvolume on these peers."""
 
@@ -44,8 +44,7 @@ log = structlog.get_logger("evacuation")
 
 
 class Evacuation:
-    def __init__(self, *, pending: Pending, heal: Heal) -> None:
-        self._pending = pending
+    def __init__(self, *, heal: Heal) -> None:
         self._heal = heal
         self._launched_at: dict[str, float] = {}  # by key of a filling space
         self._polling = False
@@ -89,7 +88,8 @@ class Evacuation:
             if all(brick.id != space.brick for brick in subvol.bricks):
                 continue
             peers = tuple(dict.fromkeys(brick.peer_id for brick in subvol.bricks))
-            if is_whole(subvol, space.brick, await self._pending(volume, peers)):
+            faults = await Surveyor.of_daemon(context).faults(volume, {space.brick})
+            if is_whole(subvol, space.brick, faults):
                 healed = msgspec.structs.replace(space, filling=False)
                 await _update(context, key, item.modified, healed)
                 log.info(
@@ -166,12 +166,7 @@ async def _update(context: FeatureContext, key: str, revision: int, record: mode
     await context.store.commit(commit, timeout_s=COMMIT_S)
 
 
-def is_whole(subvol: model.Subvolume, brick_id: str, waiting: Mapping[str, int]) -> bool:
-    """Return whether the brick has all the data of its subvolume.
-
-    `waiting` holds the number of entries that wait for self-heal, for each brick that answered.
-    """
-    others = [b.id for b in subvol.bricks if b.id != brick_id]
-    enough = subvol.data_count
-    known = brick_id in waiting and sum(b in waiting for b in others) >= enough
-    return known and not any(waiting.get(b.id) for b in subvol.bricks)
+def is_whole(subvol: model.Subvolume, brick_id: str, faults: Mapping[str, Fault]) -> bool:
+    """Return whether the brick is complete, and enough complete bricks can vouch for that."""
+    complete = {b.id for b in subvol.bricks if b.id not in faults}
+    return brick_id in complete and len(complete) > subvol.data_count

@@ -22,7 +22,7 @@ from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance.commands import PeerMaintenanceEnter
 from gd2raft.features.maintenance.guard import judge_bricks
-from gd2raft.features.maintenance.survey import Surveyor
+from gd2raft.gluster.survey import Surveyor
 from gd2raft.store.interface import StoreError
 
 CATCH_UP_S = 2.0

@@ -13,8 +13,8 @@ from gd2raft.core.pool import feature_levels
 from gd2raft.core.records import Maintenance
 from gd2raft.core.transactions.requests import FOUND
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.brick_survey import Survey
 from gd2raft.core.wording import listed
-from gd2raft.features.maintenance.facts import Survey
 from gd2raft.features.maintenance.verdict import Stop, Verdict, accept_advice, judge
 
 OBSTACLES_NAMED = 5

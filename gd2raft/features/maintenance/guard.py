@@ -12,11 +12,11 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.availability import Copy, Reason
+from gd2raft.core.volumes.brick_survey import Fault
 from gd2raft.features.maintenance import obstacles
-from gd2raft.features.maintenance.facts import Fault
 from gd2raft.features.maintenance.obstacles import Obstacle
-from gd2raft.features.maintenance.survey import Surveyor
 from gd2raft.features.maintenance.verdict import Verdict, verdict_of
+from gd2raft.gluster.survey import Surveyor
 
 
 async def judge_bricks(
@@ -33,9 +33,8 @@ async def judge_bricks(
     if not leaving or not supported or volume.state is not model.VolumeState.STARTED:
         return verdict_of([])
     remaining = shrink.without(volume, list(bricks), replica) if replica else ()
-    survey = await surveyor.around_bricks([volume], leaving)
+    faults = await surveyor.faults(volume, leaving)
     view = surveyor.view()
-    faults = survey.faults_of(view, volume)
     if replica:
         smaller = msgspec.structs.replace(volume, subvols=remaining)
         return verdict_of(list(_of_smaller_sets(view, smaller, faults)))

@@ -14,10 +14,10 @@ import msgspec
 from gd2raft.core import model, plan
 from gd2raft.core.kv import Event, Expect
 from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.brick_survey import Fault, Survey, started_volumes
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.maintenance.facts import Fault, Survey, started_volumes
-from gd2raft.features.maintenance.survey import QUERY_S, Surveyor, sets_with
+from gd2raft.gluster.survey import QUERY_S, Surveyor, sets_with
 
 INTERVAL_S, INTERVAL_MAX_S = 1.0, 30.0
 CLEAN_SURVEYS = 2

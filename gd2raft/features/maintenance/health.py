@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.wording import some
-from gd2raft.features.maintenance.facts import started_volumes
 
 CODE = Code(
     "PEER_MAINTENANCE",

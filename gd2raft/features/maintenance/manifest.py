@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.maintenance import admission, commands, healing, health, queries, rest
+from gd2raft.features.maintenance import admission, commands, healing, health, rest
 
 FEATURE = Feature(
     name="maintenance",
@@ -12,6 +12,5 @@ FEATURE = Feature(
     health=(health.CHECK,),
     admission=admission.ENTRIES,
     routes=rest.ROUTES,
-    queries=(queries.BRICK_COPIES,),
     controllers=(healing.CONTROLLER,),
 )

@@ -12,9 +12,9 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.availability import Copy, Reason, Shortage
+from gd2raft.core.volumes.brick_survey import Fault, copies_of
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
-from gd2raft.features.maintenance.facts import Fault, copies_of
 
 SELF_HEAL_OPTIONS = {
     "replicate": "cluster.self-heal-daemon",

@@ -13,10 +13,9 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.brick_survey import Fault, started_volumes
 from gd2raft.features.maintenance import obstacles
-from gd2raft.features.maintenance.facts import Fault, started_volumes
 from gd2raft.features.maintenance.guard import judge_bricks
-from gd2raft.features.maintenance.survey import Surveyor, sets_with
 from gd2raft.features.maintenance.verdict import (
     NO_QUORUM,
     Stop,
@@ -25,6 +24,7 @@ from gd2raft.features.maintenance.verdict import (
     judge,
     verdict_of,
 )
+from gd2raft.gluster.survey import Surveyor, sets_with
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Parameter, Routes

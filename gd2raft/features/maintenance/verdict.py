@@ -14,9 +14,9 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
+from gd2raft.core.volumes.brick_survey import Survey, started_volumes
 from gd2raft.core.wording import some
 from gd2raft.features.maintenance import obstacles
-from gd2raft.features.maintenance.facts import Survey, started_volumes
 from gd2raft.features.maintenance.obstacles import Obstacle
 
 NO_QUORUM = Obstacle(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from typing import Any, TypeVar
 
@@ -15,8 +14,7 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import NotFound
-from gd2raft.core.volumes import heal_sources
-from gd2raft.core.volumes.heal_sources import Found, Marks
+from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.wording import counted, some
 from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import ProvisionFailed
@@ -30,12 +28,11 @@ from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSu
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
 from gd2raft.gluster.diagnostics.query import Answer, Query
+from gd2raft.gluster.survey import Surveyor
 
 R = TypeVar("R", SnapshotActivate, SnapshotRestore)
 
 QUERY_S = 12.0
-IN_FLIGHT_S = 0.2
-"""The time that a write gets to reach all bricks of a disperse set."""
 
 
 async def _online(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
@@ -43,6 +40,7 @@ async def _online(context: FeatureContext, volume: model.Volume, _: object) -> A
 
 
 BRICKS_ONLINE = Query("bricks-online", _online)
+"""Daemons up to 0.8.0 send this query."""
 
 
 async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
@@ -71,35 +69,13 @@ async def prepared(context: FeatureContext, request: SnapshotCreate) -> Snapshot
 
 
 async def _survey(context: FeatureContext, volume: model.Volume) -> SnapshotSurvey:
-    numbers = range(0 if volume.kind == "distribute" else len(volume.subvols))
-    online, sets = await asyncio.gather(
-        _merged(context, volume, BRICKS_ONLINE.name, {}, volume.peer_ids()),
-        asyncio.gather(*(_examine(context, volume, number) for number in numbers)),
-    )
-    down = {b.id for b in volume.bricks() if not online.get(b.id)}
+    if volume.state is not model.VolumeState.STARTED:
+        return SnapshotSurvey()  # The plan refuses the request.
+    faults = await Surveyor.of_daemon(context).faults(volume, {b.id for b in volume.bricks()})
     return SnapshotSurvey(
-        down=tuple(sorted(down.union(*(lost for lost, _ in sets)))),
-        stale=tuple(sorted(brick for _, stale in sets for brick in stale)),
+        down=tuple(sorted(b for b, fault in faults.items() if not fault.serving)),
+        stale=tuple(sorted(b for b, fault in faults.items() if fault.copy is Copy.STALE)),
     )
-
-
-async def _examine(
-    context: FeatureContext, volume: model.Volume, number: int
-) -> tuple[set[str], set[str]]:
-    """Return the ids of a subvolume's bricks whose disk is lost, and of those that are stale."""
-    subvol = volume.subvols[number]
-    peers = tuple(dict.fromkeys(brick.peer_id for brick in subvol.bricks))
-
-    async def marks(gfids: list[str]) -> Found:
-        found = await _merged(context, volume, "heal-marks", {"set": number, "gfids": gfids}, peers)
-        return msgspec.convert(found, dict[str, Marks])
-
-    first = later = await marks([])
-    if gfids := sorted({gfid for each in first.values() for gfid in each.versions}):
-        await asyncio.sleep(IN_FLIGHT_S)
-        later = await marks(gfids)
-    lost = {brick.id for brick in subvol.bricks if heal_sources.is_lost(brick, later)}
-    return lost, heal_sources.stale_bricks(subvol, first, later)
 
 
 async def _merged(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gd2raft.gluster.diagnostics import (
     brick_listing,
+    brick_reports,
     bricks,
     clear_locks,
     glfsheal,
@@ -18,6 +19,7 @@ from gd2raft.gluster.diagnostics import (
 from gd2raft.gluster.diagnostics.query import DiskQuery, Query
 
 QUERIES = (
+    brick_reports.BRICK_COPIES,
     Query("brick-status", bricks.status),
     Query("profile", bricks.profile),
     Query("top", bricks.top),

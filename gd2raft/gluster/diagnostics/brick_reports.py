@@ -9,10 +9,10 @@ import time
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.maintenance.facts import BrickReport
 from gd2raft.gluster.diagnostics import heal_marks, self_heal
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.volume_clients import clients_in

@@ -1,4 +1,8 @@
-"""Queries the peers for the state of bricks. A peer that does not answer leaves its bricks unknown."""
+"""Queries the peers for the state of bricks. A peer that does not answer leaves its bricks unknown.
+
+Maintenance, snapshots, the evacuation of devices and the commands that remove a brick all gather
+their facts here. Only health does not, because it must not query every peer.
+"""
 
 from __future__ import annotations
 
@@ -11,19 +15,19 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes import brick_survey, suspect_copies
 from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.brick_survey import BrickReport, Fault, Survey
 from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.maintenance import facts
-from gd2raft.features.maintenance.facts import BrickReport, Fault, Survey
-from gd2raft.features.maintenance.queries import BRICK_COPIES
+from gd2raft.gluster.diagnostics.brick_reports import BRICK_COPIES
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 
 QUERY_S = 12.0
 SURVEY_S = 20.0
 """Volumes that have not been examined after this time count as unknown."""
-VOLUMES_AT_ONCE = 8
+VOLUMES_AT_ONCE, ATTEMPTS = 8, 3
 IN_FLIGHT_S = 0.2
 """The time that a write gets to reach all bricks of a disperse set."""
 
@@ -62,9 +66,19 @@ class Surveyor(NamedTuple):
 
     async def around_peers(self, peer_ids: AbstractSet[str]) -> Survey:
         """Examine every subvolume of a started volume that has a brick on one of the peers."""
-        volumes = facts.started_volumes(self.view(), peer_ids)
+        volumes = brick_survey.started_volumes(self.view(), peer_ids)
         bricks = {b.id for volume in volumes for b in volume.bricks() if b.peer_id in peer_ids}
         return await self.around_bricks(volumes, bricks)
+
+    async def faults(self, volume: model.Volume, brick_ids: AbstractSet[str]) -> dict[str, Fault]:
+        """Return the faults of a volume, after examining the subvolumes with these bricks."""
+        for _ in range(ATTEMPTS):  # A survey is void if the volume changes meanwhile.
+            volume = self.view().volume(volume.name) or volume
+            revision = brick_survey.revision_of(self.view(), volume)
+            survey = await self.around_bricks([volume], brick_ids)
+            if revision == brick_survey.revision_of(self.view(), volume):
+                break
+        return survey.faults_of(self.view(), volume)
 
     async def around_bricks(
         self, volumes: Iterable[model.Volume], brick_ids: AbstractSet[str]
@@ -80,7 +94,9 @@ class Surveyor(NamedTuple):
         view = self.view()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(SURVEY_S):
-                await asyncio.gather(*(examine(v, facts.revision_of(view, v)) for v in volumes))
+                await asyncio.gather(
+                    *(examine(v, brick_survey.revision_of(view, v)) for v in volumes)
+                )
         return survey
 
     async def reports(
@@ -113,23 +129,40 @@ class Surveyor(NamedTuple):
         async def of_set(number: int) -> dict[str, Fault]:
             subvol = volume.subvols[number]
             own = {b.id: reports[b.id] for b in subvol.bricks if b.id in reports}
-            later = await self._marks_again(volume, number, facts.marks_of(own))
-            return facts.subvolume_faults(volume, subvol, own, silent, later)
+            later = await self._marks_again(volume, number, brick_survey.marks_of(own))
+            return brick_survey.subvolume_faults(volume, subvol, own, silent, later)
 
         parts = await asyncio.gather(*map(of_set, numbers))
         return {brick: fault for part in parts for brick, fault in part.items()}
 
-    async def _marks_again(self, volume: model.Volume, number: int, first: Found) -> Found:
+    async def marks(self, volume: model.Volume, number: int, *, wait: bool) -> tuple[Found, Found]:
+        """Read the heal marks of one set twice. The bricks need not be running.
+
+        Without `wait`, writes in flight may count as missing data.
+        """
+        first = await self._read_marks(volume, number, [], volume.subvols[number].bricks)
+        return first, await self._marks_again(volume, number, first, wait=wait)
+
+    async def _marks_again(
+        self, volume: model.Volume, number: int, first: Found, *, wait: bool = True
+    ) -> Found:
         """Read from every brick of a disperse set the fragments that any of them has listed."""
         gfids = sorted({gfid for marks in first.values() for gfid in marks.versions})
         if not gfids:
             return first
-        await asyncio.sleep(IN_FLIGHT_S)
-        peers = sorted({b.peer_id for b in volume.subvols[number].bricks if b.id in first})
-        arguments = {"set": number, "gfids": gfids}
+        await asyncio.sleep(IN_FLIGHT_S if wait else 0)
+        answered = [brick for brick in volume.subvols[number].bricks if brick.id in first]
+        return await self._read_marks(volume, number, gfids, answered)
+
+    async def _read_marks(
+        self, volume: model.Volume, number: int, gfids: list[str], bricks: Sequence[model.Brick]
+    ) -> Found:
+        peers, arguments = sorted({b.peer_id for b in bricks}), {"set": number, "gfids": gfids}
         answers = await self.query(volume, "heal-marks", arguments, peers=peers, timeout_s=QUERY_S)
         values = {b: m for a in answers.values() if not a.error for b, m in a.value.items()}
-        return msgspec.convert(values, dict[str, Marks])
+        found = msgspec.convert(values, dict[str, Marks])
+        stale = {brick.id for brick, _ in suspect_copies.of_volume(self.view(), volume)}
+        return found | dict.fromkeys(stale & found.keys(), Marks(lost=True, stale=True))
 
 
 def sets_with(volume: model.Volume, brick_ids: AbstractSet[str]) -> list[int]:

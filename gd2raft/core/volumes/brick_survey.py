@@ -1,4 +1,4 @@
-"""The observations on which a verdict rests, and the rules that derive them from peers' answers."""
+"""The observations on which every decision about copies rests, and the rules that derive them from peers' answers."""
 
 from __future__ import annotations
 
@@ -42,12 +42,14 @@ class Fault(msgspec.Struct, frozen=True):
 
     `passing` means that the fault is expected to end without further action. `entries` is the
     number of entries that are waiting to be healed in the subvolume of a stale brick.
+    `serving` means that the brick runs and responds.
     """
 
     copy: Copy
     why: str
     passing: bool
     entries: int = 0
+    serving: bool = False
 
 
 class Survey(msgspec.Struct, frozen=True, kw_only=True):
@@ -72,8 +74,11 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
             if fault := _stored_fault(view, brick) or seen:
                 found[brick.id] = fault
         for brick, suspect in suspect_copies.of_volume(view, volume):
-            copy = Copy.OFFLINE if suspect_copies.is_held(view, volume, suspect) else Copy.STALE
-            found[brick.id] = Fault(copy, suspect_copies.describe(view, volume, suspect), False)
+            held, fault = suspect_copies.is_held(view, volume, suspect), found.get(brick.id)
+            serving = not held and (fault is None or fault.serving)
+            why = suspect_copies.describe(view, volume, suspect)
+            copy = Copy.STALE if serving else Copy.OFFLINE
+            found[brick.id] = Fault(copy, why, passing=False, serving=serving)
         return found
 
 
@@ -121,16 +126,16 @@ def subvolume_faults(
         elif fault := _process_fault(report):
             found[brick.id] = fault
         elif brick.id in stale:
-            found[brick.id] = Fault(Copy.STALE, "is waiting for self-heal", True, entries)
+            found[brick.id] = Fault(Copy.STALE, "is waiting for self-heal", True, entries, True)
         elif brick in unheard:
             found[brick.id] = Fault(Copy.UNKNOWN, "does not respond", passing=True)
         elif _could_have_written_alone(volume, subvol, unheard):
             why = "may be stale; this cannot be checked while the other bricks do not answer"
             passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
-            found[brick.id] = Fault(Copy.UNKNOWN, why, passing)
+            found[brick.id] = Fault(Copy.UNKNOWN, why, passing, serving=True)
         elif any(_lacks_clients(report, other) for other in reports.values()):
             why = "has just started, and not all clients have reconnected to it"
-            found[brick.id] = Fault(Copy.JOINING, why, passing=True)
+            found[brick.id] = Fault(Copy.JOINING, why, passing=True, serving=True)
     return found
 
 
