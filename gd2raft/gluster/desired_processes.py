@@ -304,7 +304,8 @@ class DesiredProcesses:
             places += repr(tls)
         if rekeys:
             places += f"rekeys {rekeys}"
-        if epochs:
+        # Only replicas need it, and detaching a dispersed volume that is healing can hang the daemon.
+        if epochs and volume.subvols[0].type == model.SubvolumeType.REPLICATE.value:
             places += f"epochs {epochs}"
         digest = hashlib.sha256(places.encode()).hexdigest()[:16]
         return ServiceSpec(

@@ -11,6 +11,7 @@ progress. If gd2raft restarts, the ten-minute interval applies again.
 from __future__ import annotations
 
 import asyncio
+import signal
 
 import structlog
 
@@ -23,6 +24,7 @@ from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 FIRST_S, MOST_S = 2.0, 60.0
 EMPTY_ROUNDS = 3
 GIVE_UP_S = 3600.0
+HANGS_S = 20.0
 
 log = structlog.get_logger("healing")
 
@@ -72,14 +74,24 @@ class HealTrigger:
                     continue  # A lost disk has nothing to heal from.
         return total
 
-    async def heal(self, volume: model.Volume) -> None:
+    async def heal(self, volume: model.Volume, timeout_s: float = 5.0) -> None:
         """Trigger one index heal on this peer's self-heal daemon. Raises BrickOpFailed."""
         socket = self._processes.socket_of(f"shd/{volume.name}")
         sets = [f"{volume.name}-{s.type.value}-{i}" for i, s in enumerate(volume.subvols)]
-        await BrickOpClient(socket, timeout_s=5.0).heal(HealOp.INDEX, sets)
+        await BrickOpClient(socket, timeout_s=timeout_s).heal(HealOp.INDEX, sets)
 
     async def _tell(self, volume: model.Volume) -> None:
+        """Trigger a heal, and kill a self-heal daemon that hangs, so that it is restarted.
+
+        The daemon can deadlock if it drops the graph of a dispersed volume that it is healing
+        (observed with 10.3). It then heals no volume, and keeps its locks.
+        """
+        key = f"shd/{volume.name}"
+        pid = self._processes.status(key).pid
         try:
-            await self.heal(volume)
+            await self.heal(volume, HANGS_S)
         except BrickOpFailed as error:
             log.debug("could not trigger the self-heal daemon", volume=volume.name, why=str(error))
+            if isinstance(error.__cause__, TimeoutError) and self._processes.status(key).pid == pid:
+                log.warning("the self-heal daemon does not answer, so it is restarted", pid=pid)
+                self._processes.signal(key, signal.SIGKILL)

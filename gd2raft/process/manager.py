@@ -239,7 +239,7 @@ class ProcessManager:
                 supervisor.resume()
 
     def signal(self, key: str, number: signal.Signals) -> bool:
-        """Send a non-fatal signal, such as SIGUSR1. Return False if the process is not running.
+        """Send a signal, such as SIGUSR1. Return False if the process is not running.
 
         Several keys may have the same process, and its pid is then in the status of each.
         """
