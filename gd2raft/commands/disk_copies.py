@@ -6,7 +6,8 @@ requires the feature level "disk-copies". The steps are implemented in steps/cop
 `take` pauses the processes of all bricks before it copies the first one. The copies therefore look
 as if all peers had lost power at the same moment. The replicate xlator recovers from that. The
 disperse xlator does not, because a write that has reached only some fragments of a stripe destroys
-the whole stripe. Each brick continues as soon as its own copy exists.
+the whole stripe. The bricks of a dispersed volume are therefore drained before they are paused
+(steps/drain_steps.py). Each brick continues as soon as its own copy exists.
 """
 
 from __future__ import annotations
@@ -18,10 +19,13 @@ import msgspec
 from gd2raft.commands import new_bricks
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
-from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, Refused, StepKind, View, put
+from gd2raft.core.plan import Arguments, Barrier, Change, Ids, Plan, StepKind, View, put
+from gd2raft.core.pool import feature_levels
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.volumes.option_values import truth
 
+OPTIMISTIC = "disperse.optimistic-change-log"
 MOUNTS = "/run/gluster/snaps"
 """glusterd mounts its copies here too, and backup scripts rely on that."""
 
@@ -36,6 +40,18 @@ class MakeCopy(Arguments, frozen=True, kw_only=True):
     copy: DiskCopy
     parent: DiskCopy | None = None
     as_image: bool = False
+
+
+class DrainedBrick(msgspec.Struct, frozen=True):
+    peer_id: str
+    copy: str
+
+
+class DrainVolume(Arguments, frozen=True, kw_only=True):
+    """`sets` has the bricks of each disperse set that are copied, in the volume's order."""
+
+    volume: str
+    sets: list[list[DrainedBrick]]
 
 
 class RestoreBrick(Arguments, frozen=True, kw_only=True):
@@ -70,6 +86,15 @@ PAUSE_BRICK = StepKind(
     timeout_s=20,
     left="a brick may stay paused for a few more seconds",
 )
+BEGIN_DRAIN = StepKind(
+    "diskcopy.begin-drain",
+    MakeCopy,
+    undoable=True,
+    timeout_s=20,
+    left="clients may have to wait for a few more seconds",
+)
+# The undo of BEGIN_DRAIN ends the locks and pauses of this step.
+DRAIN_VOLUME = StepKind("diskcopy.drain", DrainVolume, undoable=True, timeout_s=30, traceless=True)
 # The undo of PREPARE_COPY removes what the next two steps have made.
 TAKE_COPY = StepKind("diskcopy.take", MakeCopy, undoable=True, timeout_s=90, traceless=True)
 MOUNT_COPY = StepKind("diskcopy.mount", MakeCopy, undoable=True, timeout_s=90, traceless=True)
@@ -127,16 +152,23 @@ def new(
     )
 
 
-def check_can_be_copied(volume: model.Volume) -> None:
-    """Refuse to copy the bricks of a volume while clients could be writing to a disperse set."""
-    if volume.kind == "disperse" and volume.state is model.VolumeState.STARTED:
-        raise Refused(
-            f"volume {volume.name} is dispersed and started, so a copy of its bricks could contain "
-            "corrupt data",
-            hint=f"stop the volume and run `gd2 volume clone {volume.name} NAME`, or copy its "
-            "files through a mount",
-            code="writes-in-flight",
+def needs_drain(volume: model.Volume) -> bool:
+    """Return whether clients could be in the middle of changing a disperse set."""
+    return volume.kind == "disperse" and volume.state is model.VolumeState.STARTED
+
+
+def marks_all_changes(volume: model.Volume) -> bool:
+    """Return whether clients mark every change on the bricks first, which a drain relies on."""
+    return not truth(volume.options.get(OPTIMISTIC, "on"))
+
+
+def check_can_be_copied(view: View, volume: model.Volume) -> None:
+    if needs_drain(volume):
+        refusal = (
+            f"volume {volume.name} is dispersed and started, so its bricks cannot be copied safely "
+            "until all peers are upgraded"
         )
+        feature_levels.require(view, "drained-snapshots", refusal)
 
 
 def take(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:
@@ -147,7 +179,7 @@ def take(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:
 def make(view: View, plan: Plan, wanted: Sequence[MakeCopy]) -> Plan:
     """Add the steps that create the copies. It also mounts those that are to be mounted."""
     paused = [each for each in wanted if each.parent is None]
-    before = _barriers(*plan.before, _at(PREPARE_COPY, wanted), _at(PAUSE_BRICK, paused))
+    before = _barriers(*plan.before, _at(PREPARE_COPY, wanted), *_pause(view, paused))
     records = (
         put(view, each.copy.key, _with_space(view, each), facts_from=step)
         for step, each in enumerate(wanted, _count(before))
@@ -156,6 +188,23 @@ def make(view: View, plan: Plan, wanted: Sequence[MakeCopy]) -> Plan:
     mounted = [each for each in wanted if each.copy.mounted]
     before = _barriers(*before, _at(TAKE_COPY, wanted), _at(MOUNT_COPY, mounted))
     return _with(plan, records, before=before)
+
+
+def _pause(view: View, wanted: Sequence[MakeCopy]) -> tuple[Barrier, ...]:
+    volume = view.volume(wanted[0].copy.volume) if wanted else None
+    if volume is None or not needs_drain(volume):
+        return (_at(PAUSE_BRICK, wanted),)
+    copies = {(each.copy.peer_id, each.copy.source): each.copy.id for each in wanted}
+    sets = [
+        [
+            DrainedBrick(b.peer_id, copy)
+            for b in s.bricks
+            if (copy := copies.get((b.peer_id, b.path)))
+        ]
+        for s in volume.subvols
+    ]
+    drain = DRAIN_VOLUME.at(wanted[0].copy.peer_id, DrainVolume(volume=volume.name, sets=sets))
+    return _at(BEGIN_DRAIN, wanted), (drain,)
 
 
 def mount(view: View, plan: Plan, copies: Sequence[DiskCopy]) -> Plan:

@@ -58,7 +58,7 @@ def plan_clone(view: View, request: VolumeClone, ids: Ids) -> Plan:
     create.check_new(view, request.name)
     old_daemons.check_peers_know_clones(view)
     check_source(view, source)
-    disk_copies.check_can_be_copied(source)
+    disk_copies.check_can_be_copied(view, source)
     made = _plan(view, source, request, {}, ids)
     # Check this last, so that nobody stops a job for a clone that fails anyway.
     shrink.check_nothing_pending(view, source)

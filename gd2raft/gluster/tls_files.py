@@ -37,12 +37,17 @@ def trouble(options: Mapping[str, str]) -> str:
     """
     if not any(truth(options.get(name, "")) for name in (SERVER, CLIENT)):
         return ""
-    paths = {name: options.get(name) or _default(end) for name, end in FILES.items()}
+    paths = paths_of(options)
     for name, path in paths.items():
         if path and not Path(path).is_file():
             return f"{path} does not exist{_elsewhere(path, name)}"
     certificate, key, authority = paths.values()
     return _unusable(certificate, key, authority) if all(paths.values()) else ""
+
+
+def paths_of(options: Mapping[str, str]) -> dict[str, str]:
+    """Return the paths of the certificate, the key and the authorities, by option."""
+    return {name: options.get(name) or _default(end) for name, end in FILES.items()}
 
 
 def secure_access_trouble() -> str:

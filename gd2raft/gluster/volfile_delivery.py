@@ -27,9 +27,10 @@ class Wanted(msgspec.Struct, frozen=True):
 
 
 class Delivered(msgspec.Struct, frozen=True):
-    """`late_bricks` counts the brick processes that still use an older volfile."""
+    """The numbers of brick processes and of mounts that still use an older volfile."""
 
     late_bricks: int = 0
+    late_clients: int = 0
 
 
 async def answer(
@@ -48,9 +49,9 @@ async def answer(
     await gluster.notify(volume.name)
     if (server := gluster.server) is None:
         return Delivered()
-    late_bricks, *_others = await asyncio.gather(
+    late_bricks, late_clients, _late_services = await asyncio.gather(
         server.await_applied(f"brick/{volume.name}", BRICKS_S),
         server.await_applied(CLIENT_GROUP + volume.name, CLIENTS_S),
         server.await_applied(f"shd/{volume.name}", CLIENTS_S),
     )
-    return Delivered(late_bricks)
+    return Delivered(late_bricks, late_clients)

@@ -88,11 +88,12 @@ def encode_call(
     args: bytes = b"",
     *,
     credential: bool = False,
+    caller: bytes = _ROOT_CREDENTIAL,
 ) -> bytes:
-    """Encode a call. Callbacks have no credential, and requests to bricks have root's."""
+    """Encode a call. Callbacks have no credential, and requests to bricks have `caller`."""
     writer = Writer().u32(xid).u32(CALL).u32(RPC_VERSION).u32(program).u32(version).u32(procedure)
     if credential:
-        writer.u32(AUTH_GLUSTERFS_V3).opaque(_ROOT_CREDENTIAL)
+        writer.u32(AUTH_GLUSTERFS_V3).opaque(caller)
     else:
         writer.u32(AUTH_NONE).opaque(b"")
     return bytes(writer.u32(AUTH_NONE).opaque(b"").raw(args))

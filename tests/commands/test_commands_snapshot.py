@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 from pool_kit import Pool, peer_id
 from snapshot_kit import do, names, refusal, started, survey, take, volume
@@ -11,7 +12,7 @@ from snapshot_kit import do, names, refusal, started, survey, take, volume
 from gd2raft.core import model
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes.generations import rewritten
-from gd2raft.features.snapshot import health, records
+from gd2raft.features.snapshot import admission, health, records
 
 pytestmark = pytest.mark.fast
 
@@ -70,6 +71,8 @@ def test_snapshots_wait_for_all_peers_to_be_upgraded_and_for_a_rebalance() -> No
         (3, REPLICA_3, (1,), (2,), False),
         (3, ARBITER, (2,), (), True),
         (3, ARBITER, (0,), (1,), False),
+        (3, DISPERSE, (0,), (), True),
+        (3, DISPERSE, (0,), (1,), False),
         (6, REPLICA_3, (0, 3), (), True),
         (6, REPLICA_3, (0,), (3, 4), True),
     ],
@@ -232,7 +235,18 @@ def test_a_peer_with_part_of_a_snapshot_is_detached_only_when_it_is_lost() -> No
     assert findings(pool) == []
 
 
-def test_a_started_dispersed_volume_is_not_copied() -> None:
+def test_a_started_dispersed_volume_is_not_copied_until_all_peers_can_drain_it() -> None:
     pool = started(3, **DISPERSE)
-    assert refusal(pool, "snapshot-create", **CREATE, force=True).code == "writes-in-flight"
-    assert refusal(pool, "volume-clone", volume="v", name="c").code == "writes-in-flight"
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=5))
+    assert refusal(pool, "snapshot-create", **CREATE, force=True).code == "old-peer"
+    assert refusal(pool, "volume-clone", volume="v", name="c").code == "old-peer"
+
+
+def test_a_snapshot_of_a_dispersed_volume_is_reported_unless_it_was_drained() -> None:
+    pool = started(3, **DISPERSE)
+    new, old = take(pool, "new"), take(pool, "old")
+    pool.store(old.key, old := msgspec.structs.replace(old, drained=False))
+    (finding,) = (found for check in health.CHECKS for found in check.find(pool.view()))
+    assert finding.code == "SNAPSHOT_UNSAFE" and finding.what.endswith("corrupt data: old")
+    assert admission.restore_effects(pool.view(), new) == []
+    assert "may contain corrupt data" in admission.restore_effects(pool.view(), old)[0]

@@ -134,7 +134,9 @@ def healed(peer: Peer, volume: str, but: int = 0) -> bool:
     return True
 
 
-@pytest.mark.parametrize("shape", ["replicate", pytest.param("distribute", marks=long_only)])
+@pytest.mark.parametrize(
+    "shape", ["replicate", "disperse", pytest.param("distribute", marks=long_only)]
+)
 def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     equipped: Pool, shape: str
 ) -> None:

@@ -198,6 +198,7 @@ def test_force_takes_a_snapshot_without_one_arbiter_brick_and_it_can_be_restored
     ("name", "peers", "shape"),
     [
         ("spread", (0, 1, 2), {}),
+        ("coded", (0, 1, 2), {"disperse": 3, "disperse-redundancy": 1}),
         pytest.param("both", (0, 1, 2, 0), {"replica": 2}, marks=long_only),
     ],
 )

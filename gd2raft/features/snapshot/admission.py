@@ -9,6 +9,7 @@ import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
+from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core import model
@@ -20,7 +21,7 @@ from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.snapshot import bricks, records
+from gd2raft.features.snapshot import bricks, dispersed, records
 from gd2raft.features.snapshot.commands import activation, restore
 from gd2raft.features.snapshot.commands.activation import SnapshotActivate
 from gd2raft.features.snapshot.commands.clone import SnapshotClone
@@ -59,6 +60,13 @@ UNSUITABLE_BRICKS = Query("snapshot-unsuitable-bricks", _unsuitable)
 
 
 async def prepared(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
+    """Do the admission of a request that the daemon makes itself."""
+    request = await _surveyed(context, request)
+    await dispersed.mark_all_changes(context, request)
+    return request
+
+
+async def _surveyed(context: FeatureContext, request: SnapshotCreate) -> SnapshotCreate:
     """Return the request with the suffix of its name and the state of the volume's bricks."""
     suffix = time.strftime("_GMT-%Y.%m.%d-%H.%M.%S", time.gmtime()) if request.timestamp else ""
     try:
@@ -193,7 +201,8 @@ async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list
 
 
 ENTRIES = (
-    Admission(requests=(SnapshotCreate,), prepare=prepared, warnings=_after_create),
+    Admission(requests=(SnapshotCreate,), prepare=_surveyed, warnings=_after_create),
+    Admission(requests=(SnapshotCreate, VolumeClone), wait=dispersed.mark_all_changes),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
     Admission(requests=(SnapshotActivate, SnapshotClone), wait=_before_use),

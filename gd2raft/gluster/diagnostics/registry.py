@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gd2raft.gluster import brick_drain
 from gd2raft.gluster.diagnostics import (
     brick_listing,
     brick_reports,
@@ -35,6 +36,7 @@ QUERIES = (
     Query("clear-locks", clear_locks.clear, members_only=True),
     Query("rotate-logs", rotate_logs.rotate, members_only=True),
     Query("missing-xlators", xlators.missing, members_only=True),
+    brick_drain.QUERY,
 )
 DISK_QUERIES = (
     DiskQuery("brick-listing", brick_listing.read, brick_listing.Wanted),

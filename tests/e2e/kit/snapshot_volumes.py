@@ -30,13 +30,20 @@ def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
         yield made.start().form()
 
 
-def volume(pool: Pool, name: str, peers: tuple[int, ...] = (0, 1, 2), **shape: int) -> Mount:
+def volume(
+    pool: Pool,
+    name: str,
+    peers: tuple[int, ...] = (0, 1, 2),
+    options: dict[str, str] | None = None,
+    **shape: int,
+) -> Mount:
     """Create, start and mount a volume whose bricks are in subvolumes of their own."""
     bricks = []
     for number, peer in enumerate(pool[each] for each in peers):
         run_well(peer.machine, ["btrfs", "-q", "subvolume", "create", f"{DISK}/{name}{number}"])
         bricks.append(f"{peer.address}:{DISK}/{name}{number}/brick")
-    body = {"name": name, "bricks": bricks, "force": True, "options": NO_SPINNING, **shape}
+    options = {**NO_SPINNING, **(options or {})}
+    body = {"name": name, "bricks": bricks, "force": True, "options": options, **shape}
     pool[0].must("POST", "/v1/volumes", body)
     pool[0].must("POST", f"/v1/volumes/{name}/start")
     return pool.mount(name)

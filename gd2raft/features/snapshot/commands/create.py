@@ -79,7 +79,7 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
     request.check_body()
     feature_levels.require(view, "snapshots", "some peers run a daemon without volume snapshots")
     volume = lookup.started_volume(view, request.volname)
-    disk_copies.check_can_be_copied(volume)
+    disk_copies.check_can_be_copied(view, volume)
     name, existing = request.snapname + request.suffix, records.of_volume(view, volume.name)
     scheduled = _schedule_changes(view, volume, request, ids)
     _check_name_is_free(view, name)
@@ -114,6 +114,7 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
         active=active,
         quota_limits=_quota_limits(view, volume),
         periods=tuple(request.periods),
+        drained=disk_copies.needs_drain(volume),
     )
     planned = common.locked(snapshot)
     planned = replace(

@@ -1,0 +1,220 @@
+"""Brings one brick of a disperse set to a point at which no change is in flight, and proves it.
+
+A client of a disperse set changes a file or directory in five phases, and waits for all bricks
+after each one. It locks the inode, increments trusted.ec.dirty, makes its changes, updates the
+size and the counters, and unlocks. A brick lists the inode in its index from the second phase until
+after the fourth, or for longer if the inode needs self-heal.
+
+A paused brick is therefore *settled* if this daemon holds the lock of every inode in its index, and
+no counter has changed since the lock was granted. A change that only some bricks have made leaves
+the others unsettled. The locks also drain the clients: a client that is notified of a waiting lock
+finishes its changes and unlocks, and its next change of that inode has to wait.
+
+steps/drain_steps.py coordinates the bricks of a volume through the query of this module.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import itertools
+import os
+import time
+from collections.abc import Collection, Iterable
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
+from gd2raft.devices.pause import Pauses
+from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import brick_connection
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.process.heal_index import file_of
+from gd2raft.sunrpc.inode_locks import InodeLocks
+from gd2raft.sunrpc.xdr import XdrError
+
+DRAIN_S = 15.0
+"""How long the bricks of a volume may take to settle. The copy is then given up."""
+LOCKS_S = DRAIN_S + 5.0
+"""How long a lock lasts at most, whatever happens to the daemons."""
+TURN_S = 1.0
+"""After this time, a brick that keeps finding new changes reports back to the coordinator."""
+LOCKS_MAX = 20_000
+
+Action = Literal["lock", "unlock", "pause", "resume"]
+State = Literal["settled", "busy", "stuck"]
+"""A brick is stuck if it got none of the locks that it waited for, or has lost one."""
+
+
+class Order(msgspec.Struct, frozen=True):
+    """`copy` identifies the drain. `patience_s` is how long "lock" waits without any progress."""
+
+    copy: str
+    action: Action
+    patience_s: float = 0.0
+
+
+class Report(msgspec.Struct, frozen=True):
+    state: State
+
+
+class BrickDrain:
+    """The locks and the pause of one brick. `key` identifies the pause."""
+
+    def __init__(
+        self,
+        context: FeatureContext,
+        pauses: Pauses,
+        key: str,
+        volume: model.Volume,
+        brick: model.Brick,
+    ) -> None:
+        self._context, self._pauses, self._key = context, pauses, key
+        self._volume, self._brick = volume, brick
+        number = next(n for n, subvol in enumerate(volume.subvols) if brick in subvol.bricks)
+        self._domain = f"{volume.name}-disperse-{number}"  # The name of the clients' xlator.
+        self._opened = contextlib.AsyncExitStack()
+        self._locks: InodeLocks | None = None
+        self._requests: dict[str, asyncio.Task[bool]] = {}
+        self._held: dict[str, bytes | None] = {}  # The counters at the time of locking, by gfid.
+        self._turn = asyncio.Lock()
+        self._ended = False
+        self._blocking_since: float | None = None
+
+    async def obey(self, order: Order) -> State:
+        async with self._turn:
+            if self._ended:
+                raise _abandoned()
+            match order.action:
+                case "lock":
+                    return await self._lock(order.patience_s)
+                case "pause":
+                    return await self._pause()
+                case "resume":
+                    await self._pauses.release(self._key)
+                case "unlock":
+                    await self._unlock()
+            return "busy"
+
+    async def end(self) -> float:
+        """Let the brick and its clients continue. Return for how many seconds locks were held."""
+        self._ended = True
+        async with self._turn:
+            since = self._blocking_since
+            await self._pauses.release(self._key)
+            await self._unlock()
+        return 0.0 if since is None else time.monotonic() - since
+
+    async def _lock(self, patience_s: float) -> State:
+        """Lock the inodes in the index, until it has no others."""
+        until = time.monotonic() + TURN_S
+        while self._runs() and (gfids := await asyncio.to_thread(self._unlocked)):
+            if time.monotonic() > until:
+                return "busy"
+            await self._request(gfid for gfid in gfids if gfid not in self._requests)
+            done, _ = await asyncio.wait(self._requests.values(), timeout=patience_s)
+            if not done:
+                return "stuck"
+            answered = [gfid for gfid, request in self._requests.items() if request in done]
+            granted = [gfid for gfid in answered if self._requests.pop(gfid).result()]
+            self._held |= await asyncio.to_thread(self._counters, granted)
+        return "settled"
+
+    async def _request(self, gfids: Iterable[str]) -> None:
+        if self._locks is None:
+            self._locks = await self._opened.enter_async_context(
+                brick_connection.connected(self._context, self._volume, self._brick, LOCKS_S)
+            )
+            self._blocking_since = time.monotonic()
+        for gfid in gfids:
+            self._requests[gfid] = asyncio.create_task(self._locks.lock(gfid, self._domain))
+
+    async def _unlock(self) -> None:
+        requests, self._requests, self._held = self._requests, {}, {}
+        self._locks = self._blocking_since = None
+        await self._opened.aclose()
+        await asyncio.gather(*requests.values(), return_exceptions=True)
+
+    async def _pause(self) -> State:
+        await self._pauses.pause(self._key, self._brick.path)
+        state = await asyncio.to_thread(self._state) if self._runs() else "settled"
+        self._pauses.left_s(self._key)  # The result is worthless unless the pause has lasted.
+        return state
+
+    def _runs(self) -> bool:
+        """Return whether the brick has a process. Clients cannot be changing one that has none."""
+        return bool(self._context.processes.status(self._brick.path).pid)
+
+    def _state(self) -> State:
+        counters = {g: c for g, c in self._counters(self._index()).items() if c is not None}
+        if any(self._held.get(gfid, counter) != counter for gfid, counter in counters.items()):
+            return "stuck"
+        return "settled" if counters.keys() <= self._held.keys() else "busy"
+
+    def _unlocked(self) -> list[str]:
+        counters = self._counters([gfid for gfid in self._index() if gfid not in self._held])
+        return [gfid for gfid, counter in counters.items() if counter is not None]
+
+    def _index(self) -> list[str]:
+        with os.scandir(f"{self._brick.path}/{INDEX}") as entries:
+            names = (entry.name for entry in entries if is_entry(entry.name))
+            gfids = list(itertools.islice(names, LOCKS_MAX + 1))
+        if len(gfids) > LOCKS_MAX:
+            raise QueryFailed(
+                f"brick {self._brick.path} has more than {LOCKS_MAX} files that are being changed "
+                "or waiting for self-heal, which is too many to lock",
+                hint="bring all bricks online, and try again when `gd2 volume heal "
+                f"{self._volume.name} info` lists fewer entries",
+            )
+        return gfids
+
+    def _counters(self, gfids: Collection[str]) -> dict[str, bytes | None]:
+        return {gfid: _counter(self._brick.path, gfid) for gfid in gfids}
+
+
+def _counter(brick: str, gfid: str) -> bytes | None:
+    """Return an inode's trusted.ec.dirty, or None if the inode has been deleted."""
+    try:
+        return os.getxattr(file_of(brick, gfid), "trusted.ec.dirty", follow_symlinks=False)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        if error.errno in (errno.ENODATA, errno.ENAMETOOLONG):
+            return b""
+        raise
+
+
+class Drains:
+    """The drains on this peer, by the id of their copy. Only a step can begin one."""
+
+    def __init__(self, context: FeatureContext) -> None:
+        self.running: dict[str, BrickDrain] = {}
+
+    async def end(self, copy: str) -> float:
+        drain = self.running.pop(copy, None)
+        return await drain.end() if drain else 0.0
+
+
+def _abandoned() -> QueryFailed:
+    return QueryFailed("the copy was abandoned, or the daemon was restarted", hint="try again")
+
+
+async def _answer(context: FeatureContext, volume: model.Volume, order: Order) -> Report:
+    if (drain := context.instance(Drains).running.get(order.copy)) is None:
+        raise _abandoned()
+    try:
+        return Report(await drain.obey(order))
+    except ProvisionFailed as error:
+        raise QueryFailed(str(error), error.hint) from error
+    except (OSError, XdrError) as error:
+        raise QueryFailed(
+            f"the files that are being changed cannot be locked: {str(error) or 'no answer'}",
+            hint=f"check `gd2 volume status {volume.name}` and the brick's log, and try again",
+        ) from error
+
+
+QUERY = Query("drain-brick", _answer, Order, members_only=True)
