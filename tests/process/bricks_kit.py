@@ -23,7 +23,7 @@ def play(
     timing: Timing | None = None,
     run: Path | None = None,
 ) -> None:
-    """Runs a test against its own client port and manager, and leaves no process behind."""
+    """Run a test with its own client port and manager, and stop all processes afterwards."""
 
     async def main() -> None:
         async with asyncio.timeout(TEST_S), rig(folder, timing, run) as made:

@@ -1,6 +1,4 @@
-"""What the process tests stand on: a responder for real bricks (the project's own sunrpc server)
-and volfiles to serve.
-"""
+"""Shared setup of the process tests: our sunrpc server for real bricks, and volfiles to serve."""
 
 from __future__ import annotations
 
@@ -28,9 +26,7 @@ log = structlog.get_logger()
 
 
 def brick_volfile(volume: str, brick: str, volume_id: str) -> str:
-    """The smallest graph that is a brick: posix, locks, index, io-stats named like the brick,
-    server.
-    """
+    """Return the smallest brick graph: posix, locks, index, io-stats named after the brick, server."""
     return f"""
 volume {volume}-posix
     type storage/posix
@@ -63,7 +59,7 @@ end-volume
 
 
 def shd_volfile(volume: str, host: str, bricks: list[str]) -> str:
-    """A self-heal daemon over a replica whose bricks are all on `host`."""
+    """Return the self-heal daemon's volfile for a replica whose bricks are all on `host`."""
     clients = "".join(
         f"volume {volume}-client-{i}\n type protocol/client\n option transport-type tcp\n option remote-host {host}\n"
         f" option remote-subvolume {brick}\nend-volume\n"
@@ -79,16 +75,17 @@ def shd_volfile(volume: str, host: str, bricks: list[str]) -> str:
 
 
 class Rig:
-    """A daemon's client port at `host`:24007 without the daemon.
+    """A daemon's client port at `host`:24007, without the daemon.
 
-    Its manager can be thrown away and made anew.
+    Its process manager can be discarded and recreated.
     """
 
     def __init__(self, host: str, folder: Path, run: Path, timing: Timing) -> None:
         self.host = host
         self.folder = folder
         self.timing = timing
-        # short, or the sockets would go elsewhere; with a space, to see that no shell is near
+        # The path is short so that the sockets stay in it. The space shows that no shell is
+        # involved.
         self.run = run
         self.volfiles: dict[str, str] = {}
         self.changes: list[str] = []
@@ -98,7 +95,7 @@ class Rig:
         self.server: SunRpcServer | None = None
         self._accepting: asyncio.Task[None] | None = None
 
-    # what sunrpc asks
+    # called by sunrpc
 
     async def await_port(self, brick: str) -> None:
         pass
@@ -128,13 +125,13 @@ class Rig:
 
     def event_notify(self, op: int, info: Mapping[str, str]) -> None: ...
 
-    # what the manager asks
+    # called by the manager
 
     async def terminate(self, socket_path: str, brick_path: str, timeout_s: float) -> None:
         self.terminated.append(brick_path)
         await BrickOpClient(socket_path, timeout_s=timeout_s).terminate(brick_path)
 
-    # for the tests
+    # called by the tests
 
     def new_manager(self) -> ProcessManager:
         return ProcessManager(
@@ -147,7 +144,7 @@ class Rig:
         )
 
     def brick(self, volume: str, name: str = "b1") -> BrickSpec:
-        """A prepared brick folder, its volfile served, and what should run."""
+        """Prepare a brick directory, serve its volfile, and return the desired process."""
         path, volume_id = self.folder / "bricks" / volume / name, uuid.uuid4()
         (path / ".glusterfs" / "indices").mkdir(parents=True)
         os.setxattr(path, "trusted.glusterfs.volume-id", volume_id.bytes)
@@ -198,9 +195,7 @@ class Rig:
             self._accepting = self.server = None
 
     async def restart_manager(self) -> None:
-        """As a daemon that stops and starts: the port goes away, then a new manager adopts, then
-        the port is back.
-        """
+        """Simulate a daemon restart: close the port, let a new manager adopt, and reopen the port."""
         await self.stop_serving()
         await self.manager.close()
         self.manager = self.new_manager()
@@ -208,13 +203,13 @@ class Rig:
         await self.serve()
 
     async def want(self, *bricks: BrickSpec, services: tuple[ServiceSpec, ...] = ()) -> None:
-        """Follow, and wait until it is so."""
+        """Set the desired processes and wait until they have settled."""
         keys = [b.brick_path for b in bricks] + [s.name for s in services]
         await self.manager.follow(bricks, services)
         assert await self.manager.settled(keys, 60) == []
 
     def processes(self) -> list[int]:
-        """Every glusterfs and glusterfsd that runs with this rig's rundir."""
+        """Return every glusterfs and glusterfsd process that uses this rig's rundir."""
         return list(_pids_with(str(self.run)))
 
     async def end(self) -> None:
@@ -235,7 +230,7 @@ def _pids_with(rundir: str) -> Iterator[int]:
 
 
 def own_host() -> str:
-    """An address of these tests where nobody holds the port of a daemon."""
+    """Return a test address on which the daemon's port is free."""
     for _ in range(100):
         host = f"127.15.{random.randint(1, 250)}.{random.randint(1, 250)}"
         with contextlib.suppress(OSError), socket.create_server((host, PORT)):

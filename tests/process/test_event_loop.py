@@ -1,4 +1,4 @@
-"""The daemon's event loop: what it does otherwise than uvloop."""
+"""How the daemon's event loop differs from uvloop."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.fast
 
 
 def test_a_descriptor_of_a_child_is_closed_once(monkeypatch):
-    """Else the second time it may be the number of a file that a thread has opened meanwhile."""
+    """A second close could hit a file that another thread has opened with the same number."""
     given: list[Any] = []
     popen = subprocess.Popen
 
@@ -33,7 +33,7 @@ def test_a_descriptor_of_a_child_is_closed_once(monkeypatch):
         held = [os.open("/dev/null", os.O_RDONLY) for _ in range(8)]
         await asyncio.sleep(0)
         for descriptor in held:
-            os.close(descriptor)  # OSError when somebody else has
+            os.close(descriptor)  # raises OSError if it is already closed
         return said
 
     assert event_loop.run(main()) == b"hello"

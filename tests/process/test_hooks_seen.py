@@ -1,5 +1,6 @@
-"""Hook scripts that come while the daemon runs are seen, also where the kernel doesn't tell of
-them, and nobody looks into folders that rest.
+"""New hook scripts are detected at run time, even without kernel notifications.
+
+Unchanged directories are not scanned.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ pytestmark = pytest.mark.fast
 DEADLINE_S = 10.0
 
 
-def test_where_the_kernel_tells_nothing_a_script_is_seen_by_the_times_of_the_folders(
+def test_without_kernel_notifications_a_script_is_detected_by_directory_timestamps(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looked_into: list[str] = []
@@ -70,7 +71,7 @@ def test_where_the_kernel_tells_nothing_a_script_is_seen_by_the_times_of_the_fol
     asyncio.run(scenario())
 
 
-def test_a_script_that_still_reads_finds_whole_files_while_they_are_written_for_the_next(
+def test_a_running_script_reads_complete_files_while_they_are_rewritten_for_the_next_script(
     tmp_path: Path,
 ) -> None:
     def texts(number: int) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Mount points are found however their paths are spelt."""
+"""Mount points are found however their paths are spelled."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def test_a_mount_is_found_below_a_symbolic_link(tmp_path: Path) -> None:
     assert not mount_table.is_mounted(tmp_path / "link/proc/1")
 
 
-def test_blanks_and_names_that_are_not_utf8_are_read(
+def test_paths_with_spaces_and_invalid_utf8_are_parsed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(mount_table, "TABLE", tmp_path / "mountinfo")

@@ -1,4 +1,4 @@
-"""Processes outlive the daemon: who is adopted, who is left in peace, and who may sign in."""
+"""Processes outlive the daemon: which are adopted, which are left alone, and which may sign in."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.real
 
 @pytest.fixture
 def other_process() -> Iterator[subprocess.Popen[bytes]]:
-    """A process that is none of the daemon's business."""
+    """Start a process that does not belong to the daemon."""
     null = subprocess.DEVNULL
     with subprocess.Popen(
         [sys.executable, "-c", "input()"], stdin=subprocess.PIPE, stdout=null, stderr=null
@@ -46,14 +46,14 @@ def test_the_next_daemon_adopts_bricks_and_services_and_restarts_none(tmp_path: 
         ), "known before it signs in again"
         r.signed_in.clear()
         await r.want(brick, services=(shd,))
-        await until(lambda: r.signed_in, "it signs in again by itself")
+        await until(lambda: r.signed_in, "the brick signs in again")
         assert (status(r, brick).pid, r.manager.status("shd/v").pid) == (before.pid, shd_pid)
         assert sorted(r.processes()) == sorted([before.pid, shd_pid])
 
     play(tmp_path, test)
 
 
-def test_an_adopted_brick_is_restarted_when_it_is_killed_and_stopped_when_it_is_not_wanted(
+def test_an_adopted_brick_is_restarted_when_killed_and_stopped_when_no_longer_desired(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
@@ -71,10 +71,8 @@ def test_an_adopted_brick_is_restarted_when_it_is_killed_and_stopped_when_it_is_
     play(tmp_path, test)
 
 
-def test_what_nobody_knows_runs_on_until_it_is_wanted_or_claimed(tmp_path: Path) -> None:
-    """The state folder is missing, and the daemon has made a new one: bricks are not ended on its
-    word.
-    """
+def test_an_unknown_process_keeps_running_until_it_is_desired_or_claimed(tmp_path: Path) -> None:
+    """The state directory was missing and has been recreated. The empty state must not stop bricks."""
 
     async def test(r: Rig) -> None:
         known, unknown = r.brick("known"), r.brick("unknown")
@@ -88,16 +86,16 @@ def test_what_nobody_knows_runs_on_until_it_is_wanted_or_claimed(tmp_path: Path)
         await r.want()
         await until(
             lambda: len(r.processes()) == 1,
-            "what was wanted once is known, and ends when it isn't any more",
+            "the brick that is no longer desired stops",
         )
         r.manager.claim_unknown()
         await r.want()
-        await until(lambda: r.processes() == [], "the other one ends, too")
+        await until(lambda: r.processes() == [], "the other brick stops too")
 
     play(tmp_path, test)
 
 
-def test_nothing_is_started_or_stopped_before_the_daemon_knows_what_is_wanted(
+def test_nothing_is_started_or_stopped_before_the_desired_state_is_known(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
@@ -105,10 +103,10 @@ def test_nothing_is_started_or_stopped_before_the_daemon_knows_what_is_wanted(
         await r.want(brick)
         pid = status(r, brick).pid
         await r.restart_manager()
-        await until(lambda: len(r.signed_in) >= 2, "it signs in again")
+        await until(lambda: len(r.signed_in) >= 2, "the brick signs in again")
         assert r.processes() == [pid] and status(r, brick).online
         os.kill(pid, 9)
-        await until(lambda: status(r, brick).state == "down", "its end is noticed")
+        await until(lambda: status(r, brick).state == "down", "the brick's exit is noticed")
         assert r.processes() == []
 
     play(tmp_path, test)
@@ -127,21 +125,21 @@ def test_a_brick_without_its_pid_file_is_found_and_no_second_one_is_started(tmp_
     play(tmp_path, test)
 
 
-def test_a_brick_that_was_spawned_but_never_became_known_is_taken_over_not_doubled(
+def test_a_spawned_but_unregistered_brick_is_adopted_and_not_duplicated(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.manager.follow([brick], [])
-        await until(r.processes, "it is spawned")
-        await r.restart_manager()  # in the middle of its start: it ends, goes on, or hangs
+        await until(r.processes, "the brick is spawned")
+        await r.restart_manager()  # during the brick's start, so it may exit, continue or hang
         await r.want(brick)
         assert r.processes() == [status(r, brick).pid]
 
     play(tmp_path, test)
 
 
-def test_a_spawn_takes_over_what_runs_already_also_without_a_pid_file(tmp_path: Path) -> None:
+def test_a_spawn_adopts_a_running_process_even_without_a_pid_file(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick)
@@ -159,7 +157,7 @@ def test_a_spawn_takes_over_what_runs_already_also_without_a_pid_file(tmp_path: 
     play(tmp_path, test)
 
 
-def test_an_adopted_brick_that_hangs_in_its_start_is_replaced(tmp_path: Path) -> None:
+def test_an_adopted_brick_that_hangs_during_startup_is_replaced(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         async def no_answer(*_: object) -> None:
             asked.set()
@@ -172,7 +170,7 @@ def test_an_adopted_brick_that_hangs_in_its_start_is_replaced(tmp_path: Path) ->
         (pid,) = r.processes()
         await r.manager.close()
         r.manager = r.new_manager()
-        # its connection, and so its wait, goes on: it hangs as after a crash of its daemon
+        # Its connection stays open, so it keeps waiting, as it would after a crash of its daemon.
         await r.manager.start()
         r.getspec = getspec  # type: ignore[method-assign]
         await r.want(brick)
@@ -181,7 +179,7 @@ def test_an_adopted_brick_that_hangs_in_its_start_is_replaced(tmp_path: Path) ->
     play(tmp_path, test, Timing(adopted_s=0.3))
 
 
-def test_a_pid_file_that_names_another_process_harms_nobody(
+def test_a_pid_file_that_names_another_process_does_not_affect_that_process(
     tmp_path: Path, other_process: subprocess.Popen[bytes]
 ) -> None:
     async def test(r: Rig) -> None:
@@ -205,7 +203,7 @@ def test_a_pid_file_that_names_another_process_harms_nobody(
 @pytest.mark.parametrize(
     "content", [b"", b"\0\xff garbage", b"-1", b"99999999999999999999", b"1\n2\n"]
 )
-def test_a_garbage_pid_file_is_no_obstacle(tmp_path: Path, content: bytes) -> None:
+def test_a_corrupt_pid_file_does_not_prevent_the_start(tmp_path: Path, content: bytes) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         pid_file = Path(Places(str(r.run), "", "").pid_file(brick))
@@ -239,7 +237,7 @@ def test_only_the_process_that_serves_the_brick_may_sign_in(
     play(tmp_path, test)
 
 
-def test_somebody_elses_program_that_calls_itself_a_brick_may_not_sign_in(tmp_path: Path) -> None:
+def test_another_users_program_that_poses_as_a_brick_may_not_sign_in(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick)
@@ -313,9 +311,10 @@ async def _beside(folder: Path, test: object) -> None:
         await test(made)  # type: ignore[operator]
 
 
-def test_bricks_survive_a_daemon_that_is_killed_without_a_word(tmp_path: Path) -> None:
-    """The parent of the brick is another process here, as for a daemon after its restart: adopted,
-    watched, not reaped by us.
+def test_bricks_survive_when_the_daemon_is_killed(tmp_path: Path) -> None:
+    """The brick has another parent, as after a daemon restart.
+
+    It is adopted and watched, not reaped.
     """
 
     async def test(r: Rig) -> None:

@@ -1,4 +1,6 @@
-"""Real bricks and self-heal daemons: started, watched, restarted, stopped, and why not."""
+"""Starting, watching, restarting and stopping real bricks and self-heal daemons, and their
+failures.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +46,7 @@ def test_bricks_and_their_self_heal_daemon_start_sign_in_and_stop(tmp_path: Path
     play(tmp_path, test)
 
 
-def test_a_rundir_too_long_for_a_socket_still_works_and_leaves_nothing_beside_it(
+def test_a_rundir_too_long_for_a_socket_works_and_leaves_no_stray_files(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
@@ -78,7 +80,7 @@ def test_a_brick_starts_and_is_adopted_with_a_socket_path_at_the_limit(
         play(tmp_path, test, run=Path(short, "r" * padding))
 
 
-def test_a_stop_is_a_terminate_to_the_brick_and_leaves_no_files(tmp_path: Path) -> None:
+def test_stopping_a_brick_sends_terminate_and_leaves_no_files(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick, other = r.brick("v"), r.brick("w")
         await r.want(brick, other)
@@ -94,7 +96,7 @@ def test_a_stop_is_a_terminate_to_the_brick_and_leaves_no_files(tmp_path: Path) 
 @pytest.mark.parametrize(
     "failure", [OSError("no such socket"), None], ids=["it raises", "it is without effect"]
 )
-def test_a_terminate_that_does_not_work_is_followed_by_a_signal(
+def test_a_failed_terminate_request_is_followed_by_a_signal(
     tmp_path: Path, failure: Exception | None
 ) -> None:
     refused: list[bool] = []
@@ -128,7 +130,7 @@ def test_a_brick_that_ignores_everything_is_killed(tmp_path: Path) -> None:
     play(tmp_path, test, Timing(terminate_s=0.2, term_s=0.2))
 
 
-def test_a_killed_brick_comes_back_by_itself_on_its_port(tmp_path: Path) -> None:
+def test_a_killed_brick_is_restarted_on_the_same_port(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick)
@@ -139,20 +141,20 @@ def test_a_killed_brick_comes_back_by_itself_on_its_port(tmp_path: Path) -> None
         now = status(r, brick)
         assert (now.port, now.restarts) == (port, 1) and "SIGKILL" in now.last_error
         assert set(r.changes) == {brick.brick_path}
-        with pytest.raises(ProcessLookupError):  # a zombie would still be there
+        with pytest.raises(ProcessLookupError):  # a zombie would still exist
             os.kill(pid, 0)
 
     play(tmp_path, test)
 
 
-def test_a_killed_brick_whose_port_was_taken_meanwhile_comes_back_on_another(
+def test_a_killed_brick_whose_port_was_taken_is_restarted_on_another_port(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick)
         port, pid = r.manager.port_of(brick.brick_path), killed(r, brick)
-        await until(lambda: not status(r, brick).online, "the end is noticed")
+        await until(lambda: not status(r, brick).online, "the brick's exit is noticed")
         with socket.create_server((r.host, port)):
             await back(r, brick, not_pid=pid)
             assert r.manager.port_of(brick.brick_path) not in (0, port)
@@ -160,7 +162,7 @@ def test_a_killed_brick_whose_port_was_taken_meanwhile_comes_back_on_another(
     play(tmp_path, test, Timing(backoff_first_s=2))
 
 
-def test_a_killed_self_heal_daemon_comes_back(tmp_path: Path) -> None:
+def test_a_killed_self_heal_daemon_is_restarted(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick, services=(r.shd("v", [brick]),))
@@ -168,14 +170,14 @@ def test_a_killed_self_heal_daemon_comes_back(tmp_path: Path) -> None:
         os.kill(pid, signal.SIGKILL)
         await until(
             lambda: r.manager.status("shd/v").online and r.manager.status("shd/v").pid != pid,
-            "shd is back",
+            "the self-heal daemon is restarted",
         )
 
     play(tmp_path, test)
 
 
 @pytest.mark.parametrize("adopted", [False, True])
-def test_a_brick_stopped_by_hand_stays_down_until_it_is_resumed(
+def test_a_manually_stopped_brick_stays_down_until_it_is_resumed(
     tmp_path: Path, adopted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def test(r: Rig) -> None:
@@ -185,7 +187,7 @@ def test_a_brick_stopped_by_hand_stays_down_until_it_is_resumed(
         if adopted:  # Without an exit code or a log line, only the SIGNOUT shows the cause.
             monkeypatch.setattr(os, "waitid", lambda *_: os.waitpid(pid, 0) and None)
         os.kill(pid, signal.SIGTERM)
-        await until(lambda: status(r, brick).stopped, "it counts as stopped")
+        await until(lambda: status(r, brick).stopped, "the brick is reported as stopped")
         r.manager.retry([brick.brick_path])
         await r.want(msgspec.structs.replace(brick, extra=()))
         assert (status(r, brick).state, status(r, brick).restarts, r.processes()) == ("down", 0, [])
@@ -195,20 +197,20 @@ def test_a_brick_stopped_by_hand_stays_down_until_it_is_resumed(
     play(tmp_path, test)
 
 
-def test_a_sign_out_that_is_not_followed_by_an_end_is_not_believed_for_long(tmp_path: Path) -> None:
+def test_a_brick_that_signs_out_but_keeps_running_is_soon_online_again(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         await r.want(brick)
         before = status(r, brick)
         r.manager.signed_out(brick.brick_path)
         assert r.manager.port_of(brick.brick_path) == 0
-        await until(lambda: status(r, brick).online, "it listens, so it is online")
+        await until(lambda: status(r, brick).online, "the listening brick is online")
         assert (status(r, brick).pid, status(r, brick).port) == (before.pid, before.port)
 
     play(tmp_path, test, Timing(leave_s=0.2))
 
 
-def test_a_brick_that_cannot_start_is_a_problem_with_the_cause_and_is_tried_again_ever_later(
+def test_a_brick_that_cannot_start_reports_the_cause_and_is_retried_with_backoff(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
@@ -254,7 +256,7 @@ def test_a_missing_glusterfsd_names_the_package_to_install(
     play(tmp_path, test)
 
 
-def test_an_address_that_is_not_of_this_machine_is_a_clear_problem(tmp_path: Path) -> None:
+def test_a_nonlocal_address_is_reported_clearly(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = msgspec.structs.replace(r.brick("v"), bind_address="203.0.113.7")
         await r.manager.follow([brick], [])
@@ -264,7 +266,7 @@ def test_an_address_that_is_not_of_this_machine_is_a_clear_problem(tmp_path: Pat
     play(tmp_path, test)
 
 
-def test_a_rundir_that_cannot_be_made_is_a_problem_and_no_crash(tmp_path: Path) -> None:
+def test_a_rundir_that_cannot_be_created_is_reported_without_a_crash(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         (r.run).write_text("a file")
         brick = r.brick("v")
@@ -276,7 +278,7 @@ def test_a_rundir_that_cannot_be_made_is_a_problem_and_no_crash(tmp_path: Path) 
     play(tmp_path, test)
 
 
-def test_a_brick_that_never_signs_in_is_stopped_and_tried_again(tmp_path: Path) -> None:
+def test_a_brick_that_never_signs_in_is_stopped_and_retried(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         async def no_answer(*_: object) -> None:
             await asyncio.sleep(TEST_S)
@@ -290,12 +292,12 @@ def test_a_brick_that_never_signs_in_is_stopped_and_tried_again(tmp_path: Path) 
     play(tmp_path, test, Timing(sign_in_s=0.3))
 
 
-def test_wanting_and_not_wanting_in_quick_turns_ends_as_last_said(tmp_path: Path) -> None:
+def test_rapid_changes_of_the_desired_state_converge_on_the_last_one(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
         for turn in range(40):
             await r.manager.follow([brick] if turn % 2 else [], [])
-            # the turns meet it at different moments of its start and stop
+            # The changes hit the brick at different points of its start and stop.
             await asyncio.sleep(0.003 * (turn % 7))
         assert await r.manager.settled([brick.brick_path], 60) == []
         assert r.processes() == [status(r, brick).pid] and can_connect(
@@ -310,7 +312,7 @@ def test_wanting_and_not_wanting_in_quick_turns_ends_as_last_said(tmp_path: Path
     play(tmp_path, test)
 
 
-def test_a_brick_with_another_volfile_id_is_stopped_and_started_and_other_arguments_wait(
+def test_a_new_volfile_id_restarts_a_brick_but_other_argument_changes_do_not(
     tmp_path: Path,
 ) -> None:
     async def test(r: Rig) -> None:
@@ -335,16 +337,16 @@ def test_many_bricks_start_a_few_at_a_time_and_all_come_online(tmp_path: Path) -
     play(tmp_path, test, Timing(starts_at_once=2))
 
 
-def test_a_service_that_is_done_stays_down_until_asked_again(tmp_path: Path) -> None:
+def test_a_finished_service_stays_down_until_it_is_requested_again(tmp_path: Path) -> None:
     async def test(r: Rig) -> None:
         brick = r.brick("v")
-        # unknown volfile: ends with 0 at once
+        # unknown volfile: exits with 0 at once
         service = msgspec.structs.replace(r.shd("v", [brick]), name="rebalance/v", once=True)
         await r.manager.follow([], [service])
         assert await r.manager.settled(["rebalance/v"], 60) == []
         assert r.manager.status("rebalance/v").finished and r.processes() == []
         r.volfiles["rebalance/v"] = r.volfiles["shd/v"]
         r.manager.retry(["rebalance/v"])
-        await until(lambda: r.manager.status("rebalance/v").online, "it runs again")
+        await until(lambda: r.manager.status("rebalance/v").online, "the service runs again")
 
     play(tmp_path, test)

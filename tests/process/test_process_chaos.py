@@ -1,6 +1,4 @@
-"""Whatever happens in whatever order: in the end each wanted brick runs exactly once, and nothing
-else does.
-"""
+"""After any sequence of events, each desired brick runs exactly once and nothing else runs."""
 
 from __future__ import annotations
 
@@ -25,7 +23,7 @@ BRICKS, MOVES = 4, 60
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3] if LONG else [1])
-def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_each_wanted_brick_once(
+def test_each_desired_brick_runs_once_after_kills_daemon_restarts_and_state_changes(
     tmp_path: Path, seed: int
 ) -> None:
     chance = random.Random(seed)
@@ -54,7 +52,7 @@ def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_
                 r.manager.resume()
                 r.manager.retry([brick.brick_path for brick in bricks])
             await asyncio.sleep(chance.choice([0, 0.001, 0.01, 0.03, 0.1]))
-        await r.manager.settled(r.manager.keys(), 60)  # it tells of a start that the last kill hit
+        await r.manager.settled(r.manager.keys(), 60)  # may report a start that the last kill hit
 
         def as_wanted() -> bool:
             r.manager.resume()
@@ -64,7 +62,7 @@ def test_kills_restarts_of_the_daemon_and_changes_of_the_desired_state_end_with_
             )
 
         # the last SIGTERM may take effect after all have settled
-        await until(as_wanted, "only what is wanted runs, and serves")
+        await until(as_wanted, "only the desired bricks run and serve")
         assert r.manager.keys() == sorted(brick.brick_path for brick in wanted)
 
     play(tmp_path, test, Timing(backoff_max_s=0.4, leave_s=0.5))

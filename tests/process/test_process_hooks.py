@@ -1,4 +1,4 @@
-"""Hook scripts as processes: which run, in which order, and that none of them holds anybody up."""
+"""Hook scripts as processes: which scripts run, in which order, and that none blocks the daemon."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ NAME = "start/post"
 
 
 class Lines:
-    """A logger that remembers."""
+    """A logger that records its lines."""
 
     def __init__(self) -> None:
         self.lines: list[dict[str, Any]] = []
@@ -51,7 +51,7 @@ def scripts(tmp_path: Path, log: Lines) -> Scripts:
 
 
 def put(scripts: Scripts, name: str, text: str = "", mode: int = 0o755) -> Path:
-    """A script that notes that it ran, and with which words, then does `text`."""
+    """Install a script that records its run and its arguments, and then executes `text`."""
     path = scripts.directory / NAME / name
     path.write_text(f'#!/bin/sh\necho "{name} $@" >> {scripts.directory}/ran\n{text}\n')
     path.chmod(mode)
@@ -59,13 +59,13 @@ def put(scripts: Scripts, name: str, text: str = "", mode: int = 0o755) -> Path:
 
 
 def run(scripts: Scripts, *words: str, script_s: float = 20.0, all_s: float = 60.0) -> list[str]:
-    """Run them all; what they noted."""
+    """Run all scripts and return what they recorded."""
     event_loop.run(scripts.run(NAME, words, dict(os.environ), script_s=script_s, all_s=all_s))
     ran = scripts.directory / "ran"
     return ran.read_text().splitlines() if ran.exists() else []
 
 
-def test_scripts_run_one_after_the_other_in_the_order_of_their_names(scripts: Scripts) -> None:
+def test_scripts_run_sequentially_in_name_order(scripts: Scripts) -> None:
     for name in ("S30c", "S5x", "S10a", "S20b"):
         put(scripts, name)
     assert run(scripts, "--volname=v1", "a b") == [
@@ -73,7 +73,7 @@ def test_scripts_run_one_after_the_other_in_the_order_of_their_names(scripts: Sc
     ]
 
 
-def test_a_script_without_a_first_line_for_it_is_for_the_shell(scripts: Scripts) -> None:
+def test_a_script_without_a_shebang_runs_in_the_shell(scripts: Scripts) -> None:
     path = put(scripts, "S10plain")
     path.write_text(path.read_text().removeprefix("#!/bin/sh\n"))
     assert run(scripts, "a") == ["S10plain a"]
@@ -88,7 +88,7 @@ def test_a_script_without_a_first_line_for_it_is_for_the_shell(scripts: Scripts)
         (lambda text: text.partition("\n")[2].replace("\n", "\r\n").encode(), "line endings"),
     ],
 )
-def test_a_script_that_windows_saved_is_told_with_what_mends_it(
+def test_a_script_with_windows_line_endings_is_reported_with_a_fix(
     scripts: Scripts, log: Lines, saved: Callable[[str], bytes], says: str
 ) -> None:
     path = put(scripts, "S10saved")
@@ -104,7 +104,7 @@ def test_a_script_that_windows_saved_is_told_with_what_mends_it(
     ("text", "mode", "says"),
     [("", 0o644, "is not executable"), ("true\r\n", 0o755, "some Windows line endings")],
 )
-def test_what_health_says_of_a_script_mends_it(
+def test_the_advice_from_health_fixes_the_script(
     scripts: Scripts, text: str, mode: int, says: str
 ) -> None:
     path = put(scripts, "S10 mine", text, mode=mode)
@@ -124,12 +124,12 @@ def test_only_executable_files_whose_names_begin_with_a_capital_s_run(scripts: S
     put(scripts, "K01disabled")
     (scripts.directory / NAME / "S40folder").mkdir()
     (scripts.directory / NAME / "S50dangling").symlink_to("nowhere")
-    # how scripts are enabled, also by those of the package
+    # This is how scripts are enabled, including the packaged ones.
     (scripts.directory / NAME / "S60link").symlink_to("K01disabled")
     assert [line.split()[0] for line in run(scripts)] == ["S10runs", "K01disabled"]
 
 
-def test_a_script_that_fails_is_noted_and_the_next_one_runs(scripts: Scripts, log: Lines) -> None:
+def test_a_failing_script_is_logged_and_the_next_one_runs(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10fails", "echo no samba here; exit 3")
     put(scripts, "S20next")
     (broken := put(scripts, "S15broken")).write_text("#!/no/such/interpreter\n")
@@ -141,9 +141,7 @@ def test_a_script_that_fails_is_noted_and_the_next_one_runs(scripts: Scripts, lo
     assert "/no/such/interpreter, named" in log.of(broken.name)["cause"]
 
 
-def test_a_script_that_hangs_is_ended_with_all_that_it_started(
-    scripts: Scripts, log: Lines
-) -> None:
+def test_a_hanging_script_is_killed_with_all_its_children(scripts: Scripts, log: Lines) -> None:
     put(
         scripts,
         "S10hangs",
@@ -159,16 +157,14 @@ def test_a_script_that_hangs_is_ended_with_all_that_it_started(
     )
 
 
-def test_what_all_scripts_together_have_no_time_for_is_not_begun(
-    scripts: Scripts, log: Lines
-) -> None:
+def test_no_script_starts_after_the_total_time_limit(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10slow", "sleep 300")
     put(scripts, "S20late")
     assert [line.split()[0] for line in run(scripts, all_s=0.5)] == ["S10slow"]
     assert "took too long" in log.of("S20late")["event"]
 
 
-def test_of_a_talkative_script_only_the_beginning_is_kept(scripts: Scripts, log: Lines) -> None:
+def test_long_script_output_is_truncated(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10talks", "yes hello | head -c 3000000")
     run(scripts)
     said = log.of("S10talks")
@@ -176,7 +172,7 @@ def test_of_a_talkative_script_only_the_beginning_is_kept(scripts: Scripts, log:
     assert said["output"].startswith("hello") and len(said["output"]) <= OUTPUT_BYTES_MAX
 
 
-def test_a_daemon_that_a_script_leaves_behind_holds_nobody_up(scripts: Scripts, log: Lines) -> None:
+def test_a_background_process_left_by_a_script_blocks_nothing(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10leaves", f"sleep 300 & echo $! > {scripts.directory}/child")
     began = time.monotonic()
     run(scripts)
@@ -186,8 +182,10 @@ def test_a_daemon_that_a_script_leaves_behind_holds_nobody_up(scripts: Scripts, 
     os.kill(child, 9)
 
 
-def test_what_a_script_leaves_behind_may_go_on_talking(scripts: Scripts, log: Lines) -> None:
-    """Nobody reads it any more, but it must not die of that (SIGPIPE): it may be a service."""
+def test_a_background_process_left_by_a_script_may_keep_writing_output(
+    scripts: Scripts, log: Lines
+) -> None:
+    """The output is no longer read, but the process may be a service and must not die of SIGPIPE."""
     alive_still = scripts.directory / "alive"
     put(
         scripts,
@@ -197,15 +195,13 @@ def test_what_a_script_leaves_behind_may_go_on_talking(scripts: Scripts, log: Li
     run(scripts)
     assert log.of("S10leaves")["outcome"] == "exit 0"
     (scripts.directory / "over").touch()
-    wait_for("it has talked", alive_still.exists, 10.0)
+    wait_for("the process has written its output", alive_still.exists, 10.0)
 
 
-def test_a_script_has_no_descriptor_of_the_daemon(
+def test_a_script_inherits_no_descriptor_from_the_daemon(
     scripts: Scripts, log: Lines, tmp_path: Path
 ) -> None:
-    """One that the daemon was started with, say a lock, would be held by whatever a script leaves
-    behind.
-    """
+    """A script's background process would hold an inherited descriptor, such as a lock, forever."""
     held = os.open(tmp_path, os.O_RDONLY)
     os.set_inheritable(held, True)
     try:
@@ -217,7 +213,7 @@ def test_a_script_has_no_descriptor_of_the_daemon(
     assert found == ["0", "1", "2", "3"], "and what ls itself has opened"
 
 
-def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Scripts) -> None:
+def test_a_script_that_refuses_to_exit_is_killed_when_the_daemon_stops(scripts: Scripts) -> None:
     put(
         scripts,
         "S10stays",
@@ -247,7 +243,7 @@ def test_a_script_that_does_not_want_to_end_is_ended_with_the_daemon(scripts: Sc
             os.kill(script, signal.SIGKILL)
 
 
-def test_a_new_script_is_seen_at_once(tmp_path: Path) -> None:
+def test_a_new_script_is_detected_at_once(tmp_path: Path) -> None:
     async def scenario() -> None:
         seen = asyncio.Event()
         watch = DirectoryWatch(seen.set)

@@ -1,4 +1,4 @@
-"""A volume that the daemon can't mount for a moment: the first cause is told, and what to do."""
+"""When the daemon cannot mount a volume temporarily, it reports the root cause and a remedy."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from gd2raft.process import mount
 
 
-def test_a_machine_without_fuse_is_told_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_fuse_support_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(mount, "FUSE", str(tmp_path / "fuse"))
     place = mount.MountPlace(host="127.14.0.1", port=1, rundir=tmp_path, logdir=tmp_path)
 

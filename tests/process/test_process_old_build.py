@@ -1,5 +1,6 @@
-"""Processes are held and started alike by a Python that was built for an older system than it runs
-on, as conda-forge's is.
+"""Processes are started and watched correctly by a Python built for an older system.
+
+The conda-forge build is one example.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ pytestmark = pytest.mark.fast
 
 
 @pytest.mark.parametrize("built_without", [False, True])
-def test_a_process_is_signalled_and_its_end_is_told(
+def test_a_process_is_signalled_and_its_exit_is_reported(
     built_without: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if built_without:
@@ -49,7 +50,7 @@ def test_a_process_is_signalled_and_its_end_is_told(
 
 
 @pytest.mark.parametrize("built_without", [False, True])
-def test_a_program_gets_a_session_of_its_own(
+def test_a_program_gets_its_own_session(
     built_without: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     whole = os.posix_spawn
@@ -66,7 +67,7 @@ def test_a_program_gets_a_session_of_its_own(
         asyncio.run(
             until(
                 lambda: Path(f"/proc/{pid}/comm").read_text() == "sleep\n",
-                "it is the program that was asked for",
+                "the requested program runs",
             )
         )
         assert os.getsid(pid) == pid

@@ -1,4 +1,4 @@
-"""Ports of bricks in a range that is just wide enough."""
+"""Brick ports in a range that is just large enough."""
 
 from __future__ import annotations
 

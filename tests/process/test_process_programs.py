@@ -90,7 +90,7 @@ def test_a_killed_program_is_restarted_and_leaves_no_children(tmp_path: Path) ->
             pid = await started(manager, with_child(tmp_path))
             child = await child_of(pid, tmp_path)
             os.kill(pid, signal.SIGKILL)
-            await until(lambda: manager.status(KEY).pid not in (0, pid), "it runs again")
+            await until(lambda: manager.status(KEY).pid not in (0, pid), "the program runs again")
             await until(lambda: not runs(child), "the orphan has exited")
 
     asyncio.run(test())

@@ -1,6 +1,4 @@
-"""Command lines, names of files, back-off, log lines: everything of the process supervisor that touches
-no process.
-"""
+"""The pure parts of the process supervisor: command lines, file names, backoff and log lines."""
 
 from __future__ import annotations
 
@@ -36,7 +34,7 @@ def running(spec: BrickSpec | ServiceSpec, port: int = 50000) -> CommandLine:
     return line
 
 
-def test_a_brick_gets_the_arguments_that_glusterd_gives_and_its_own_address() -> None:
+def test_a_brick_gets_glusterds_arguments_and_its_own_address() -> None:
     words = launch_of(brick(), PLACES).command_line(52044)
     pairs = list(pairwise(words))
     for expected in (
@@ -85,19 +83,19 @@ def test_a_brick_path_that_looks_like_a_placeholder_stays_as_it_is() -> None:
         {"port_of_daemon": 24017},
     ],
 )
-def test_a_brick_that_would_serve_something_else_after_a_restart_is_not_as_wanted(
+def test_a_brick_that_would_serve_something_else_after_a_restart_does_not_match(
     changes: dict[str, object],
 ) -> None:
     assert not running(brick()).is_as(launch_of(brick(**changes), PLACES))
 
 
-def test_a_brick_on_any_port_and_with_other_extra_arguments_is_as_wanted() -> None:
+def test_a_brick_with_another_port_or_other_extra_arguments_still_matches() -> None:
     assert running(brick(), port=60000).is_as(
         launch_of(brick(extra=("--log-level=DEBUG",)), PLACES)
     )
 
 
-def test_a_brick_goes_on_under_the_volfile_id_that_its_peers_former_name_gave_it() -> None:
+def test_a_brick_keeps_the_volfile_id_from_its_peers_former_name() -> None:
     renamed = brick(
         volfile_id="rep3.node9.bricks-rep3-b 1", volfile_ids_before=(brick().volfile_id,)
     )
@@ -115,21 +113,19 @@ def test_paths_that_differ_only_in_dashes_have_different_pid_files_and_sockets()
     assert one.pid_file != other.pid_file and one.socket != other.socket
 
 
-def test_names_of_files_stay_below_the_limits_for_a_very_long_brick_path() -> None:
+def test_file_names_stay_within_the_limits_for_a_very_long_brick_path() -> None:
     launch = launch_of(brick(brick_path="/" + "/".join(["ä" * 100] * 20)), PLACES)
     for path in (launch.pid_file, launch.log_file):
         assert len(path.rpartition("/")[2].encode()) < 255
 
 
-def test_a_rundir_too_long_for_a_socket_moves_the_sockets_and_only_them() -> None:
+def test_a_rundir_too_long_for_a_socket_moves_only_the_sockets() -> None:
     places = Places("/r" * 60, "/log", "/run/gd2raft-0123")
     launch = launch_of(brick(), places)
     assert launch.socket.startswith("/run/gd2raft-0123/") and launch.pid_file.startswith("/r/r/")
 
 
-def test_a_daemon_does_not_own_the_processes_of_one_whose_rundir_lies_in_its_own_or_beside_it() -> (
-    None
-):
+def test_a_daemon_does_not_own_processes_of_a_nested_or_adjacent_rundir() -> None:
     assert PLACES.owns(PLACES.pid_file(brick()))
     assert not PLACES.owns("/run/gd2raft/peer2/vols/rep3/b1.pid")
     assert not PLACES.owns("/run/gd2raft2/vols/rep3/b1.pid")
@@ -140,12 +136,12 @@ def test_a_daemon_does_not_own_the_processes_of_one_whose_rundir_lies_in_its_own
     "words",
     [[], [""], ["python3", "-p", "/run/gd2raft/vols/v/b.pid"], ["/usr/bin/glusterd"]],
 )
-def test_a_command_line_of_something_else_is_nobody(words: list[str]) -> None:
+def test_an_unrelated_command_line_is_not_recognised(words: list[str]) -> None:
     assert parse_command_line(words) is None
 
 
 @pytest.mark.parametrize("port", ["", "x", "-1", "123456", "٣"])
-def test_a_command_line_with_a_broken_port_has_none(port: str) -> None:
+def test_a_command_line_with_an_invalid_port_has_no_port(port: str) -> None:
     line = parse_command_line(["glusterfsd", "--brick-port", port])
     assert line is not None and line.port == 0
 
@@ -155,7 +151,7 @@ def test_a_command_line_that_ends_after_a_flag_is_read_without_it() -> None:
     assert line is not None and line.pid_file == ""
 
 
-def test_back_off_doubles_to_its_maximum_and_starts_anew_after_a_stable_run() -> None:
+def test_backoff_doubles_up_to_its_maximum_and_resets_after_a_stable_run() -> None:
     backoff = Backoff(Timing(backoff_first_s=0.2, backoff_max_s=60, stable_s=60))
     delays = [backoff.failed(0, ran_s=0) for _ in range(100)]
     assert delays[:4] == pytest.approx([0.2, 0.4, 0.8, 1.6]) and delays[-1] == 60
@@ -163,7 +159,7 @@ def test_back_off_doubles_to_its_maximum_and_starts_anew_after_a_stable_run() ->
     assert backoff.left_s(0.1) == pytest.approx(0.1) and backoff.left_s(5) == 0
 
 
-def test_the_first_errors_of_a_log_are_the_cause_and_what_follows_from_them_is_left_out() -> None:
+def test_the_first_errors_in_a_log_are_the_cause_and_follow_up_errors_are_omitted() -> None:
     log = (
         "[2024-01-01 10:00:00.000001 +0000] I [MSGID: 100030] [glusterfsd.c:2767:main] 0-x: Started\n"
         "[2024-01-01 10:00:00.000002 +0000] E [MSGID: 138001] [index.c:2427:init] 0-v-index: Failed to find parent dir (/b). [No such file]\n"
@@ -174,7 +170,7 @@ def test_the_first_errors_of_a_log_are_the_cause_and_what_follows_from_them_is_l
     assert first_errors(log) == "Failed to find parent dir (/b). [No such file]"
 
 
-def test_an_error_that_only_follows_from_others_is_better_than_none() -> None:
+def test_a_follow_up_error_is_reported_if_there_is_no_other() -> None:
     assert first_errors("[t] E [graph.c:1:f] 0-graph: init failed") == "init failed"
 
 

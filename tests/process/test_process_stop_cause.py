@@ -1,4 +1,4 @@
-"""Tells a manual stop from a failure by the exit code, the SIGNOUT and the log."""
+"""Distinguishing a manual stop from a failure by the exit code, the SIGNOUT and the log."""
 
 from __future__ import annotations
 

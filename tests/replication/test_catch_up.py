@@ -1,6 +1,6 @@
-"""What somebody waits for is taken from the leader.
+"""A learner fetches entries from the leader when a caller is waiting for them.
 
-The connection is a stand-in; bench peers and tests/e2e have real ones.
+The connection is a fake. `bench peers` and tests/e2e use real ones.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.fast
 
 
 class Peer:
-    """A learner that has entries up to `have`, of a leader that has them up to `leader_has`."""
+    """A learner with entries up to `have`, whose leader has entries up to `leader_has`."""
 
     def __init__(self) -> None:
         self.have = 0
@@ -90,7 +90,7 @@ def scene(body: Callable[[Peer], Awaitable[None]]) -> None:
 
 
 @pytest.mark.parametrize("at_once", [True, False])
-def test_it_is_asked_for_and_taken(at_once: bool) -> None:
+def test_missing_entries_are_requested_and_applied(at_once: bool) -> None:
     async def body(peer: Peer) -> None:
         peer.leader_has, peer.at_once = 3, at_once
         peer.missed.fetch()
@@ -100,7 +100,7 @@ def test_it_is_asked_for_and_taken(at_once: bool) -> None:
     scene(body)
 
 
-def test_what_is_missed_while_the_leader_answers_is_asked_for_next() -> None:
+def test_entries_needed_during_a_request_are_requested_next() -> None:
     async def body(peer: Peer) -> None:
         peer.answers.clear()
         peer.leader_has = 1
@@ -116,7 +116,7 @@ def test_what_is_missed_while_the_leader_answers_is_asked_for_next() -> None:
     scene(body)
 
 
-def test_a_leader_that_is_not_there_is_no_error_and_asked_again_when_there_is_need() -> None:
+def test_an_unreachable_leader_is_not_an_error_and_is_retried_on_demand() -> None:
     async def body(peer: Peer) -> None:
         peer.leader_has, peer.reachable = 1, False
         peer.missed.fetch()
@@ -129,10 +129,8 @@ def test_a_leader_that_is_not_there_is_no_error_and_asked_again_when_there_is_ne
     scene(body)
 
 
-def test_what_comes_with_a_step_is_taken_at_once_or_not_at_all() -> None:
-    """A full disk, or an entry that is missing before them, must not keep the step from its own
-    deadline.
-    """
+def test_entries_sent_with_a_step_are_accepted_at_once_or_dropped() -> None:
+    """A full disk or a missing earlier entry must not delay the step past its deadline."""
 
     async def body(peer: Peer) -> None:
         peer.missed.offer([methods.FrameMessage(b"", 5, 1)])
@@ -147,7 +145,7 @@ def test_what_comes_with_a_step_is_taken_at_once_or_not_at_all() -> None:
     scene(body)
 
 
-def test_while_nobody_leads_nobody_is_asked() -> None:
+def test_nothing_is_requested_while_there_is_no_leader() -> None:
     async def body(peer: Peer) -> None:
         peer.leader = ""
         peer.missed.fetch()

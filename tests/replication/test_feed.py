@@ -1,4 +1,4 @@
-"""The feed: what followers are told, and how often when there is much to tell."""
+"""The feed: what it sends to followers, and how it batches under load."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ DEADLINE_S = 10.0
 
 
 class Line:
-    """A connection to a follower: what it was sent, decoded."""
+    """A connection to a follower that records the decoded messages."""
 
     def __init__(self, peer_id: str) -> None:
         self.peer = SimpleNamespace(peer_id=peer_id)
@@ -119,7 +119,7 @@ async def live(feed: Feed, *names: str) -> list[Line]:
 
 
 @with_feed
-async def test_a_change_now_and_then_goes_out_at_once(
+async def test_an_occasional_change_is_sent_at_once(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
@@ -129,7 +129,7 @@ async def test_a_change_now_and_then_goes_out_at_once(
 
 
 @with_feed
-async def test_many_changes_in_a_second_go_out_together_and_none_is_lost_or_doubled(
+async def test_frequent_changes_are_batched_without_loss_or_duplicates(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     early, _ = await live(feed, "a", "b")
@@ -146,10 +146,10 @@ async def test_many_changes_in_a_second_go_out_together_and_none_is_lost_or_doub
 
 
 @with_feed
-async def test_what_was_gathered_on_its_way_is_not_gathered_again(
+async def test_a_batch_from_upstream_is_not_delayed_again(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """Else who is two hops away is twice as far behind."""
+    """Otherwise a follower two hops away would lag twice as much."""
     (line,) = await live(feed, "a")
     feed._member.soft_state = lambda: (*STATE[:4], 1)
     for _ in range(RATE_FREE + 1):
@@ -163,11 +163,13 @@ async def test_what_was_gathered_on_its_way_is_not_gathered_again(
 
 
 @with_feed
-async def test_after_a_pause_the_next_are_gathered_too_as_long_as_many_come(
+async def test_batching_continues_after_a_pause_while_the_rate_stays_high(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """In a pool of a thousand the pause is a second: counting only what went out, ten would go out
-    one by one after each.
+    """With a thousand peers the pause is one second.
+
+    If only sent changes counted towards the rate, ten changes would be sent singly after each
+    pause.
     """
     clock = 100.0
     feed._now = lambda: clock  # type: ignore[method-assign]
@@ -184,12 +186,10 @@ async def test_after_a_pause_the_next_are_gathered_too_as_long_as_many_come(
 
 
 @with_feed
-async def test_what_is_gathered_reaches_each_follower_once_in_a_pause_and_not_all_at_the_same_moment(
+async def test_each_follower_gets_one_batch_per_pause_at_staggered_times(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """Else all learners of a machine, or of a rack's switch, want to do the same thing at the same
-    moment.
-    """
+    """Otherwise all learners on one machine or switch would do the same work at the same moment."""
     lines = await live(feed, *(f"p{number}" for number in range(2 * PARTS)))
     for _ in range(RATE_FREE + 5):
         feed.publish(source.add())
@@ -212,10 +212,10 @@ async def test_what_is_gathered_reaches_each_follower_once_in_a_pause_and_not_al
 
 
 @with_feed
-async def test_after_many_changes_a_lone_one_goes_out_at_once_again(
+async def test_after_a_burst_a_single_change_is_sent_at_once_again(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """Also where the parts of the last pause aren't through yet: else a change a second is always
+    """This must hold while the last batch is still being sent, or one change a second is always
     late.
     """
     clock = 100.0
@@ -234,7 +234,7 @@ async def test_after_many_changes_a_lone_one_goes_out_at_once_again(
 
 
 @with_feed
-async def test_a_follower_that_was_dropped_as_too_slow_is_sent_nothing_more(
+async def test_a_follower_dropped_as_too_slow_receives_nothing_more(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
@@ -262,10 +262,10 @@ async def test_a_follower_of_an_older_version_gets_the_same_entries_one_by_one(
 
 
 @with_feed
-async def test_entries_say_too_that_nothing_else_is_new(
+async def test_entries_also_serve_as_a_heartbeat(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """A follower with entries every second isn't woken to be told that."""
+    """A follower that receives entries every second is not woken for a heartbeat."""
     clock = 100.0
     feed._now = lambda: clock  # type: ignore[method-assign]
     (line,) = await live(feed, "a")
@@ -281,7 +281,7 @@ async def test_entries_say_too_that_nothing_else_is_new(
 
 
 @with_feed
-async def test_news_go_with_entries_in_one_piece(
+async def test_status_updates_are_sent_in_one_write_with_entries(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
@@ -294,12 +294,10 @@ async def test_news_go_with_entries_in_one_piece(
 
 
 @with_feed
-async def test_in_a_large_pool_fewer_changes_go_out_one_by_one(
+async def test_in_a_large_pool_fewer_changes_are_sent_singly(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """Each wakes everybody up: a thousand peers ten times a second for a state that nobody waits
-    for.
-    """
+    """Each change wakes every peer, which would be a thousand peers ten times a second."""
     online |= {f"p{number}" for number in range(1000)}
     (line,) = await live(feed, "a")
     for _ in range(20):
@@ -308,7 +306,7 @@ async def test_in_a_large_pool_fewer_changes_go_out_one_by_one(
 
 
 @with_feed
-async def test_what_is_committed_in_a_transaction_goes_out_together_at_its_end(
+async def test_the_commits_of_a_transaction_are_sent_together_at_its_end(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
@@ -331,18 +329,18 @@ def test_only_a_large_pool_holds_back_events_and_findings_and_never_a_configurat
     assert not can_wait([*reports, Event(1, "volumes/v", b"{}")], lambda: range(LARGE_POOL + 1))
 
 
-def test_a_transaction_goes_on_as_long_as_the_newest_change_has_put_its_record() -> None:
+def test_a_transaction_counts_as_running_while_the_newest_change_writes_its_record() -> None:
     history = History(0)
     history.add(1, [Event(1, "volumes/v", b"{}"), Event(1, "txn/1", b"{}")], 0)
     assert leaves_open(history.last)
     history.add(2, [Event(2, "volumes/v", b"{}"), Event(2, "txn/1", None)], 0)
     assert history.last and not leaves_open(history.last)
-    history.revision = 3  # a change of nothing
+    history.revision = 3  # an empty change
     assert not history.last
 
 
 @with_feed
-async def test_nobody_waits_for_the_end_of_a_long_transaction(
+async def test_a_long_transaction_does_not_hold_back_entries_until_its_end(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     (line,) = await live(feed, "a")
@@ -354,7 +352,7 @@ async def test_nobody_waits_for_the_end_of_a_long_transaction(
 
 
 @with_feed
-async def test_a_step_takes_no_more_along_than_a_little(
+async def test_a_step_carries_only_a_few_entries(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     await live(feed, "a")
@@ -364,7 +362,7 @@ async def test_a_step_takes_no_more_along_than_a_little(
 
 
 @with_feed
-async def test_a_follower_is_told_everybody_once_and_then_who_came_and_went(
+async def test_a_follower_receives_the_full_online_list_once_and_then_the_differences(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     online |= {"a", "b"}
@@ -384,10 +382,10 @@ async def test_a_follower_is_told_everybody_once_and_then_who_came_and_went(
 
 
 @with_feed
-async def test_a_large_pool_is_not_woken_for_each_who_comes_but_a_new_leader_is_told_at_once(
+async def test_a_large_pool_batches_peer_arrivals_but_announces_a_new_leader_at_once(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    """A thousand that start at once wake each other up every second otherwise."""
+    """Otherwise a thousand peers that start together would wake each other every second."""
     clock = 100.0
     feed._now = lambda: clock  # type: ignore[method-assign]
     online |= {f"p{number}" for number in range(LARGE_POOL)}
@@ -414,7 +412,7 @@ async def test_a_large_pool_is_not_woken_for_each_who_comes_but_a_new_leader_is_
     assert not line.states[-1].quorum
 
 
-def test_what_changed_is_small_however_many_are_online() -> None:
+def test_a_difference_is_small_however_many_peers_are_online() -> None:
     everybody = frozenset(f"{n:08x}-0000-4000-8000-000000000000" for n in range(1000))
     one_less = everybody - {min(everybody)}
     whole = wire.encode_notify(methods.FOLLOW_STATE, state_message(STATE, None, everybody))
@@ -431,7 +429,7 @@ def test_a_rate_counts_the_last_second_only() -> None:
     assert rate.note(5.0) == 1
 
 
-def test_changes_below_a_follower_are_added_to_what_it_said_before() -> None:
+def test_changes_below_a_follower_are_merged_into_its_previous_report() -> None:
     liveness = Liveness("me")
     liveness.lease("a", ["b", "c"], 0.0)
     liveness.lease("a", None, 1.0, came=["d"], went=["b"])
@@ -444,7 +442,7 @@ def test_changes_below_a_follower_are_added_to_what_it_said_before() -> None:
 
 
 @with_feed
-async def test_too_many_followers_are_sent_to_their_places_once_and_stay_online(
+async def test_excess_followers_are_redirected_once_and_stay_online(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
     names = [f"peer-{number:03}" for number in range(3 * FAN_OUT)]
@@ -453,7 +451,7 @@ async def test_too_many_followers_are_sent_to_their_places_once_and_stay_online(
         peer_id="leader",
         members=lambda: {"leader", *names},
         known_voters=lambda: ["leader"],
-        online=lambda: set(names) - {names[1]},  # the upstream of the last third is away
+        online=lambda: set(names) - {names[1]},  # the upstream of the last third is offline
     )
     limit = fan_out.FanOut(feed, pool)
     for _ in names:

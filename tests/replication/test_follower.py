@@ -1,6 +1,6 @@
-"""Whom a learner follows when what it follows breaks, or goes round in a circle.
+"""How a learner chooses its upstream when the current one fails or forms a cycle.
 
-The connections are stand-ins: nothing is sent.
+The connections are fakes that send nothing.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ DEADLINE_S = 10.0
 
 
 class Line:
-    """A connection to an upstream that takes everybody on."""
+    """A connection to an upstream that accepts every follower."""
 
     def __init__(self, peer_id: str) -> None:
         self.peer = SimpleNamespace(peer_id=peer_id)
@@ -52,14 +52,14 @@ class Line:
 
 
 class Peer:
-    """A learner: what its follower asks, and the connections that it made."""
+    """A learner that records its follower's requests and connections."""
 
     last_applied = (0, 0)
 
     def __init__(self, *candidates: str) -> None:
         self.wanted = candidates
         self.followers: frozenset[str] = frozenset()
-        self.at_once = self.breaks = False  # what the store does with entries
+        self.at_once = self.breaks = False  # how the store handles entries
         self.offered = self.accepted = self.accepts = self.heard_entries = 0
         self.lines: list[Line] = []
         self.states: list[methods.PoolState] = []
@@ -122,7 +122,7 @@ class Peer:
         return self.lines[-1]
 
     def waits(self) -> bool:
-        """For what its upstream will send, and for nothing else."""
+        """Wait until the follower is idle and waits only for its upstream."""
         patience = self.follower._patience
         return patience is not None and not patience.expired() and self.follower._queue.empty()
 
@@ -157,8 +157,8 @@ def entries_of(*numbers: int) -> list[Entry]:
     return [Entry(b"", n, 1) for n in numbers]
 
 
-def test_when_its_upstream_is_lost_a_peer_asks_anew_whom_to_follow() -> None:
-    """Those whom it would have followed when it chose that one may be learners now, and follow it."""
+def test_a_peer_that_loses_its_upstream_recomputes_its_candidates() -> None:
+    """The earlier candidates may have become learners that follow this peer."""
 
     async def body(peer: Peer) -> None:
         first = await peer.follows("v1", 1)
@@ -169,8 +169,10 @@ def test_when_its_upstream_is_lost_a_peer_asks_anew_whom_to_follow() -> None:
     scene(body, "v1", "v2")
 
 
-def test_a_lease_goes_as_the_answer_to_the_upstreams_news(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So a peer at rest wakes up once for both."""
+def test_a_lease_is_sent_in_response_to_the_upstreams_heartbeat(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """An idle peer then wakes only once for both."""
     monkeypatch.setattr(follower, "LEASE_EVERY_S", 60.0)
 
     async def body(peer: Peer) -> None:
@@ -187,11 +189,12 @@ def test_a_lease_goes_as_the_answer_to_the_upstreams_news(monkeypatch: pytest.Mo
     scene(body, "v1", "v2")
 
 
-def test_a_lease_that_is_due_goes_after_many_entries_at_once_but_a_lone_change_does_not_wait_for_it(
+def test_a_due_lease_follows_a_batch_at_once_but_does_not_delay_a_single_change(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """A lone change still has to reach others, for whom the lease would be in the way; many at once
-    mean that there is much to do, and one wake-up is for both.
+    """A lease would delay the forwarding of a single change.
+
+    A batch means high load, where one wake-up should serve both.
     """
     monkeypatch.setattr(follower, "LEASE_EVERY_S", 60.0)
 
@@ -208,11 +211,12 @@ def test_a_lease_that_is_due_goes_after_many_entries_at_once_but_a_lone_change_d
     scene(body, "v1")
 
 
-def test_where_only_entries_come_leases_are_not_all_due_at_once(
+def test_leases_are_staggered_when_only_entries_arrive(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Many peers hear the news at one moment, and answer; a second one of all of them would delay a
-    change that comes just then.
+    """Many peers receive a heartbeat together and respond.
+
+    A second round from all of them would delay a change that arrives just then.
     """
     monkeypatch.setattr(follower, "LEASE_EVERY_S", 60.0)
 
@@ -235,7 +239,7 @@ def test_where_only_entries_come_leases_are_not_all_due_at_once(
     scene(body, "v1")
 
 
-def test_who_begins_to_follow_is_told_upwards_before_the_next_lease_is_due_and_once_for_all(
+def test_new_followers_are_reported_upstream_together_before_the_next_lease_is_due(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(follower, "LEASE_EVERY_S", 60.0)
@@ -252,7 +256,7 @@ def test_who_begins_to_follow_is_told_upwards_before_the_next_lease_is_due_and_o
     scene(body, "v1")
 
 
-def test_entries_are_a_sign_of_life_of_the_upstream(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_entries_count_as_a_heartbeat_from_the_upstream(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(follower, "SILENCE_MAX_S", 0.5)
 
     async def body(peer: Peer) -> None:
@@ -267,7 +271,7 @@ def test_entries_are_a_sign_of_life_of_the_upstream(monkeypatch: pytest.MonkeyPa
     scene(body, "v1")
 
 
-def test_a_peer_that_is_told_that_its_upstream_is_lost_does_not_wait_for_its_next_lease(
+def test_a_peer_notified_of_a_lost_upstream_does_not_wait_for_its_next_lease(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(follower, "LEASE_EVERY_S", 60.0)
@@ -283,10 +287,8 @@ def test_a_peer_that_is_told_that_its_upstream_is_lost_does_not_wait_for_its_nex
     scene(body, "v1", "v2")
 
 
-def test_entries_that_the_store_did_not_take_are_asked_for_again() -> None:
-    """Nothing else would bring them: in a pool at rest the next entry, whose index shows the gap,
-    never comes.
-    """
+def test_entries_that_the_store_rejected_are_requested_again() -> None:
+    """In an idle pool no later entry would arrive to reveal the gap."""
 
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
@@ -302,13 +304,13 @@ def test_entries_that_the_store_did_not_take_are_asked_for_again() -> None:
     scene(body, "v1")
 
 
-def test_entries_that_the_store_takes_at_once_do_not_wait_for_the_task() -> None:
+def test_entries_that_the_store_accepts_at_once_bypass_the_task() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(lambda: line.leases == 1 and peer.waits())
         peer.follower.on_entries(line, entries_of(1, 2))
         assert (peer.offered, peer.accepted) == (2, 0)
-        await until(lambda: peer.accepted == 2)  # what has to be waited for goes the long way
+        await until(lambda: peer.accepted == 2)  # entries that must wait take the slow path
         peer.last_applied, peer.at_once = (2, 1), True
         await until(peer.waits)
         peer.follower.on_entries(line, entries_of(3))
@@ -320,7 +322,7 @@ def test_entries_that_the_store_takes_at_once_do_not_wait_for_the_task() -> None
     scene(body, "v1")
 
 
-def test_entries_that_come_behind_waiting_ones_wait_too() -> None:
+def test_entries_that_arrive_behind_queued_entries_are_queued_too() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(peer.waits)
@@ -333,8 +335,8 @@ def test_entries_that_come_behind_waiting_ones_wait_too() -> None:
     scene(body, "v1")
 
 
-def test_all_that_waits_is_accepted_together() -> None:
-    """Each time costs a wait for the disk, and who is behind would fall further behind."""
+def test_all_queued_entries_are_accepted_together() -> None:
+    """Each call waits for the disk, so a lagging peer would otherwise fall further behind."""
 
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
@@ -347,7 +349,7 @@ def test_all_that_waits_is_accepted_together() -> None:
     scene(body, "v1")
 
 
-def test_an_upstream_whose_entries_make_no_sense_is_left() -> None:
+def test_an_upstream_that_sends_invalid_entries_is_dropped() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("v1", 1)
         await until(peer.waits)
@@ -359,7 +361,7 @@ def test_an_upstream_whose_entries_make_no_sense_is_left() -> None:
     scene(body, "v1")
 
 
-def test_a_list_made_as_a_voter_is_not_used_as_a_learner() -> None:
+def test_a_candidate_list_made_as_a_voter_is_not_used_as_a_learner() -> None:
     async def body(peer: Peer) -> None:
         peer.follower.wake()
         await peer.follows("v9", 2)
@@ -379,7 +381,7 @@ def test_a_list_made_as_a_voter_is_not_used_as_a_learner() -> None:
     play(peer, body)
 
 
-def test_the_only_one_to_follow_is_tried_again_after_it_was_lost() -> None:
+def test_the_only_candidate_is_retried_after_it_was_lost() -> None:
     async def body(peer: Peer) -> None:
         (await peer.follows("v1", 1)).closed = True
         await peer.follows("v1", 2)
@@ -387,8 +389,8 @@ def test_the_only_one_to_follow_is_tried_again_after_it_was_lost() -> None:
     scene(body, "v1")
 
 
-def test_who_follows_this_peer_is_not_followed() -> None:
-    """Neither would get anything new any more."""
+def test_a_peer_does_not_follow_its_own_follower() -> None:
+    """Neither peer would receive new entries."""
 
     async def body(peer: Peer) -> None:
         peer.followers = frozenset({"l1"})
@@ -398,7 +400,7 @@ def test_who_follows_this_peer_is_not_followed() -> None:
     scene(body, "l1", "v1", "v2")
 
 
-def test_an_upstream_that_follows_in_a_circle_is_left() -> None:
+def test_an_upstream_that_forms_a_cycle_is_dropped() -> None:
     async def body(peer: Peer) -> None:
         line = await peer.follows("l2", 1)
         peer.follower.on_state(line, state(DEPTH_MAX))
@@ -410,13 +412,13 @@ def test_an_upstream_that_follows_in_a_circle_is_left() -> None:
     scene(body, "l2", "v1")
 
 
-def test_what_changed_is_told_with_its_depth_too() -> None:
+def test_a_difference_also_carries_the_depth() -> None:
     told = state_message(("v1", 1, True, ("v1",), 3), frozenset("a"), frozenset("b"))
     assert (told.depth, told.online, told.came, told.went) == (3, None, ["b"], ["a"])
 
 
 @pytest.mark.parametrize("error", [ValueError("the feed skips"), Diverged("another term")])
-def test_who_sends_what_makes_no_sense_is_left_for_another(error: Exception) -> None:
+def test_an_upstream_that_sends_invalid_messages_is_replaced(error: Exception) -> None:
     peer = Peer("v1", "v2")
 
     async def accept(entries: Sequence[Entry]) -> None:
@@ -430,8 +432,10 @@ def test_who_sends_what_makes_no_sense_is_left_for_another(error: Exception) -> 
     play(peer, body)
 
 
-def test_a_peer_that_is_given_a_vote_or_loses_it_keeps_its_connection_to_the_leader() -> None:
-    """On a busy machine the leader would miss it for longer than it waits, and call it down."""
+def test_a_promoted_or_demoted_peer_keeps_its_connection_to_the_leader() -> None:
+    """On a busy machine the reconnect could take long enough for the leader to mark the peer
+    offline.
+    """
     peer, voting = Peer("v1"), [False]
     peer.votes = lambda: voting[0]
 
@@ -448,8 +452,8 @@ def test_a_peer_that_is_given_a_vote_or_loses_it_keeps_its_connection_to_the_lea
     play(peer, body)
 
 
-def test_a_voter_goes_to_a_new_leader_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not after it has asked everybody else, nor after a pause."""
+def test_a_voter_connects_to_a_new_leader_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It does not try the other peers or pause first."""
     monkeypatch.setattr(follower, "RETRY_S", (60.0, 60.0))
     peer = Peer("l1", "l2", "l3")
     peer.votes = lambda: True

@@ -1,6 +1,4 @@
-"""Messages of voters find their way: by the address that the pool knows, or back along the way that
-they came.
-"""
+"""Raft messages go to a peer's known address, or back over the connection that they came from."""
 
 from __future__ import annotations
 
@@ -17,7 +15,7 @@ pytestmark = pytest.mark.fast
 
 
 class Line:
-    """A connection to a peer, as far as a transport uses it."""
+    """The part of a peer connection that the transport uses."""
 
     def __init__(self, peer_id: str) -> None:
         self.peer = SimpleNamespace(peer_id=peer_id)
@@ -52,8 +50,8 @@ async def settle() -> None:
         await asyncio.sleep(0)
 
 
-def test_a_muted_peer_says_nothing_and_dials_on() -> None:
-    """What comes of the dialling tells whether it is still taken for a duplicate."""
+def test_a_muted_peer_sends_nothing_and_keeps_dialling() -> None:
+    """The result of dialling shows whether the peer is still considered a duplicate."""
 
     async def body() -> None:
         net = Net(voter="10.0.0.2")
@@ -72,10 +70,8 @@ def test_a_muted_peer_says_nothing_and_dials_on() -> None:
     asyncio.run(body())
 
 
-def test_a_peer_whose_address_is_not_known_yet_is_answered_on_the_connection_it_asked_by() -> None:
-    """One that was just invited is asked to catch up before its state has any peer: without an
-    answer it never would.
-    """
+def test_a_peer_with_an_unknown_address_is_answered_on_its_own_connection() -> None:
+    """A newly invited peer is asked to catch up before its state lists any peer, and must answer."""
 
     async def body() -> None:
         net, asking = Net(), Line("leader")
@@ -92,7 +88,7 @@ def test_a_peer_whose_address_is_not_known_yet_is_answered_on_the_connection_it_
     asyncio.run(body())
 
 
-def test_a_peer_whose_address_is_known_is_dialled_once_and_by_it() -> None:
+def test_a_peer_with_a_known_address_is_dialled_once_at_that_address() -> None:
     async def body() -> None:
         net, asking = Net(leader="10.0.0.1:24008"), Line("leader")
         net.raft_transport.heard(asking)  # type: ignore[arg-type]
@@ -108,12 +104,8 @@ def test_a_peer_whose_address_is_known_is_dialled_once_and_by_it() -> None:
     asyncio.run(body())
 
 
-def test_a_peer_that_is_not_where_it_is_known_to_be_is_answered_on_its_own_connection_until_its_new_address_is_known() -> (
-    None
-):
-    """A voter that came back elsewhere: its vote may be what is missing to write its new address
-    down.
-    """
+def test_a_moved_peer_is_answered_on_its_own_connection_until_its_new_address_is_known() -> None:
+    """The vote of a voter that has moved may be needed to commit its new address."""
 
     async def body() -> None:
         net, asking = Net(voter="10.0.0.1:24008"), Line("voter")

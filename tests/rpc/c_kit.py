@@ -1,6 +1,4 @@
-"""The C tree, built once for all workers of a test run, under gcc's sanitizers; and its programs as
-Python sees them.
-"""
+"""Builds the C code with gcc's sanitizers, once for all workers, and wraps its programs."""
 
 from __future__ import annotations
 
@@ -33,8 +31,9 @@ def committed_vectors() -> dict[tuple[str, str], bytes]:
 
 
 def build(folder: Path) -> Path:
-    """The folder with the programs: the first that comes makes them (with -Wall -Wextra -Werror:
-    the Makefile says so).
+    """Return the directory with the programs.
+
+    The first caller builds them with -Wall -Wextra -Werror.
     """
     out = folder / "c-tree"
     folder.mkdir(parents=True, exist_ok=True)
@@ -58,9 +57,9 @@ def build(folder: Path) -> Path:
 
 
 class Reencoder:
-    """One C process that reads messages and writes them again.
+    """A C process that decodes messages and encodes them again.
 
-    `names`: of its messages, in their order.
+    `names` lists its messages in order.
     """
 
     def __init__(self, program: Path, names: Sequence[str] = NAMES) -> None:
@@ -72,9 +71,9 @@ class Reencoder:
         self._answers.register(self._process.stdout, select.POLLIN)
 
     def again(self, name: str, data: bytes) -> bytes | None:
-        """As C writes it; None when C refuses it.
+        """Return the message as C encodes it, or None if C rejects it.
 
-        AssertionError with what the sanitizers said when C died of it.
+        Raises AssertionError with the sanitizers' report if the process dies.
         """
         stdin, stdout, stderr = self._process.stdin, self._process.stdout, self._process.stderr
         assert stdin and stdout and stderr
@@ -91,7 +90,7 @@ class Reencoder:
         return stdout.read(size) or None
 
     def close(self) -> None:
-        """Its own end, with the sanitizers' verdict on leaks."""
+        """Let the process exit normally and check the sanitizers' leak report."""
         _, said = self._process.communicate(timeout=PROGRAM_S)
         assert self._process.returncode == 0, said.decode(errors="replace")[-3000:]
 
@@ -100,7 +99,7 @@ class Reencoder:
 def c_server(
     program: Path, folder: Path, key: bytes, pool: str, address: str = "127.14.0.3"
 ) -> Iterator[str]:
-    """The address of a running example_server, which has to end well."""
+    """Yield the address of a running example_server, and check that it exits cleanly."""
     (folder / "key").write_text(key.hex())
     process = subprocess.Popen(
         [program, address, "0", pool, folder / "key", folder],

@@ -1,4 +1,4 @@
-"""Fixtures of the tests with C: built once per run, one long-lived process per module."""
+"""Fixtures for the C tests: one build per run and one long-lived process per module."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-"""Two daemons' worth of peer RPC for the tests: methods, policies, servers, and a raw dialler that
-can misbehave.
+"""Both ends of the peer RPC for tests: methods, policies, servers and a raw client that can
+misbehave.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ async def dialled(
 
 
 def run(main: Any) -> Any:
-    """asyncio.run with a deadline for the whole test."""
+    """Call asyncio.run with a deadline for the whole test."""
 
     async def bounded() -> Any:
         return await asyncio.wait_for(main, 60)
@@ -99,7 +99,7 @@ def run(main: Any) -> Any:
 
 
 class RawPeer:
-    """A peer that proves the key and then sends what it likes."""
+    """A peer that authenticates and then sends arbitrary bytes."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.reader = reader
@@ -140,7 +140,7 @@ class RawPeer:
         return frame
 
     async def closed_by_peer(self) -> bool:
-        """Everything that is still to come, until the end of the stream."""
+        """Read and return everything up to the end of the stream."""
         with suppress(ConnectionError):
             while await asyncio.wait_for(self.reader.read(65536), DEADLINE_S):
                 pass

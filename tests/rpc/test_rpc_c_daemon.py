@@ -1,4 +1,4 @@
-"""The C client and a real daemon: who are you, give me a volume's volfile, tell me when it changes."""
+"""The C client against a real daemon: identify it, fetch a volfile and watch for changes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ SECRET = b"a secret to join with"
 
 @pytest.fixture(scope="module")
 def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
-    """A pool of one that has a join secret, with a started volume and one that never was."""
+    """A pool of one with a join secret, one started volume and one that was never started."""
     folder = tmp_path_factory.mktemp("p")
     (folder / "secret").write_bytes(SECRET + b"\n")
     with open_pool(1, folder) as pool:
@@ -67,7 +67,7 @@ def client(alone: Pool, c_programs: Path, tmp_path: Path) -> Client:
 
 
 def volfile(stream: Iterator[str]) -> tuple[str, str]:
-    """(digest, text) of the next one that the client prints."""
+    """Return (digest, text) of the next volfile that the client prints."""
     word, digest, _, _, _, size = next(stream).split()
     assert word == "volfile"
     text = ""
@@ -76,7 +76,7 @@ def volfile(stream: Iterator[str]) -> tuple[str, str]:
     return digest, text
 
 
-def test_a_c_client_is_given_a_volfile_and_the_next_one_when_an_option_is_set(
+def test_a_c_client_receives_a_volfile_and_an_update_when_an_option_is_set(
     alone: Pool, client: Client
 ) -> None:
     process = subprocess.Popen(
@@ -90,7 +90,9 @@ def test_a_c_client_is_given_a_volfile_and_the_next_one_when_an_option_is_set(
         assert hashlib.sha256(text.encode()).hexdigest() == digest
         assert f"option remote-host {alone[0].address}\n" in text
         assert "performance/io-cache" not in text
-        alone[0].must("POST", "/v1/volumes/new/start")  # another volume: nothing of ours changes
+        alone[0].must(
+            "POST", "/v1/volumes/new/start"
+        )  # another volume, so our volfile stays the same
         alone[0].must("POST", "/v1/volumes/v/options", {"options": {"performance.io-cache": "on"}})
         after, changed = volfile(process.stdout)
         assert after != digest
@@ -104,7 +106,7 @@ def test_a_c_client_is_given_a_volfile_and_the_next_one_when_an_option_is_set(
         alone[0].must("POST", "/v1/volumes/new/stop")
 
 
-def test_a_c_client_is_told_why_there_is_no_volfile(alone: Pool, client: Client) -> None:
+def test_a_c_client_receives_the_reason_for_a_missing_volfile(alone: Pool, client: Client) -> None:
     alone.made("never", started=False)
     assert client.run("never").stderr.startswith(
         "volume.volfile: not-started: volume never was never started"
@@ -116,7 +118,7 @@ def test_a_c_client_is_told_why_there_is_no_volfile(alone: Pool, client: Client)
     assert client.run("x" * 256).stderr.startswith("volume.volfile: too-large: ")
 
 
-def test_a_c_client_without_the_key_or_of_another_pool_learns_nothing(client: Client) -> None:
+def test_a_c_client_with_a_wrong_key_or_pool_is_refused(client: Client) -> None:
     assert (
         client._replace(pool_id="another").run("v").stderr.startswith("no connection: other-pool: ")
     )
@@ -126,7 +128,7 @@ def test_a_c_client_without_the_key_or_of_another_pool_learns_nothing(client: Cl
     assert refused.stderr.startswith("no connection: wrong-key: ")
 
 
-def test_a_c_client_with_the_join_secret_asks_as_a_prober_does(
+def test_a_c_client_with_the_join_secret_identifies_the_peer_as_a_probe_does(
     alone: Pool, client: Client, tmp_path: Path
 ) -> None:
     def ask(secret: bytes) -> subprocess.CompletedProcess[str]:

@@ -1,7 +1,6 @@
-"""C and Python read and write the same bytes: the golden vectors, whatever hypothesis thinks of,
-and what is none of our messages.
+"""C and Python agree on the bytes of golden vectors, generated messages and invalid input.
 
-GD2_FUZZ_EXAMPLES: so many times the usual number of examples.
+GD2_FUZZ_EXAMPLES multiplies the number of examples.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ some = settings(
 
 
 def values(record: Record) -> st.SearchStrategy[list[Any]]:
-    """What a record may hold, as plain values."""
+    """Return a strategy for the plain values that a record may hold."""
     return st.tuples(
         *([st.just(record.tag)] if record.tag else []), *(of_type(f.type) for f in record.fields)
     ).map(list)
@@ -88,11 +87,11 @@ def of_type(t: Type) -> st.SearchStrategy[Any]:
 
 
 def python_again(name: str, data: bytes) -> bytes | None:
-    """As Python writes what it read; None when it refuses it, in the way in which it refuses."""
+    """Return the message as Python re-encodes it, or None if Python rejects it with a proper error."""
     try:
         if name in FRAMES:
             frame = wire.decode(data)
-            cbor.check_plain(getattr(frame, "body", None))  # as whoever takes the body does
+            cbor.check_plain(getattr(frame, "body", None))  # as every consumer of a body does
             return wire.encode(frame)[4:]
         message = msgspec.convert(
             cbor.loads(data, depth_max=32), STRUCTS[name], builtin_types=cbor.SUPPORTED
@@ -112,7 +111,7 @@ def test_c_reads_every_vector_and_writes_the_same_bytes(c: Reencoder) -> None:
 
 
 @pytest.mark.parametrize("record", [*NOW.records, *NOW.frames], ids=lambda record: record.name)
-def test_a_message_goes_from_python_to_c_and_back_as_the_same_bytes(
+def test_a_message_round_trips_between_python_and_c_with_the_same_bytes(
     c: Reencoder, record: Record
 ) -> None:
     @settings(some, max_examples=4 * TIMES)
@@ -127,8 +126,8 @@ def test_a_message_goes_from_python_to_c_and_back_as_the_same_bytes(
 
 @st.composite
 def damaged(draw: st.DrawFn) -> tuple[str, bytes]:
-    """A vector with some of its bytes changed, cut out, put in or cut off; or read as another
-    message than it is.
+    """Draw a vector with changed, removed, inserted or truncated bytes, or with the wrong message
+    type.
     """
     name, kind = draw(st.sampled_from(SHORT))
     data = bytearray(VECTORS[name, kind])
@@ -146,7 +145,7 @@ def damaged(draw: st.DrawFn) -> tuple[str, bytes]:
     return draw(st.just(name) | st.sampled_from([*NAMES, "call"])), bytes(data)
 
 
-def test_neither_side_dies_of_damaged_messages_and_c_takes_none_that_python_refuses(
+def test_damaged_messages_crash_neither_side_and_c_accepts_none_that_python_rejects(
     c: Reencoder,
 ) -> None:
     @settings(some, max_examples=150 * TIMES)
@@ -167,7 +166,7 @@ def test_neither_side_dies_of_damaged_messages_and_c_takes_none_that_python_refu
         b"\x9f\xff",  # an array without a length
         b"\x81\xc0\x60",  # a tag
         b"\x81\xf7",  # undefined
-        b"\x82\x60\x18\x01",  # a head longer than need be
+        b"\x82\x60\x18\x01",  # a head that is longer than necessary
         b"\x81\x62\xc3\x28",  # not UTF-8
         b"\x81\x63\xed\xa0\x80",  # a surrogate
         b"\x9b\xff\xff\xff\xff\xff\xff\xff\xff",  # more items than bytes
@@ -177,13 +176,11 @@ def test_neither_side_dies_of_damaged_messages_and_c_takes_none_that_python_refu
         b"\x80\x80",  # two items
     ],
 )
-def test_cbor_that_our_wire_does_not_have_is_refused_by_c_for_every_message(
-    c: Reencoder, damage: bytes
-) -> None:
+def test_c_rejects_unsupported_cbor_in_every_message(c: Reencoder, damage: bytes) -> None:
     assert [name for name in (*NAMES, "call") if c.again(name, damage) is not None] == []
 
 
-def test_c_refuses_what_is_one_past_its_limit(c: Reencoder) -> None:
+def test_c_rejects_a_value_one_past_its_limit(c: Reencoder) -> None:
     taken = []
     for record in NOW.records:
         made = cbor.loads(VECTORS[record.name, "limits"], depth_max=32)
@@ -198,12 +195,12 @@ def test_c_refuses_what_is_one_past_its_limit(c: Reencoder) -> None:
     assert taken == []
 
 
-def test_c_refuses_more_characters_than_the_limit_though_they_are_few_bytes(c: Reencoder) -> None:
+def test_c_rejects_too_many_characters_even_if_they_take_few_bytes(c: Reencoder) -> None:
     assert c.again("volume-query", cbor.dumps(["v" * 255])) is not None
     assert c.again("volume-query", cbor.dumps(["v" * 256])) is None
 
 
-def test_c_refuses_a_field_of_another_type_where_a_default_could_stand(c: Reencoder) -> None:
+def test_c_rejects_a_wrong_type_in_a_field_that_has_a_default(c: Reencoder) -> None:
     assert c.again("follow-reply", cbor.dumps(["ok"])) == cbor.dumps(["ok", "", ""])
     assert c.again("follow-reply", cbor.dumps(["ok", 1])) is None
     # an integer that would fit the field after it

@@ -1,6 +1,4 @@
-"""Every kind of field that a message may have, also those that none has yet, goes through generated
-C and back.
-"""
+"""Every kind of field round trips through generated C, including kinds that no message uses yet."""
 
 from __future__ import annotations
 
@@ -84,7 +82,7 @@ def c_kinds(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reencoder]:
     made.close()
 
 
-def test_every_vector_of_every_kind_is_written_again(c_kinds: Reencoder) -> None:
+def test_every_vector_of_every_kind_round_trips(c_kinds: Reencoder) -> None:
     for (name, kind), data in VECTORS.items():
         again = VECTORS[name, vectors.SAME_AS.get(kind, kind)]
         message = msgspec.convert(
@@ -97,7 +95,7 @@ def test_every_vector_of_every_kind_is_written_again(c_kinds: Reencoder) -> None
         assert c_kinds.again(name, data) == again, (name, kind)
 
 
-def test_null_and_a_value_are_told_apart_and_a_missing_field_has_its_default(
+def test_null_differs_from_a_value_and_a_missing_field_gets_its_default(
     c_kinds: Reencoder,
 ) -> None:
     part, full = ["a", 1.5, 7], ["t", 2.0, 9]

@@ -1,6 +1,4 @@
-"""The C server answers our Python client, and the C client takes what a daemon may say and refuses
-what it may not.
-"""
+"""The C server answers our Python client, and the C client accepts only valid responses."""
 
 from __future__ import annotations
 
@@ -64,7 +62,7 @@ def test_a_c_server_answers_calls_of_our_client(address: str) -> None:
     run(main())
 
 
-def test_a_c_server_refuses_another_key_and_another_pool_and_goes_on(address: str) -> None:
+def test_a_c_server_refuses_a_wrong_key_or_pool_and_keeps_running(address: str) -> None:
     async def main() -> None:
         for more, code in (({"key": b"x" * 32}, "wrong-key"), ({"pool": "pool-2"}, "other-pool")):
             with pytest.raises(HelloRefused) as error:
@@ -75,7 +73,7 @@ def test_a_c_server_refuses_another_key_and_another_pool_and_goes_on(address: st
     run(main())
 
 
-def test_a_c_server_answers_a_ping_and_a_wrong_body_and_a_deadline_that_is_over(
+def test_a_c_server_answers_a_ping_an_invalid_body_and_an_expired_deadline(
     address: str,
 ) -> None:
     async def main() -> None:
@@ -112,14 +110,14 @@ def test_a_c_server_answers_a_ping_and_a_wrong_body_and_a_deadline_that_is_over(
         b"\0\0\0\x09\x83",
     ],
 )
-def test_a_c_server_ends_a_connection_that_sends_no_frames_and_takes_the_next(
+def test_a_c_server_closes_a_connection_with_invalid_frames_and_accepts_the_next(
     address: str, damage: bytes
 ) -> None:
     async def main() -> None:
         raw = await RawPeer.open(address)
         await raw.agree(policy("raw"))
         raw.writer.write(damage)
-        if damage[:4] == b"\0\0\0\x09":  # a frame of which the rest never comes
+        if damage[:4] == b"\0\0\0\x09":  # a frame that is never completed
             raw.writer.write_eof()
         assert await raw.closed_by_peer()
         await raw.close()
@@ -145,7 +143,7 @@ async def c_client(
     *times_ms: int,
     pool: str = POOL,
 ) -> tuple[int, bytes, str]:
-    """Exit code, output and complaints of the C client."""
+    """Return the exit code, stdout and stderr of the C client."""
     host, port = address.rsplit(":", 1)
     words = [
         str(program),
@@ -173,7 +171,9 @@ def key_file(tmp_path: Path) -> Path:
     return file
 
 
-def test_a_c_client_is_told_of_an_error_and_of_a_change(c_programs: Path, key_file: Path) -> None:
+def test_a_c_client_receives_an_error_and_a_change_notification(
+    c_programs: Path, key_file: Path
+) -> None:
     asked: list[VolfileQuery] = []
 
     async def answer(connection: Connection, query: VolfileQuery) -> methods.Volfile:
@@ -225,7 +225,9 @@ Then = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 @asynccontextmanager
 async def agreeing(then: Then) -> AsyncIterator[str]:
-    """A listener that agrees with who comes, waits for a call, and goes on as it likes."""
+    """Start a listener that completes any handshake, waits for a call, and then runs the given
+    script.
+    """
 
     async def converse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         hand = handshake.listener(policy("peer-b"), os.urandom(32), RpcLimits())
@@ -277,7 +279,7 @@ def sent(*frames: bytes) -> Then:
         ),
     ],
 )
-def test_a_c_client_says_what_was_wrong_with_an_answer(
+def test_a_c_client_reports_what_was_wrong_with_a_response(
     c_programs: Path, key_file: Path, frames: list[bytes], why: str
 ) -> None:
     async def main() -> None:
@@ -296,7 +298,7 @@ def test_a_c_client_says_what_was_wrong_with_an_answer(
         ((20_000, 300), [wire.Ping()], "silent: the other end has been silent for too long"),
     ],
 )
-def test_a_c_client_gives_up_a_call_in_time_and_a_connection_that_is_silent(
+def test_a_c_client_times_out_on_a_call_and_on_a_silent_connection(
     c_programs: Path, key_file: Path, times_ms: tuple[int, int], frames: list[wire.Frame], why: str
 ) -> None:
     heard: list[wire.Frame] = []
@@ -316,7 +318,7 @@ def test_a_c_client_gives_up_a_call_in_time_and_a_connection_that_is_silent(
     run(main())
 
 
-def test_zcbor_makes_what_is_committed() -> None:
+def test_zcbor_generates_the_committed_files() -> None:
     made = c_tree.of_zcbor(NOW, ROOT / ".dev")
     assert output.differing(DOCS, made) == []
 

@@ -1,4 +1,4 @@
-"""Calls and notifications between two real ends on loopback."""
+"""Calls and notifications between two real endpoints on loopback."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_after_the_hello_either_side_may_call() -> None:
     run(main())
 
 
-def test_the_listener_may_call_in_the_same_moment_in_which_the_connection_is_agreed() -> None:
+def test_the_listener_may_call_as_soon_as_the_handshake_completes() -> None:
     async def main() -> None:
         heard: list[str] = []
         async with (
@@ -64,7 +64,7 @@ def test_the_listener_may_call_in_the_same_moment_in_which_the_connection_is_agr
     run(main())
 
 
-def test_many_calls_share_a_connection_and_answers_find_their_callers() -> None:
+def test_many_calls_share_a_connection_and_responses_reach_their_callers() -> None:
     async def backwards(_: Connection, request: Say) -> Say:
         for _step in range(50 - request.number):
             await asyncio.sleep(0)
@@ -81,7 +81,7 @@ def test_many_calls_share_a_connection_and_answers_find_their_callers() -> None:
     run(main())
 
 
-def test_a_message_of_a_million_bytes_passes() -> None:
+def test_a_message_of_a_million_bytes_is_delivered() -> None:
     async def main() -> None:
         async with serving() as server, dialled(server) as connection:
             data = bytes(range(256)) * 4096
@@ -135,7 +135,7 @@ def test_the_refusal_of_a_handler_arrives_with_code_message_and_fields() -> None
     run(main())
 
 
-def test_an_exception_in_a_handler_is_internal_and_tells_nothing_but_its_class() -> None:
+def test_a_handler_exception_is_an_internal_error_that_reveals_only_its_class() -> None:
     async def broken(_: Connection, request: Empty) -> Empty:
         raise KeyError("secret detail")
 
@@ -150,7 +150,7 @@ def test_an_exception_in_a_handler_is_internal_and_tells_nothing_but_its_class()
     run(main())
 
 
-def test_the_daemons_own_errors_are_explained_by_the_function_it_hands_in() -> None:
+def test_the_daemons_own_errors_are_translated_by_its_callback() -> None:
     async def broken(_: Connection, request: Empty) -> Empty:
         raise PermissionError("no")
 
@@ -179,7 +179,7 @@ def test_an_unknown_method_is_named_by_its_number() -> None:
     run(main())
 
 
-def test_a_body_that_does_not_decode_is_answered_with_the_place_of_the_mistake() -> None:
+def test_an_undecodable_body_is_answered_with_the_location_of_the_error() -> None:
     class Wrong(msgspec.Struct, frozen=True, array_like=True):
         text: int
 
@@ -217,7 +217,7 @@ def test_a_handler_that_returns_the_wrong_type_is_an_internal_error() -> None:
     run(main())
 
 
-def test_a_call_without_an_answer_times_out_and_is_cancelled_at_the_other_end() -> None:
+def test_an_unanswered_call_times_out_and_is_cancelled_at_the_other_end() -> None:
     async def main() -> None:
         ended = asyncio.Event()
 
@@ -292,7 +292,7 @@ def test_a_cancelled_caller_cancels_the_handler() -> None:
     run(main())
 
 
-def test_a_lost_connection_ends_waiting_calls_on_one_side_and_handlers_on_the_other() -> None:
+def test_a_lost_connection_fails_pending_calls_and_cancels_handlers() -> None:
     async def main() -> None:
         began, ended = asyncio.Event(), asyncio.Event()
         gone: list[Connection] = []
@@ -323,7 +323,7 @@ def test_a_lost_connection_ends_waiting_calls_on_one_side_and_handlers_on_the_ot
     run(main())
 
 
-def test_more_calls_than_allowed_at_once_are_answered_busy() -> None:
+def test_calls_over_the_concurrency_limit_are_answered_busy() -> None:
     async def main() -> None:
         release = asyncio.Event()
 
@@ -382,7 +382,7 @@ def test_a_request_that_does_not_fit_into_a_frame_is_refused_before_it_is_sent()
     run(main())
 
 
-def test_a_reply_that_does_not_fit_into_a_frame_is_told_to_the_caller() -> None:
+def test_an_oversized_reply_is_reported_to_the_caller() -> None:
     async def main() -> None:
         async with (
             serving({BLOB: lambda c, r: Say("x", bytes(5 << 20))}) as server,
@@ -395,7 +395,7 @@ def test_a_reply_that_does_not_fit_into_a_frame_is_told_to_the_caller() -> None:
     run(main())
 
 
-def test_calling_a_one_way_method_or_notifying_another_is_our_own_mistake() -> None:
+def test_calling_a_one_way_method_or_notifying_a_two_way_method_is_a_programming_error() -> None:
     async def main() -> None:
         async with serving() as server, dialled(server) as connection:
             with pytest.raises(TypeError, match="use notify"):

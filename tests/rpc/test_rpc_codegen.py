@@ -1,6 +1,4 @@
-"""What is generated from the messages: it is what is committed, says what the messages are, and no
-change that breaks older peers passes.
-"""
+"""The generated code is current, matches the messages, and rejects incompatible changes."""
 
 from __future__ import annotations
 
@@ -52,7 +50,7 @@ BEFORE = of(Method(1, "a.ask", Ask, Told), notification(2, "a.tell", Told))
 def changed(
     name: str, fields: list[Any], number: int = 1, method: str = "a.ask", **more: Any
 ) -> list[str]:
-    """What is broken when the message Ask (or Told) has these fields now."""
+    """Return the incompatibilities that result if the message Ask (or Told) has these fields."""
     new = msgspec.defstruct(name, fields, frozen=True, array_like=True)
     ask, told = (new, Told) if name == "Ask" else (Ask, new)
     return broken(
@@ -63,11 +61,13 @@ def changed(
 ASK = [("volume", Name), ("number", Count), ("note", Name, "")]
 
 
-def test_what_is_committed_is_what_the_sources_give(capsys):
+def test_the_committed_files_match_the_generated_ones(capsys):
     assert codegen.main([str(DOCS), "--check"]) == 0, capsys.readouterr().err
 
 
-def test_without_a_folder_it_is_docs_in_this_one(capsys, monkeypatch, tmp_path):
+def test_the_default_output_directory_is_docs_in_the_current_directory(
+    capsys, monkeypatch, tmp_path
+):
     monkeypatch.chdir(DOCS.parent)
     assert codegen.main(["--check"]) == 0, capsys.readouterr().err
     monkeypatch.chdir(tmp_path)
@@ -78,7 +78,7 @@ def test_without_a_folder_it_is_docs_in_this_one(capsys, monkeypatch, tmp_path):
 
 @pytest.fixture
 def copy(tmp_path):
-    """Of what is committed, to be spoilt."""
+    """Return a copy of the committed files that a test may modify."""
     shutil.copytree(DOCS / "rpc", tmp_path / "rpc")
     for file in DOCS.glob("wire*"):
         shutil.copy(file, tmp_path)
@@ -96,7 +96,7 @@ def named_by_check(folder, capsys):
     ]
 
 
-def test_check_names_the_files_that_differ_are_missing_or_are_not_made_any_more(copy, capsys):
+def test_check_names_changed_missing_and_obsolete_files(copy, capsys):
     for name in SPOILT:
         (copy / name).write_text("something else\n")
     assert named_by_check(copy, capsys) == SPOILT
@@ -108,7 +108,7 @@ def test_check_names_the_files_that_differ_are_missing_or_are_not_made_any_more(
     assert "rpc/c/generated.json" in named_by_check(copy, capsys)
 
 
-def test_codecs_of_other_messages_are_named_by_a_check(copy):
+def test_check_names_codecs_generated_from_other_messages(copy):
     fewer = msgspec.structs.replace(NOW, records=NOW.records[:-1])
     assert "rpc/c/gd2_messages_decode.c" in c_tree.stale(fewer, copy)
 
@@ -126,13 +126,13 @@ def test_an_incompatible_change_is_refused_before_anything_is_written(copy, caps
 
 
 @pytest.mark.parametrize("text", [b"{", b'{"version": 1}'])
-def test_a_damaged_schema_is_refused_with_a_way_out(tmp_path, capsys, text):
+def test_a_damaged_schema_is_refused_with_advice(tmp_path, capsys, text):
     (tmp_path / codegen.SCHEMA).write_bytes(text)
     assert codegen.main([str(tmp_path)]) == codegen.CANT
     assert "restore it from git" in capsys.readouterr().err
 
 
-def test_a_module_that_is_not_there_is_a_clear_error(tmp_path, capsys):
+def test_a_missing_module_is_a_clear_error(tmp_path, capsys):
     assert codegen.main([str(tmp_path), "--methods", "gd2raft.nothing"]) == codegen.CANT
     assert "gd2raft.nothing" in capsys.readouterr().err
 
@@ -170,7 +170,7 @@ def test_appending_a_field_with_a_default_and_adding_a_method_and_a_message_are_
         ),
     ],
 )
-def test_a_change_of_a_message_that_older_peers_would_misunderstand_is_named(fields, why):
+def test_an_incompatible_message_change_is_reported(fields, why):
     found = changed("Ask", fields)
     assert any(why in line for line in found), found
 
@@ -183,11 +183,11 @@ def test_a_change_of_a_message_that_older_peers_would_misunderstand_is_named(fie
         ({"join": True}, "join was False and is True"),
     ],
 )
-def test_a_change_of_a_method_that_older_peers_would_misunderstand_is_named(more, why):
+def test_an_incompatible_method_change_is_reported(more, why):
     assert any(why in line for line in changed("Ask", ASK, **more))
 
 
-def test_a_new_field_without_a_default_and_a_method_or_message_that_went_are_named():
+def test_a_new_field_without_a_default_and_a_removed_method_or_message_are_reported():
     appended = msgspec.structs.replace(
         BEFORE.record("ask"),
         fields=(*BEFORE.record("ask").fields, schema.Field("more", schema.Type("bool"))),
@@ -217,7 +217,7 @@ def test_a_new_protocol_version_may_break_everything():
         (Count | Name, "must be one type or None"),
     ],
 )
-def test_a_field_that_not_every_language_can_say_is_refused_by_name(kind, why):
+def test_a_field_type_that_not_every_language_supports_is_refused_by_name(kind, why):
     odd = msgspec.defstruct("Odd", [("thing", kind)], frozen=True, array_like=True)
     with pytest.raises(SchemaError, match=why) as error:
         of(Method(1, "a.odd", odd, Told))
@@ -228,7 +228,7 @@ class Loop(msgspec.Struct, frozen=True, array_like=True):
     parts: "Annotated[list[Loop], Meta(max_length=3)]"  # noqa: UP037
 
 
-def test_a_message_that_holds_itself_is_refused():
+def test_a_recursive_message_is_refused():
     with pytest.raises(SchemaError, match="Loop holds itself"):
         of(Method(1, "a.loop", Loop, Told))
 
@@ -239,7 +239,7 @@ def struct_of(name: str, data: bytes) -> Any:
 
 
 @pytest.mark.parametrize(("name", "kind"), VECTORS)
-def test_a_vector_is_read_and_written_again_as_the_same_bytes(name, kind):
+def test_a_vector_round_trips_with_the_same_bytes(name, kind):
     data = VECTORS[name, kind]
     assert len(data) <= RpcLimits().frame_bytes_max
     again = VECTORS[name, vectors.SAME_AS.get(kind, kind)]
@@ -283,6 +283,6 @@ def test_every_method_is_in_the_table():
 @pytest.mark.parametrize(
     "data", [b"", b"a" * 31, b"a" * 5000, b"ab" * 400 + b"c", b"\x00\n" * 99 + b"\n" * 77]
 )
-def test_squeezed_bytes_come_back(data):
+def test_squeezed_bytes_survive_a_round_trip(data):
     assert vectors.expand(vectors.squeeze(data)) == data
     assert len(vectors.squeeze(data)) < 200

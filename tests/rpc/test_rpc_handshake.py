@@ -1,4 +1,4 @@
-"""The handshake, pure: who is let in, who is not, and what each side is told."""
+"""The handshake without I/O: which peers are admitted, and what each side learns."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def both(
 ) -> tuple[Any, Any]:
     """Run the two sides against each other.
 
-    Each outcome is Agreed or the HelloRefused of that side, None if it still waits.
+    Each outcome is Agreed, that side's HelloRefused, or None if the side is still waiting.
     """
     sides = [
         handshake.dialer(dialing, N1, "10.0.0.1:24008", join, LIMITS),
@@ -55,14 +55,14 @@ def advance(sides: list[Handshake], me: int, data: bytes, outcome: list[Any]) ->
 
 
 @pytest.mark.parametrize("step", [1, 7, 10**6])
-def test_two_peers_of_a_pool_agree_in_pieces_of_any_size(step: int) -> None:
+def test_two_peers_complete_the_handshake_with_any_fragment_size(step: int) -> None:
     dialer, listener = both(policy("a"), policy("b"), step=step)
     assert (dialer.peer.peer_id, listener.peer.peer_id) == ("b", "a")
     assert dialer.dialled == listener.dialled == "10.0.0.1:24008"
     assert not dialer.join
 
 
-def test_another_key_is_refused_and_both_sides_can_say_so() -> None:
+def test_a_wrong_key_is_refused_and_both_sides_report_it() -> None:
     dialer, listener = both(policy("a"), policy("b", key=b"x" * 32))
     assert (dialer.code, listener.code) == (hello.H_WRONG_KEY, hello.H_WRONG_KEY)
     assert "keys differ" in dialer.message
@@ -73,7 +73,7 @@ def test_another_pool_is_refused_by_name() -> None:
     assert (dialer.code, listener.code) == (hello.H_OTHER_POOL, hello.H_OTHER_POOL)
 
 
-def test_a_peer_that_claims_another_pool_than_its_key_is_refused() -> None:
+def test_a_peer_whose_claimed_pool_does_not_match_its_key_is_refused() -> None:
     side = handshake.listener(policy("b"), N2, LIMITS)
     hand = handshake.dialer(policy("a"), N1, "x", None, LIMITS)
     out = side.feed(hand.start())
@@ -103,7 +103,7 @@ def test_a_fresh_peer_is_joined_on_first_use() -> None:
     assert listener.peer.pool_id == "pool-1"
 
 
-def test_a_peer_that_does_not_join_says_why() -> None:
+def test_a_peer_that_refuses_to_join_gives_the_reason() -> None:
     dialer, listener = both(
         policy("a"), policy("b", accept_join=lambda info: "it has volumes: v1"), JoinDial()
     )
@@ -131,11 +131,11 @@ def test_a_join_secret_must_be_known_to_both(
     )
     dialer, _ = both(policy("a"), fresh, JoinDial(ours))
     assert (getattr(dialer, "join", None) is True) is agreed
-    # a prober without the secret does not use up the first trust
+    # A prober without the secret does not consume the trust on first use.
     assert asked == (["a"] if agreed else [])
 
 
-def test_the_pool_key_does_not_open_a_join_nor_the_join_key_a_pool() -> None:
+def test_the_pool_key_and_the_join_key_are_not_interchangeable() -> None:
     """A join proof must not be usable for the pool, even when mode is the only thing that is
     altered.
     """
@@ -152,7 +152,7 @@ def test_the_pool_key_does_not_open_a_join_nor_the_join_key_a_pool() -> None:
     assert caught.value.code == hello.H_WRONG_KEY
 
 
-def test_a_recorded_handshake_is_worth_nothing_later() -> None:
+def test_a_recorded_handshake_cannot_be_replayed() -> None:
     hand = handshake.dialer(policy("a"), N1, "x", None, LIMITS)
     first = handshake.listener(policy("b"), N2, LIMITS)
     recorded = [hand.start()]
@@ -166,7 +166,7 @@ def test_a_recorded_handshake_is_worth_nothing_later() -> None:
     assert caught.value.code == hello.H_WRONG_KEY
 
 
-def test_a_peers_own_proof_sent_back_to_it_is_refused() -> None:
+def test_a_reflected_proof_is_refused() -> None:
     """The attacker has no key.
 
     It dials a peer that dials it, and lets the peer answer its own challenge.
@@ -183,7 +183,7 @@ def test_a_peers_own_proof_sent_back_to_it_is_refused() -> None:
         victim_listens.feed(proof)
 
 
-def test_an_impostor_that_listens_learns_nothing_and_is_refused() -> None:
+def test_a_listening_impostor_learns_nothing_and_is_refused() -> None:
     hand = handshake.dialer(policy("a"), N1, "x", None, LIMITS)
     hand.feed(handshake.PREFACE.pack(b"GD2R", 1, 0, 0, hello.key_id_of("pool-1"), N2))
     with pytest.raises(HelloRefused, match="another daemon") as caught:
@@ -191,7 +191,7 @@ def test_an_impostor_that_listens_learns_nothing_and_is_refused() -> None:
     assert caught.value.code == hello.H_WRONG_KEY
 
 
-def test_a_listener_proves_nothing_to_an_outsider() -> None:
+def test_a_listener_sends_no_proof_to_an_outsider() -> None:
     side = handshake.listener(policy("b"), N2, LIMITS)
     answer = side.feed(handshake.PREFACE.pack(b"GD2R", 1, 0, 0, hello.key_id_of("pool-1"), N1))
     assert answer == handshake.PREFACE.pack(b"GD2R", 1, 0, 0, hello.key_id_of("pool-1"), N2)
@@ -200,7 +200,7 @@ def test_a_listener_proves_nothing_to_an_outsider() -> None:
     assert caught.value.last_words == bytes([3]) + bytes(32)
 
 
-def test_another_version_of_the_protocol_is_named() -> None:
+def test_a_protocol_version_mismatch_is_reported() -> None:
     side = handshake.listener(policy("b"), N2, LIMITS)
     with pytest.raises(HelloRefused, match="version 9") as caught:
         side.feed(handshake.PREFACE.pack(b"GD2R", 9, 0, 0, bytes(8), N1))
@@ -212,7 +212,7 @@ def test_another_version_of_the_protocol_is_named() -> None:
         hand.feed(handshake.PREFACE.pack(b"GD2R", 9, 0, 0, hello.key_id_of("pool-1"), N2))
 
 
-def test_four_wrong_bytes_are_enough_to_be_turned_away() -> None:
+def test_four_wrong_bytes_are_enough_for_a_refusal() -> None:
     with pytest.raises(HelloRefused) as caught:
         handshake.listener(policy("b"), N2, LIMITS).feed(b"GET ")
     assert (caught.value.code, caught.value.last_words) == (hello.H_NOT_GD2R, b"")
@@ -240,13 +240,13 @@ def agreed_up_to_hello() -> Handshake:
         wire.encode(wire.Call(1, 1, 1, None)),
     ],
 )
-def test_after_the_proof_only_a_hello_of_modest_size_is_taken(data: bytes) -> None:
+def test_only_a_small_hello_is_accepted_after_the_proof(data: bytes) -> None:
     with pytest.raises(HelloRefused) as caught:
         agreed_up_to_hello().feed(data)
     assert caught.value.code == hello.H_BAD_HELLO
 
 
-def test_what_follows_the_hello_is_kept_for_the_connection() -> None:
+def test_data_after_the_hello_is_kept_for_the_connection() -> None:
     side = agreed_up_to_hello()
     side.feed(wire.encode(wire.Hello(hello.HelloInfo("a", "pool-1"))) + wire.encode(wire.Ping()))
     assert side.agreed is not None
@@ -255,7 +255,7 @@ def test_what_follows_the_hello_is_kept_for_the_connection() -> None:
 
 @sample_of(200)
 @given(st.binary(max_size=200), st.booleans(), st.integers(0, 60))
-def test_noise_never_agrees_and_never_raises_anything_but_a_refusal(
+def test_random_bytes_never_complete_a_handshake_and_raise_only_refusals(
     noise: bytes, dials: bool, good: int
 ) -> None:
     side = (

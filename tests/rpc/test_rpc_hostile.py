@@ -1,4 +1,4 @@
-"""Bad input and bad behaviour on a live port: outsiders, and peers that know the key but misbehave."""
+"""Bad input on a live port, from outsiders and from authenticated peers that misbehave."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_a_join_connection_can_use_only_the_methods_of_a_join() -> None:
     run(main())
 
 
-def test_an_outsider_on_a_join_connection_cannot_go_around_that_rule() -> None:
+def test_an_outsider_on_a_join_connection_cannot_bypass_the_method_restriction() -> None:
     async def main() -> None:
         called: list[str] = []
         handlers = {
@@ -108,7 +108,9 @@ def test_an_outsider_on_a_join_connection_cannot_go_around_that_rule() -> None:
     ],
     ids=["noise", "nesting", "tag", "empty", "a second hello", "a wrong hello"],
 )
-def test_a_member_that_sends_no_frames_is_cut_off_with_one_line_in_the_log(payload: bytes) -> None:
+def test_a_member_that_sends_invalid_frames_is_disconnected_with_one_log_line(
+    payload: bytes,
+) -> None:
     async def main() -> None:
         async with serving() as server:
             raw = await RawPeer.open(server.address)
@@ -125,7 +127,7 @@ def test_a_member_that_sends_no_frames_is_cut_off_with_one_line_in_the_log(paylo
     run(main())
 
 
-def test_a_frame_announced_too_long_ends_the_connection_before_it_is_received() -> None:
+def test_an_oversized_frame_header_closes_the_connection_before_the_body_arrives() -> None:
     async def main() -> None:
         async with serving() as server:
             raw = await RawPeer.open(server.address)
@@ -139,7 +141,7 @@ def test_a_frame_announced_too_long_ends_the_connection_before_it_is_received() 
     run(main())
 
 
-def test_a_call_id_used_twice_at_once_ends_the_connection() -> None:
+def test_a_duplicate_id_of_a_pending_call_closes_the_connection() -> None:
     async def never(_: Connection, request: Say) -> Say:
         await asyncio.Event().wait()
         return request
@@ -161,7 +163,7 @@ def test_a_call_id_used_twice_at_once_ends_the_connection() -> None:
     run(main())
 
 
-def test_a_call_id_may_be_used_again_after_its_answer_and_stray_answers_do_no_harm() -> None:
+def test_a_call_id_may_be_reused_after_its_response_and_stray_responses_are_ignored() -> None:
     async def main() -> None:
         async with serving() as server:
             raw = await RawPeer.open(server.address)
@@ -175,7 +177,7 @@ def test_a_call_id_may_be_used_again_after_its_answer_and_stray_answers_do_no_ha
     run(main())
 
 
-def test_someone_who_connects_and_says_nothing_or_too_little_is_dropped_at_the_deadline() -> None:
+def test_a_silent_or_incomplete_handshake_is_dropped_at_the_deadline() -> None:
     async def main() -> None:
         async with serving(limits=RpcLimits(handshake_deadline_s=0.2)) as server:
             silent, slow = await RawPeer.open(server.address), await RawPeer.open(server.address)
@@ -189,7 +191,7 @@ def test_someone_who_connects_and_says_nothing_or_too_little_is_dropped_at_the_d
     run(main())
 
 
-def test_many_silent_outsiders_do_not_keep_a_member_out() -> None:
+def test_many_silent_outsiders_do_not_block_a_member() -> None:
     async def main() -> None:
         async with serving(limits=RpcLimits(handshakes_max=8, handshake_deadline_s=60)) as server:
             outsiders = [await RawPeer.open(server.address) for _ in range(30)]
@@ -213,7 +215,7 @@ def test_members_past_the_connection_limit_are_closed() -> None:
     run(main())
 
 
-def test_a_silent_peer_is_given_up_and_a_quiet_but_living_one_is_kept() -> None:
+def test_a_silent_peer_is_dropped_and_an_idle_but_live_one_is_kept() -> None:
     async def main() -> None:
         limits = RpcLimits(keepalive_s=0.1, dead_after_s=1.5)
         async with serving(limits=limits) as server, dialled(server) as quiet:
@@ -222,7 +224,7 @@ def test_a_silent_peer_is_given_up_and_a_quiet_but_living_one_is_kept() -> None:
             await raw.agree()
             await until(lambda: len(server.connections) == 2)
             assert isinstance(await raw.frame(), wire.Ping)
-            await until(lambda: len(server.connections) == 1, "the silent peer is given up")
+            await until(lambda: len(server.connections) == 1, "the silent peer is dropped")
             assert await raw.closed_by_peer()
             await raw.close()
             assert not quiet.closed
@@ -257,7 +259,7 @@ def test_a_subscriber_that_does_not_read_loses_notifications_and_costs_bounded_m
     run(main())
 
 
-def test_a_peer_that_asks_but_does_not_read_answers_is_held_up_not_buffered_for() -> None:
+def test_a_peer_that_does_not_read_responses_gets_backpressure_instead_of_buffering() -> None:
     async def big(_: Connection, request: Say) -> Say:
         return Say("x", bytes(1_000_000))
 
@@ -287,7 +289,7 @@ def test_a_peer_that_asks_but_does_not_read_answers_is_held_up_not_buffered_for(
     run(main())
 
 
-def test_a_connection_whose_queue_passes_every_limit_is_given_up() -> None:
+def test_a_connection_whose_queue_exceeds_the_hard_limit_is_closed() -> None:
     async def main() -> None:
         handlers = {ECHO: lambda c, r: Say("x", bytes(1_000_000))}
         async with serving(handlers, limits=RpcLimits(send_bytes_max=4 << 20)) as server:
@@ -306,7 +308,7 @@ def test_a_connection_whose_queue_passes_every_limit_is_given_up() -> None:
     run(main())
 
 
-def test_random_bytes_on_the_port_never_silence_it_and_leak_no_connection() -> None:
+def test_random_bytes_never_stop_the_server_and_leak_no_connection() -> None:
     async def main() -> None:
         rng = random.Random(14)
         good = handshake.PREFACE.pack(b"GD2R", 1, 0, 0, key_id_of("pool-1"), bytes(32))
@@ -337,7 +339,7 @@ def test_random_bytes_on_the_port_never_silence_it_and_leak_no_connection() -> N
     assert refused <= 21 + time.monotonic() - began
 
 
-def test_a_mistake_in_the_daemons_policy_closes_the_socket_and_is_logged_as_ours() -> None:
+def test_a_bug_in_the_daemons_policy_closes_the_socket_and_is_logged_as_internal() -> None:
     def broken(_: bytes) -> bytes:
         raise KeyError("no such thing")
 
@@ -354,7 +356,7 @@ def test_a_mistake_in_the_daemons_policy_closes_the_socket_and_is_logged_as_ours
     run(main())
 
 
-def test_a_call_cancelled_before_it_began_is_never_run() -> None:
+def test_a_call_cancelled_before_it_starts_never_runs() -> None:
     async def main() -> None:
         ran: list[str] = []
 
@@ -381,7 +383,7 @@ def test_a_call_cancelled_before_it_began_is_never_run() -> None:
         run(main())
 
 
-def test_a_taken_port_is_a_clear_error() -> None:
+def test_a_port_in_use_is_a_clear_error() -> None:
     async def main() -> None:
         async with serving() as server:
             port = int(server.address.rsplit(":", 1)[1])
@@ -395,7 +397,7 @@ def test_a_taken_port_is_a_clear_error() -> None:
     run(main())
 
 
-def test_closing_the_server_ends_connections_and_handshakes() -> None:
+def test_closing_the_server_closes_connections_and_handshakes() -> None:
     async def main() -> None:
         async with serving() as server:
             raw = await RawPeer.open(server.address)
@@ -411,7 +413,7 @@ def test_closing_the_server_ends_connections_and_handshakes() -> None:
     run(main())
 
 
-def test_small_frames_are_not_held_back() -> None:
+def test_small_frames_are_not_delayed() -> None:
     async def main() -> None:
         async with serving() as server, dialled(server) as connection:
             assert connection._transport is not None

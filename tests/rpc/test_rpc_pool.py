@@ -1,4 +1,4 @@
-"""Connections by address: shared, dialled once, forgotten when idle, and patient with dead peers."""
+"""The connection pool: shared connections, single dials, idle expiry and backoff for dead peers."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def free_address() -> str:
 
 @asynccontextmanager
 async def black_hole() -> AsyncIterator[str]:
-    """Accepts connections and never says a word."""
+    """Start a listener that accepts connections and never responds."""
     server = await asyncio.start_server(lambda r, w: None, "127.14.0.8", 0)
     try:
         yield f"127.14.0.8:{server.sockets[0].getsockname()[1]}"
@@ -72,7 +72,7 @@ def test_a_lost_connection_is_replaced_by_the_next_call() -> None:
     run(main())
 
 
-def test_after_a_failure_the_next_dial_waits_and_says_so_and_forget_ends_the_wait() -> None:
+def test_a_failed_dial_starts_a_reported_backoff_that_forget_clears() -> None:
     async def main() -> None:
         address = free_address()
         async with pooling(pool_limits=PoolLimits(backoff_first_s=60, backoff_max_s=60)) as pool:
@@ -92,7 +92,7 @@ def test_after_a_failure_the_next_dial_waits_and_says_so_and_forget_ends_the_wai
     run(main())
 
 
-def test_a_caller_with_patience_waits_for_a_short_pause_and_no_other(
+def test_a_patient_caller_waits_out_a_short_backoff_only(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     sleep = asyncio.sleep
@@ -129,7 +129,7 @@ async def _relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, to:
     await asyncio.gather(copy(reader, other.writer), copy(other.reader, writer))
 
 
-def test_the_wait_after_failures_grows_to_its_limit() -> None:
+def test_the_backoff_grows_to_its_limit() -> None:
     async def main() -> None:
         address = free_address()
         async with pooling(pool_limits=PoolLimits(backoff_first_s=1, backoff_max_s=5)) as pool:
@@ -144,7 +144,7 @@ def test_the_wait_after_failures_grows_to_its_limit() -> None:
     run(main())
 
 
-def test_a_listener_that_says_nothing_costs_no_more_than_the_callers_deadline() -> None:
+def test_a_silent_listener_costs_no_more_than_the_callers_deadline() -> None:
     async def main() -> None:
         async with black_hole() as address, pooling(limits=RpcLimits(dial_timeout_s=20)) as pool:
             with pytest.raises(DialFailed, match="was not sent"):
@@ -155,7 +155,7 @@ def test_a_listener_that_says_nothing_costs_no_more_than_the_callers_deadline() 
     run(main())
 
 
-def test_an_address_that_ours_cannot_reach_is_told_so() -> None:
+def test_an_address_unreachable_from_the_local_address_is_reported() -> None:
     async def main() -> None:
         async with pooling(local_address="127.0.0.1") as pool:
             with pytest.raises(
@@ -182,7 +182,7 @@ def test_a_cancelled_dial_leaves_no_socket_behind() -> None:
     run(main())
 
 
-def test_another_peer_at_the_address_is_refused() -> None:
+def test_an_unexpected_peer_at_the_address_is_refused() -> None:
     async def main() -> None:
         async with serving() as server, pooling() as pool:
             with pytest.raises(HelloRefused, match="peer-b answers there, not peer-z") as caught:
@@ -198,7 +198,7 @@ def test_another_peer_at_the_address_is_refused() -> None:
     run(main())
 
 
-def test_our_end_is_bound_to_the_local_address() -> None:
+def test_outgoing_connections_are_bound_to_the_local_address() -> None:
     async def main() -> None:
         async with serving() as server, pooling(local_address="127.14.0.77") as pool:
             await pool.get(server.address)
@@ -209,9 +209,7 @@ def test_our_end_is_bound_to_the_local_address() -> None:
     run(main())
 
 
-def test_idle_connections_past_the_limit_are_closed_the_longest_unused_first_and_busy_ones_stay() -> (
-    None
-):
+def test_excess_idle_connections_are_closed_oldest_first_and_busy_ones_stay() -> None:
     async def main() -> None:
         release = asyncio.Event()
 
@@ -240,7 +238,7 @@ def test_idle_connections_past_the_limit_are_closed_the_longest_unused_first_and
     run(main())
 
 
-def test_connections_that_nobody_uses_are_closed_after_a_while() -> None:
+def test_unused_connections_expire() -> None:
     async def main() -> None:
         async with serving() as server, pooling(pool_limits=PoolLimits(idle_s=0.1)) as pool:
             await pool.call(server.address, ECHO, Say("x"), 30)
@@ -249,7 +247,7 @@ def test_connections_that_nobody_uses_are_closed_after_a_while() -> None:
     run(main())
 
 
-def test_closing_the_pool_ends_connections_and_dials_under_way() -> None:
+def test_closing_the_pool_closes_connections_and_cancels_dials() -> None:
     async def main() -> None:
         async with serving() as server, black_hole() as hole:
             pool = ConnectionPool(policy(), {})
@@ -266,7 +264,7 @@ def test_closing_the_pool_ends_connections_and_dials_under_way() -> None:
     run(main())
 
 
-def test_the_time_for_dialling_counts() -> None:
+def test_dialling_time_counts_towards_the_deadline() -> None:
     async def never(_: Connection, request: Say) -> Say:
         await asyncio.Event().wait()
         return request
@@ -283,7 +281,7 @@ def test_the_time_for_dialling_counts() -> None:
 @pytest.mark.parametrize(
     "address", ["", "host", "host:", ":24008", "host:0", "host:65536", "host:x", "host:²"]
 )
-def test_what_is_no_address_is_refused(address: str) -> None:
+def test_an_invalid_address_is_refused(address: str) -> None:
     with pytest.raises(ValueError, match="host:port"):
         split_address(address)
 

@@ -1,4 +1,4 @@
-"""Declaring methods: pure."""
+"""Declaring RPC methods, without I/O."""
 
 from __future__ import annotations
 
@@ -71,20 +71,22 @@ def test_a_number_or_a_name_is_never_used_twice(other: Method[Any, Any]) -> None
 @pytest.mark.parametrize(
     ("number", "name"), [(0, "a.b"), (65536, "a.b"), (1, "ab"), (1, "A.b"), (1, "a."), (1, "")]
 )
-def test_a_number_or_name_out_of_form_is_refused(number: int, name: str) -> None:
+def test_a_malformed_number_or_name_is_refused(number: int, name: str) -> None:
     with pytest.raises(ValueError):
         Method(number, name, Say, Say)
 
 
 @pytest.mark.parametrize("message", [NoArray, TwoStructs, IntKeys, int])
-def test_message_types_that_the_wire_or_cddl_cannot_say_are_refused(message: Any) -> None:
+def test_message_types_that_the_wire_format_or_cddl_cannot_express_are_refused(
+    message: Any,
+) -> None:
     with pytest.raises(TypeError):
         Method(1, "a.b", message, Empty)
     with pytest.raises(TypeError):
         Method(1, "a.b", Empty, message)
 
 
-def test_recursive_and_optional_records_are_fine_and_unknown_values_are_checked() -> None:
+def test_recursive_and_optional_records_are_accepted_and_untyped_values_are_checked() -> None:
     method = Method(1, "a.b", Tree, Empty)
     body = [
         {"name": "a", "parents": [{"name": "b"}]},

@@ -1,5 +1,7 @@
-"""The handshake inside mutual TLS: who is at the other end is known by the key, the proofs can't be
-passed on, and no seat is left to those who fail.
+"""The handshake inside mutual TLS.
+
+Peers are identified by their keys, proofs cannot be relayed, and failed handshakes free their
+slots.
 """
 
 from __future__ import annotations
@@ -81,7 +83,7 @@ def test_each_end_knows_the_others_key_and_calls_work(tmp_path: Path) -> None:
     run(main())
 
 
-def test_a_certificate_of_another_pool_is_refused_and_both_ends_say_so(tmp_path: Path) -> None:
+def test_a_certificate_of_another_pool_is_refused_and_both_ends_report_it(tmp_path: Path) -> None:
     async def main() -> None:
         ours, theirs = issued("a"), issued("b", "another")
         async with serving(tls=listening(tmp_path, theirs)) as server:
@@ -114,7 +116,7 @@ def test_a_listener_that_the_dialer_refuses_logs_the_reason(tmp_path: Path) -> N
     run(main())
 
 
-def test_a_dial_that_is_given_up_within_tls_is_one_line_with_its_address(tmp_path: Path) -> None:
+def test_a_dial_abandoned_during_tls_logs_one_line_with_its_address(tmp_path: Path) -> None:
     async def main() -> None:
         async with serving(tls=listening(tmp_path, issued())) as server:
             with capture_logs() as lines:
@@ -131,10 +133,10 @@ def test_a_dial_that_is_given_up_within_tls_is_one_line_with_its_address(tmp_pat
     run(main())
 
 
-def test_proofs_cannot_be_passed_on_by_someone_with_a_certificate_of_his_own(
+def test_proofs_cannot_be_relayed_by_a_party_with_its_own_certificate(
     tmp_path: Path,
 ) -> None:
-    """A join trusts no certificate: the secret that both know has to say that nobody is between."""
+    """A join trusts no certificate, so the shared secret must rule out a man in the middle."""
 
     async def main() -> None:
         secret, real, false = b"to join with", issued("real"), issued("false", "another")
@@ -149,7 +151,8 @@ def test_proofs_cannot_be_passed_on_by_someone_with_a_certificate_of_his_own(
             async with dialled(server, **more) as connection:
                 assert (await connection.call(PROBE, Say("x"), timeout_s=9)).text == "x"
                 assert connection.link.key == digest(real)
-            # what the dialer would see of someone between: another certificate than the listener's
+            # With a man in the middle, the dialer would see a certificate other than the
+            # listener's.
             shown.append(ListenerTls(tls.context, ssl.PEM_cert_to_DER_cert(false.certificate)))
             with pytest.raises(HelloRefused) as said:
                 await dial(server.address, policy(), Endpoint({}), **more)
@@ -158,7 +161,7 @@ def test_proofs_cannot_be_passed_on_by_someone_with_a_certificate_of_his_own(
     run(main())
 
 
-def test_who_is_no_member_may_only_do_what_guests_may(tmp_path: Path) -> None:
+def test_a_non_member_may_only_call_guest_methods(tmp_path: Path) -> None:
     async def main() -> None:
         members = {"peer-a"}
 
@@ -182,7 +185,7 @@ def test_who_is_no_member_may_only_do_what_guests_may(tmp_path: Path) -> None:
     run(main())
 
 
-def test_who_fails_tls_leaves_no_handshake_behind(tmp_path: Path) -> None:
+def test_a_failed_tls_connection_leaves_no_handshake_behind(tmp_path: Path) -> None:
     async def main() -> None:
         made = issued()
         limits = RpcLimits(handshake_deadline_s=0.5)
@@ -204,7 +207,7 @@ def test_who_fails_tls_leaves_no_handshake_behind(tmp_path: Path) -> None:
 
 @pytest.mark.fast
 @pytest.mark.parametrize("curve", [True, False])
-def test_a_key_is_known_by_the_digest_that_openssl_would_give(curve: bool) -> None:
+def test_a_key_digest_matches_that_of_openssl(curve: bool) -> None:
     key = ca.new_key() if curve else rsa.generate_private_key(65537, 2048)
     assert isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey)
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "n" * 64)])
@@ -223,7 +226,7 @@ def test_a_key_is_known_by_the_digest_that_openssl_would_give(curve: bool) -> No
 
 @pytest.mark.fast
 @given(st.binary(max_size=64))
-def test_what_is_no_certificate_is_a_value_error(data: bytes) -> None:
+def test_an_invalid_certificate_raises_value_error(data: bytes) -> None:
     with pytest.raises(ValueError, match=r"DER|certificate"):
         key_digest(data)
 

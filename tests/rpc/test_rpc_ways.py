@@ -1,4 +1,4 @@
-"""A peer with several addresses is reached while one of them leads there."""
+"""A peer with several addresses is reachable as long as one of them works."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ADDRESSES = ("node2:24008", "10.0.0.2:24008")
 
 
 class Link:
-    """A connection, as far as it matters here."""
+    """The part of a connection that these tests use."""
 
     def __init__(self, way: str) -> None:
         self.way = way
@@ -38,7 +38,7 @@ def dialled(tried: list[str], leads: Callable[[str], bool]) -> Any:
     return dial
 
 
-def test_another_address_is_tried_where_the_first_leads_nowhere_and_then_goes_first() -> None:
+def test_a_working_address_is_tried_after_a_failed_one_and_then_preferred() -> None:
     async def run() -> None:
         ways, tried = Ways(lambda address: ADDRESSES), list[str]()
         dial = dialled(tried, lambda way: way.startswith("10."))
@@ -50,7 +50,7 @@ def test_another_address_is_tried_where_the_first_leads_nowhere_and_then_goes_fi
     asyncio.run(run())
 
 
-def test_when_no_address_leads_there_the_first_one_is_told() -> None:
+def test_the_first_address_is_reported_when_all_fail() -> None:
     async def run() -> None:
         with pytest.raises(DialFailed, match="node2:24008: unknown"):
             await Ways(lambda address: ADDRESSES).dial(ADDRESSES[0], dialled([], lambda way: False))
@@ -58,7 +58,7 @@ def test_when_no_address_leads_there_the_first_one_is_told() -> None:
     asyncio.run(run())
 
 
-def test_a_name_that_is_looked_up_for_ever_holds_nobody_up() -> None:
+def test_a_hanging_name_lookup_blocks_nothing() -> None:
     async def run() -> None:
         async def dial(way: str) -> Connection:
             if way == ADDRESSES[0]:

@@ -1,4 +1,4 @@
-"""Frames and CBOR: pure."""
+"""Frames and CBOR encoding, without I/O."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ frames = st.one_of(
 
 @sample_of(150)
 @given(st.lists(frames, max_size=6), st.data())
-def test_any_frames_survive_being_cut_anywhere(sent: list[Any], data: st.DataObject) -> None:
+def test_frames_survive_being_split_anywhere(sent: list[Any], data: st.DataObject) -> None:
     stream = b"".join(wire.encode(frame) for frame in sent)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)), max_size=8)))
     decoder, got = wire.Decoder(), []
@@ -97,7 +97,7 @@ def test_a_flipped_byte_gives_a_frame_or_a_frame_error_and_nothing_else(
 
 @sample_of(150)
 @given(st.builds(Say, texts, st.binary(max_size=60), st.integers(-(2**63), 2**63 - 1)))
-def test_any_message_survives_the_wire(message: Say) -> None:
+def test_any_message_survives_a_round_trip(message: Say) -> None:
     frame = wire.decode(wire.encode(wire.Call(1, ECHO.number, 5, message))[4:])
     assert isinstance(frame, wire.Call)
     assert ECHO.decode_request(frame.body) == message
@@ -109,7 +109,7 @@ class Sealed(msgspec.Struct, frozen=True, array_like=True):
 
 @pytest.mark.parametrize("number", [1, 23, 24])
 @pytest.mark.parametrize("size", [0, 1, 23, 24, 255, 256, 4000, 65535, 65536])
-def test_a_lone_payload_is_put_together_by_hand_as_in_the_general_way(
+def test_the_fast_path_encodes_a_single_payload_like_the_general_path(
     number: int, size: int
 ) -> None:
     method, payload = (
@@ -124,7 +124,7 @@ def test_a_lone_payload_is_put_together_by_hand_as_in_the_general_way(
 
 @sample_of(150)
 @given(st.binary(max_size=6), st.integers(20, 300), st.integers(-2, 2))
-def test_what_begins_like_a_lone_payload_is_taken_apart_as_in_the_general_way(
+def test_the_fast_path_decodes_a_single_payload_like_the_general_path(
     head: bytes, size: int, off: int
 ) -> None:
     for start in (
@@ -146,7 +146,7 @@ def _decoded(data: bytes) -> object:
         return str(error)
 
 
-def test_the_bytes_of_the_frames_are_what_the_protocol_says() -> None:
+def test_the_frame_bytes_match_the_protocol_specification() -> None:
     call = "85" + "03" + "07" + "19012c" + "1905dc" + "83" + "6161" + "4101" + "02"
     assert wire.encode(wire.Call(7, 300, 1500, Say("a", b"\x01", 2))).hex() == "0000000f" + call
     assert wire.encode(wire.Ping()).hex() == "00000002" + "8108"
@@ -194,7 +194,7 @@ def test_an_older_peers_shorter_messages_get_the_defaults() -> None:
         ("a code of 65 characters", cbor2.dumps([5, 1, "c" * 65, "m"])),
     ],
 )
-def test_what_is_no_frame_is_refused(what: str, payload: bytes) -> None:
+def test_an_invalid_frame_is_refused(what: str, payload: bytes) -> None:
     with pytest.raises(FrameError):
         wire.decode(payload)
 
@@ -210,10 +210,10 @@ def test_what_is_no_frame_is_refused(what: str, payload: bytes) -> None:
         "d8246141",  # MIME message
         "d9010281820102",  # set
         "d9d9f700",  # self-described CBOR
-        "d9dead00",  # nobody knows
+        "d9dead00",  # unassigned tag
     ],
 )
-def test_a_tag_is_refused_also_inside_a_body_that_may_hold_anything(item: str) -> None:
+def test_a_tag_is_refused_even_inside_an_untyped_body(item: str) -> None:
     with pytest.raises(FrameError, match="tag"):
         wire.decode(bytes.fromhex("830401" + item))
 
@@ -221,12 +221,12 @@ def test_a_tag_is_refused_also_inside_a_body_that_may_hold_anything(item: str) -
 @pytest.mark.parametrize(
     "item", ["9fff", "bfff", "5f4141ff", "a2616102616103", "a182010203", "a10102", "81" * 40 + "01"]
 )
-def test_other_surprises_are_refused_also_inside_a_body_that_may_hold_anything(item: str) -> None:
+def test_other_unsupported_items_are_refused_even_inside_an_untyped_body(item: str) -> None:
     with pytest.raises(FrameError, match="not valid CBOR"):
         wire.decode(bytes.fromhex("830401" + item))
 
 
-def test_simple_values_and_undefined_are_refused_also_where_anything_may_stand() -> None:
+def test_simple_values_and_undefined_are_refused_even_in_untyped_positions() -> None:
     for surprise in (cbor2.undefined, cbor2.CBORSimpleValue(3), {"a": [1, cbor2.undefined]}):
         frame = wire.decode(cbor2.dumps([4, 1, surprise]))
         assert isinstance(frame, wire.Reply)
@@ -236,7 +236,7 @@ def test_simple_values_and_undefined_are_refused_also_where_anything_may_stand()
             ECHO.decode_reply(["t", frame.body, 0])
 
 
-def test_bytes_and_text_are_never_taken_for_each_other() -> None:
+def test_bytes_and_text_are_never_confused() -> None:
     for body in (
         [b"t"],
         ["t", "aGk="],
@@ -250,18 +250,18 @@ def test_bytes_and_text_are_never_taken_for_each_other() -> None:
             ECHO.decode_request(body)
 
 
-def test_a_frame_announced_too_long_is_refused_before_it_comes() -> None:
+def test_an_oversized_incoming_frame_is_refused_by_its_header() -> None:
     for length in (0, 101, 0xFFFFFFFF):
         with pytest.raises(FrameError, match=str(length)):
             list(wire.Decoder(frame_bytes_max=100).feed(struct.pack(">I", length)))
 
 
-def test_a_frame_of_ours_that_is_too_long_is_refused_before_it_goes() -> None:
+def test_an_oversized_outgoing_frame_is_refused_before_it_is_sent() -> None:
     with pytest.raises(FrameTooLarge):
         wire.encode(wire.Reply(1, Say("t", bytes(200))), 100)
 
 
-def test_frames_before_the_malformed_one_are_still_given() -> None:
+def test_frames_before_a_malformed_one_are_still_delivered() -> None:
     decoder, got = wire.Decoder(), []
     with pytest.raises(FrameError):
         for frame, _ in decoder.feed(wire.encode(wire.Ping()) + b"\0\0\0\1\xff"):
@@ -277,9 +277,10 @@ def test_an_encoded_notification_knows_its_method() -> None:
         wire.encode_notify(BLOB, Say("t"))
 
 
-def test_a_large_frame_in_tiny_pieces_is_not_copied_again_and_again() -> None:
-    """65000 pieces of 4 MiB: a decoder that copies its buffer for each would move 130 GB and run
-    into the test's timeout.
+def test_a_large_frame_in_tiny_pieces_is_not_copied_repeatedly() -> None:
+    """The 4 MiB arrive in 65000 pieces.
+
+    A decoder that copied its buffer for each piece would move 130 GB and exceed the test's timeout.
     """
     stream, decoder = wire.encode(wire.Reply(1, Say("t", bytes((4 << 20) - 100)))), wire.Decoder()
     pieces = [stream[start : start + 64] for start in range(0, len(stream), 64)]

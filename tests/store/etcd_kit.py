@@ -1,4 +1,4 @@
-"""What the tests of the store on etcd share: an open store, a commit, a deadline."""
+"""Shared helpers for the tests of the etcd store: an open store, a commit and a deadline."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""Real etcd servers for tests: one member or three, each on a machine or a loopback address of its
-own, and a proxy that loses answers.
+"""Real etcd servers for tests, and a proxy that drops their responses.
+
+A cluster has one or three members, each on its own machine or loopback address.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ LESS_CPU = ("GOMAXPROCS=1", "GOGC=400")
 
 
 def need_etcd() -> None:
-    """Skip where etcd isn't installed; in CI, where `./dev setup` installs it, fail."""
+    """Skip the test if etcd is not installed. In CI, where `./dev setup` installs it, fail instead."""
     if shutil.which("etcd") is None:
         reason = "etcd is not installed (Debian: etcd-server)"
         if os.environ.get("CI", "").lower() in ("true", "1"):
@@ -40,7 +41,7 @@ def need_etcd() -> None:
 
 
 class Place(Protocol):
-    """Where a member runs: what is used here of a machine of the end-to-end tests."""
+    """The host of a member: the part of an end-to-end test machine that this module uses."""
 
     address: str
 
@@ -71,7 +72,7 @@ def random_places(size: int) -> list[Place]:
 
 
 class EtcdServers:
-    """A member in every place, in one cluster. `options`: more flags, without dashes."""
+    """One cluster with a member in each place. `options` holds extra flags, without dashes."""
 
     def __init__(self, folder: Path, places: Sequence[Place], **options: str) -> None:
         self._folder = folder
@@ -80,7 +81,7 @@ class EtcdServers:
         self.addresses = [place.address for place in places]
         self.processes: list[subprocess.Popen[bytes] | None] = [None] * len(places)
         self.scheme = "https" if "cert-file" in options else "http"
-        self.tls: ssl.SSLContext | None = None  # for the look whether it is healthy
+        self.tls: ssl.SSLContext | None = None  # for the health check
 
     @property
     def endpoints(self) -> list[str]:
@@ -129,7 +130,7 @@ class EtcdServers:
             time.sleep(0.05)
 
     def alarm(self, action: str) -> None:
-        """ACTIVATE or DEACTIVATE the one that a full database raises."""
+        """ACTIVATE or DEACTIVATE the alarm that a full database raises."""
         body = {"action": action, "memberID": "1", "alarm": "NOSPACE"}
         self._ask(0, "POST", "/v3/maintenance/alarm", json.dumps(body))
 
@@ -170,8 +171,9 @@ def etcd_servers(
     places: Sequence[Place] = (),
     **options: str,
 ) -> Iterator[EtcdServers]:
-    """Healthy ones, in `places` or else at `size` random loopback addresses: other ones when
-    somebody has them.
+    """Start healthy servers in `places`, or else at `size` random loopback addresses.
+
+    Other addresses are chosen if the first ones are in use.
     """
     need_etcd()
     for attempt in range(ATTEMPTS):
@@ -189,10 +191,9 @@ def etcd_servers(
 
 
 class LossyProxy:
-    """Between a store and one etcd.
+    """A proxy between a store and one etcd server.
 
-    `lose_answers`: so many of the next answers to a transaction are swallowed, and the connection
-    cut.
+    It drops the responses to the next `lose_answers` transactions and closes the connection.
     """
 
     def __init__(self, host: str) -> None:

@@ -1,12 +1,13 @@
-"""Is a history of clients linearizable? A checker after Wing and Gong, with the memory of visited
-configurations of Lowe.
+"""A linearizability checker after Wing and Gong, with Lowe's cache of visited configurations.
 
-A history is a sequence of events in real time: an operation is invoked, returns, or never says what
-became of it. Keys are registers of their own (linearizability is local: a history is linearizable
-when that of each key is), values are unique. The checker looks for one order of all operations in
-which each takes effect between its invocation and its return, and every answer is the one that a
-single register would give. An operation without a known outcome may take effect at any time after
-its invocation, or never. It must not know of stores, clocks or networks.
+A history is a sequence of events in real time. An operation is invoked, and then it returns or its
+outcome stays unknown. Each key is a separate register, because a history is linearizable if the
+history of each key is. Values are unique.
+
+The checker searches for one order of all operations in which each takes effect between its
+invocation and its return, and in which every result matches that of a single register. An operation
+with an unknown outcome may take effect at any time after its invocation, or never. This module must
+not depend on stores, clocks or networks.
 """
 
 from __future__ import annotations
@@ -22,19 +23,19 @@ Value = bytes | None
 
 
 class NotLinearizable(AssertionError):
-    """No order explains the history; the message shows how far one comes, and what can't follow."""
+    """No order explains the history. The message shows the longest order and what cannot follow it."""
 
 
 class Undecided(AssertionError):
-    """The search was given up: neither proven nor refuted. Never to be taken for a pass."""
+    """The search was abandoned without a result. This must never count as a pass."""
 
 
 class Operation(NamedTuple):
-    """One operation on one key. invoked, returned: positions in the history, any numbers that grow;
-    returned None when unknown.
+    """One operation on one key.
 
-    write: sets `value`. cas: sets `value` if the register holds `expected`, else the outcome is
-    "conflict". read: `value` is what it returned.
+    `invoked` and `returned` are increasing positions in the history. `returned` is None if the
+    outcome is unknown. A write sets `value`. A cas sets `value` if the register holds `expected`,
+    and otherwise has the outcome "conflict". For a read, `value` is the result.
     """
 
     client: str
@@ -62,7 +63,7 @@ def show(value: Value) -> str:
 
 
 class Recorder:
-    """Events as they happen; the numbers of operations are their places in real time."""
+    """Records events as they happen. Operations are numbered in real-time order."""
 
     def __init__(self) -> None:
         self._operations: dict[int, Operation] = {}
@@ -71,9 +72,9 @@ class Recorder:
     def invoke(
         self, client: str, kind: Kind, key: str, value: Value = None, expected: Value = None
     ) -> int:
-        """The number of the operation, for done() and forget().
+        """Record an invocation and return its number for done() and forget().
 
-        Until then its outcome is unknown.
+        The outcome is unknown until one of them is called.
         """
         self._time += 1
         self._operations[self._time] = Operation(
@@ -82,7 +83,7 @@ class Recorder:
         return self._time
 
     def done(self, number: int, outcome: Outcome = "done", value: Value = None) -> None:
-        """It returned. value: what a read saw."""
+        """Record that the operation returned. `value` is the result of a read."""
         self._time += 1
         operation = self._operations[number]
         seen = value if operation.kind == "read" else operation.value
@@ -91,9 +92,7 @@ class Recorder:
         )
 
     def forget(self, number: int) -> None:
-        """It certainly had no effect (a write that was refused), or nobody saw it (a read without
-        an answer).
-        """
+        """Drop an operation that had no effect: a refused write, or a read without a response."""
         del self._operations[number]
 
     def history(self) -> list[Operation]:
@@ -101,7 +100,7 @@ class Recorder:
 
 
 def check(history: Sequence[Operation], initial: Value = None, steps_max: int = STEPS_MAX) -> int:
-    """Returns the steps taken. Raises NotLinearizable or Undecided."""
+    """Check the history and return the number of search steps. Raises NotLinearizable or Undecided."""
     by_key: dict[str, list[Operation]] = {}
     for operation in history:
         if operation.kind != "read" or operation.returned is not None:
@@ -113,11 +112,10 @@ def check(history: Sequence[Operation], initial: Value = None, steps_max: int = 
 
 
 def _without_idle(operations: list[Operation], initial: Value) -> list[Operation]:
-    """Leave out unknown writes that explain nothing: nobody saw their values, and no conflict can
-    be due to them.
+    """Drop writes of unknown outcome that no client read and that cannot have caused a conflict.
 
-    Each doubles what has to be searched. If an order with such a write exists, the one without it
-    explains as much.
+    Each such write doubles the search space. If an order with the write explains the history, the
+    same order without it does too.
     """
     seen = {op.value for op in operations if op.kind == "read"} | {
         op.expected for op in operations if op.kind == "cas"
@@ -132,7 +130,7 @@ def _without_idle(operations: list[Operation], initial: Value) -> list[Operation
 
 
 class _Node:
-    """A place in the list of events: an invocation, or (match None) the return of `number`."""
+    """A node in the event list: an invocation, or the return of `number` if `match` is None."""
 
     __slots__ = ("after", "before", "match", "number")
 
@@ -144,8 +142,8 @@ class _Node:
 
 
 class _Events:
-    """Invocations and returns in order, as a list from which an operation can be lifted and put
-    back.
+    """An ordered list of invocations and returns, from which an operation can be removed and
+    restored.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -181,8 +179,10 @@ class _Events:
 
 
 def _check_key(operations: list[Operation], initial: Value, steps_max: int) -> int:
-    """Depth first: take any operation whose invocation comes before every pending return; go back
-    at a return that nothing allows.
+    """Search depth first for a valid order.
+
+    Try each operation that was invoked before every pending return, and backtrack at a return that
+    cannot be explained.
     """
     events = _Events(operations)
     needed = sum(1 for operation in operations if operation.returned is not None)
@@ -222,7 +222,7 @@ def _check_key(operations: list[Operation], initial: Value, steps_max: int) -> i
 
 
 def _apply(operation: Operation, state: Value) -> tuple[bool, Value]:
-    """Whether the operation can follow on `state`, and the state after it."""
+    """Return whether the operation is valid in `state`, and the resulting state."""
     if operation.kind == "read":
         return operation.value == state, state
     if operation.kind == "write":
@@ -233,7 +233,7 @@ def _apply(operation: Operation, state: Value) -> tuple[bool, Value]:
 
 
 def _explain(operations: list[Operation], best: list[int], initial: Value) -> str:
-    """The end of the longest order found, and the operations that had to come next."""
+    """Describe the end of the longest order found, and the operations that had to come next."""
     state = initial
     for number in best:
         state = _apply(operations[number], state)[1]

@@ -1,9 +1,8 @@
-"""A disk in memory that forgets what was not fsynced: for simulations and tests. Same seam, same
-order of effects as RealDisk.
+"""An in-memory disk that loses data that was not fsynced, for simulations and tests.
 
-crash() gives what a machine would find after it lost power: of every file the synced bytes, and of
-the rest a torn part in which pieces may be missing (zeros), because a disk writes in the order it
-likes.
+It has the same interface and order of effects as RealDisk. crash() returns what a machine would
+find after a power cut: the synced bytes of every file, and a torn part of the rest. Pieces of that
+part may be zeros, because a disk can reorder writes.
 """
 
 from __future__ import annotations
@@ -28,9 +27,10 @@ class Inode:
 
 
 class MemoryDisk:
-    """See `Disk`.
+    """An in-memory `Disk`.
 
-    Latencies are drawn from `rng`, up to `latency_s`; `space` is what is left, None for no limit.
+    Latencies of up to `latency_s` are drawn from `rng`. `space` is the free space, or None for no
+    limit.
     """
 
     def __init__(self, rng: random.Random, latency_s: float = 0.0) -> None:
@@ -42,7 +42,10 @@ class MemoryDisk:
         self.dead = False
 
     def crash(self) -> MemoryDisk:
-        """The disk after a crash now; the operations on the old one never end."""
+        """Return the disk as it would be after a crash now.
+
+        Operations on the old disk never finish.
+        """
         self.dead = True
         disk = MemoryDisk(self.rng, self.latency_s)
         disk.files = {name: self._after_crash(inode) for name, inode in self.files.items()}
@@ -72,7 +75,7 @@ class MemoryDisk:
         return self.read(name)
 
     async def wait(self) -> None:
-        """As long as the disk takes; forever when the machine is gone."""
+        """Wait for the disk's latency, or forever if the machine has crashed."""
         await asyncio.sleep(self.rng.random() * self.latency_s if self.latency_s else 0)
         if self.dead:
             await asyncio.get_running_loop().create_future()
@@ -92,7 +95,7 @@ class MemoryDisk:
         await self.wait()
         self.take_space(len(data))
         self.check_sync()
-        # the rename happened: from here on a crash may find the new one
+        # The rename has happened, so the new file may survive a crash from here on.
         self.files[name] = Inode(data)
         await self.wait()
 

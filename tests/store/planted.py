@@ -1,6 +1,4 @@
-"""Bugs to plant into the store, one at a time: the simulator must find each, or its silence means
-nothing.
-"""
+"""Bugs to plant in the store, one at a time. The simulator must find each of them."""
 
 from __future__ import annotations
 
@@ -55,7 +53,7 @@ def forget_the_vote() -> Any:
 
 
 def vote_twice() -> Any:
-    """A voter grants its vote to everyone who asks in a term, so that the term gets two leaders."""
+    """A voter grants its vote to every candidate of a term, so that the term gets two leaders."""
     original = RaftCore._handlers[m.Vote]
 
     def on_vote(self: RaftCore, peer: str, message: Any, now: float) -> None:
@@ -67,8 +65,8 @@ def vote_twice() -> Any:
 
 
 def deadline_from_arrival() -> Any:
-    """A forwarded write's deadline is counted from when it arrives, so its time on the way is
-    forgotten.
+    """The deadline of a forwarded write is counted from its arrival, which ignores its transit
+    time.
     """
 
     def request(
@@ -80,12 +78,12 @@ def deadline_from_arrival() -> Any:
 
 
 def stale_read() -> Any:
-    """A leader answers reads without asking whether it still leads."""
+    """A leader answers reads without confirming that it is still the leader."""
     return _replaced(RaftCore, "_confirmed_round", lambda self: self._round)
 
 
 def count_acknowledgements_of_old_terms() -> Any:
-    """D3: the answer to an older leadership counts."""
+    """D3: an acknowledgement from an earlier term is counted."""
     original = RaftCore._on_append_reply
 
     def on_append_reply(self: RaftCore, peer: str, message: Any, now: float) -> None:
@@ -97,7 +95,7 @@ def count_acknowledgements_of_old_terms() -> Any:
 
 
 def cut_what_matches() -> Any:
-    """D2: every message truncates behind what it carries, as the kernel does alone."""
+    """D2: every message truncates the log after its own entries, as the unguarded kernel does."""
     original = RaftCore._match
 
     def match(self: RaftCore, peer: str, message: Any, now: float) -> None:
@@ -110,9 +108,7 @@ def cut_what_matches() -> Any:
 
 
 def propose_after_the_deadline() -> Any:
-    """D21: what was queued stays queued when the leadership is lost, and its client is told that
-    nothing was proposed.
-    """
+    """D21: a write stays queued after leadership is lost, but is reported as not proposed."""
     original = Proposer._next_bunch
 
     def next_bunch(self: Proposer, now: float) -> Any:
@@ -131,7 +127,7 @@ def not_proposed() -> Exception:
 
 
 def apply_twice() -> Any:
-    """Sessions are not looked at: a repeated operation happens again."""
+    """Sessions are ignored, so a repeated operation is applied again."""
     from gd2raft.core.kv import KeyValueState
 
     def apply_into(self: KeyValueState, events: Any, operation: Any) -> Any:
@@ -146,7 +142,7 @@ _EMPTY = Commit()
 
 
 def two_votes() -> Any:
-    """D16: a voter's answer counts as often as it comes; and its stickiness is gone (D15)."""
+    """D16: a duplicated vote is counted each time. Leader stickiness is also removed (D15)."""
 
     def on_vote_reply(self: RaftCore, peer: str, message: Any, now: float) -> None:
         if self.kernel.state == CANDIDATE and message.term == self.term:

@@ -1,6 +1,4 @@
-"""A few peers with real files and a network in memory, for tests: what the daemon wires with
-sockets is wired with calls here.
-"""
+"""A test pool with real files and an in-memory network, which uses calls in place of sockets."""
 
 from __future__ import annotations
 
@@ -23,7 +21,7 @@ POOL = "pool-1"
 
 
 async def forwarded(store: RaftStore, data: bytes, timeout_s: float) -> bytes:
-    """What a leader answers to forwarded operations."""
+    """Return the leader's response to forwarded operations."""
     answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
     store.take_forward(
         data, timeout_s, lambda reply: None if answer.done() else answer.set_result(reply)
@@ -32,7 +30,7 @@ async def forwarded(store: RaftStore, data: bytes, timeout_s: float) -> bytes:
 
 
 class Pool:
-    """Peers by name. `cut` holds the (from, to) pairs that don't hear each other."""
+    """Peers by name. `cut` holds the (from, to) pairs whose messages are dropped."""
 
     def __init__(self, folder: Path, settings: Settings = FAST) -> None:
         self.folder = folder
@@ -76,8 +74,9 @@ class Pool:
         await self.peers.pop(name).close()
 
     async def committed(self, store: RaftStore, commit: Commit, within_s: float) -> Result:
-        """Its result, however often leaders change meanwhile: a stall of the disk may end a
-        leadership of a quarter of a second.
+        """Commit and return the result, retrying across leader changes.
+
+        The election timeout is a quarter of a second, so a disk stall can cost the leadership.
         """
         async with asyncio.timeout(within_s):
             while True:
@@ -86,8 +85,9 @@ class Pool:
                 await asyncio.sleep(self.settings.heartbeat_s)
 
     async def form(self, *names: str) -> list[RaftStore]:
-        """A pool whose voters are `names`: the first starts it, the others join as learners and are
-        promoted.
+        """Form a pool with the voters `names`.
+
+        The first starts it, and the others join and are promoted.
         """
         first = await self.start(names[0])
         await first.bootstrap(POOL)
@@ -98,9 +98,7 @@ class Pool:
         return [self.peers[name] for name in names]
 
     async def _promote(self, name: str) -> None:
-        """Make it a voter, under another leader too: a disk that hangs for a moment ends a
-        leadership as short as these.
-        """
+        """Promote the peer to voter, retrying if a short disk stall changes the leader."""
         async with asyncio.timeout(20):
             while name not in (leader := await self.leader()).status().voters:
                 with contextlib.suppress(StoreError):
@@ -119,7 +117,7 @@ class Pool:
         return found
 
     def feed(self, learner: str, upstream: str) -> asyncio.Task[None]:
-        """What the daemon's feed does: entries, or a log snapshot, from one peer to another."""
+        """Send entries or a log snapshot from one peer to another, as the daemon's feed does."""
 
         async def follow() -> None:
             while True:

@@ -1,11 +1,13 @@
-"""A deterministic simulator of a whole pool: real RaftStores on a virtual clock, network and disk,
-all from one seed.
+"""A deterministic simulator of a pool: real RaftStores on a virtual clock, network and disk.
 
-run(seed) forms a pool, lets clients write and read while peers crash (losing what was not fsynced),
-messages are lost, delayed, reordered and doubled, the network is cut, disks fill up, fail and rot,
-clocks jump, processes freeze, voters come and go and logs are compacted (simfaults.py); then it
-heals everything and checks: logs, states, and the history of the clients for linearizability. A
-violation raises AssertionError; `python -m tests.store.sim SEED` replays it with a trace.
+run(seed) forms a pool and lets clients write and read while simfaults.py injects faults. Peers
+crash and lose unsynced data. Messages are lost, delayed, reordered and duplicated. The network is
+partitioned. Disks fill up, fail and corrupt data. Clocks jump, processes freeze, voters change and
+logs are compacted.
+
+The simulator then clears all faults and checks the logs, the states and the linearizability of the
+clients' history. A violation raises AssertionError. `python -m tests.store.sim SEED` replays the
+run with a trace.
 """
 
 from __future__ import annotations
@@ -47,15 +49,18 @@ class Sim(Faults):
                 await self.as_of(peer, self.write(peer, peer.store, f"{number}.{count}"))
 
     def _choose(self) -> Peer:
-        """Anyone; for a while after a leader was cut off often that one, which may not know it yet."""
+        """Choose any peer. Shortly after a leader was cut off, prefer it, because it may not know
+        yet.
+        """
         if self.loop.now < self.suspect_until and self.rng.random() < 0.4:
             return self.peers[self.suspect]
         self.suspect = self.suspect if self.loop.now < self.suspect_until else ""
         return self.rng.choice(self._believers() or list(self.peers.values()))
 
     def _believers(self) -> list[Peer]:
-        """Half of the time: peers that think they lead; where stale reads and lost writes would
-        come from.
+        """In half of the calls, return the peers that believe they lead.
+
+        Stale reads and lost writes would come from these peers.
         """
         return (
             [p for p in self.peers.values() if p.store is not None and p.store.leads()]
@@ -64,9 +69,9 @@ class Sim(Faults):
         )
 
     async def as_of(self, peer: Peer, work: Coroutine[Any, Any, None]) -> None:
-        """Run on a peer: it ends when the peer does."""
+        """Run a task on a peer. The task is cancelled when the peer stops."""
         task = self.loop.create_task(self._quietly(work))
-        # a task that is cancelled before it began never ran it
+        # A task that is cancelled before it starts never runs the coroutine.
         task.add_done_callback(lambda _task: work.close())
         self.pool_of.setdefault(peer.name, []).append(task)
         with contextlib.suppress(asyncio.CancelledError):
@@ -98,7 +103,7 @@ class Sim(Faults):
             write.outcome = "refused"
             self.trace(f"{store.peer} write {name} refused: {error}")
         except OutcomeUnknown as error:
-            assert "nothing was" not in str(error), error  # nobody knows that
+            assert "nothing was" not in str(error), error  # the outcome is unknown
             write.outcome = "unknown"
             self.trace(f"{store.peer} write {name} unknown: {error}")
         except StoreError as error:
@@ -142,7 +147,7 @@ class Sim(Faults):
             for peer in list(self.peers.values()):
                 if peer.store is not None and peer.store.pool and not peer.store.is_voter:
                     with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(2):  # the one that feeds may be gone
+                        async with asyncio.timeout(2):  # the upstream peer may be gone
                             await self._feed(peer, peer.store)
 
     async def _feed(self, peer: Peer, store: RaftStore) -> None:
@@ -164,7 +169,7 @@ class Sim(Faults):
 
     @staticmethod
     async def _give(store: RaftStore, entries: Sequence[Entry]) -> None:
-        """As replication/follower.py does it."""
+        """Deliver entries in the same way as replication/follower.py."""
         if entries[0].term == entries[-1].term and len(entries) > 1:
             entries = unpack(pack(entries))
         if not store.take_entries(entries):
@@ -220,7 +225,7 @@ class Sim(Faults):
         ]
 
     async def settle(self) -> None:
-        """Heal everything; a write must succeed, and everyone come to the same state."""
+        """Clear all faults. A write must then succeed, and all peers must converge on one state."""
         await self.heal_net()
         self.ambush.clear()
         await asyncio.sleep(5)
@@ -292,21 +297,19 @@ class Sim(Faults):
 
 
 def peers_of(seed: int) -> int:
-    """How many peers a run of this seed has where nobody says otherwise."""
+    """Return the default number of peers for this seed."""
     return 3 if seed % 2 else 5
 
 
 def run(seed: int, *, peers: int = 3, duration_s: float = 12.0, trace: bool = False) -> Sim:
-    """One simulated life of a pool; raises AssertionError with the seed when something that must
-    hold does not.
-    """
+    """Simulate one pool. Raises AssertionError with the seed if an invariant is violated."""
     sim = Sim(seed, peers=peers, duration_s=duration_s, trace=trace)
     live(sim)
     return sim
 
 
 def live(sim: Sim) -> None:
-    """From its start to its end, with its own loop."""
+    """Run the simulation from start to finish in its own event loop."""
     errors: list[dict[str, Any]] = []
     sim.loop.set_exception_handler(
         lambda _loop, context: errors.append(context) if "exception" in context else None

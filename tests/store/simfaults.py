@@ -1,6 +1,6 @@
-"""What befalls the simulated peers: crashes, cuts, weather, disks, clocks, and the operator.
+"""Faults for the simulated peers: crashes, partitions, network, disks, clocks and operator actions.
 
-World is where it happens.
+They act on a World.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class Faults(World):
             await self.start(peer)
 
     async def lie_in_wait(self) -> None:
-        """Crash some at the very moment that a write is acknowledged."""
+        """Crash some peers at the moment when a write is acknowledged."""
         if self.ambush:
             return
         doomed = self.rng.sample(list(self.peers.values()), self.rng.randint(1, len(self.peers)))
@@ -88,14 +88,17 @@ class Faults(World):
         self.loop.create_task(self.start(peer))
 
     async def cut_off_leader(self) -> None:
-        """Half of the time in the middle of a hand-over: then it may believe for a whole election
-        time-out that it still leads.
+        """Cut off the leader, in half of the cases during a leadership transfer.
+
+        It may then believe for a whole election timeout that it is still the leader.
         """
         leader = self.leader()
         if leader is not None and self.rng.random() < 0.5:
             self.loop.create_task(self._quietly(self.transfer()))
             await asyncio.sleep(self.rng.random() * 4 * self.delay_s)
-        if leader is not None and self.loop.now < self.duration_s:  # what is cut later stays cut
+        if (
+            leader is not None and self.loop.now < self.duration_s
+        ):  # a later partition would never be healed
             self.trace(f"cut off the leader {leader.peer}")
             self.cut = {
                 pair
@@ -118,13 +121,13 @@ class Faults(World):
         self.cut.add((sender, to))
 
     async def partial(self) -> None:
-        """Two peers lose each other; everyone else sees both."""
+        """Partition two peers from each other. All other peers still reach both."""
         one, other = self.rng.sample(list(self.peers), 2)
         self.trace(f"cut {one} <-> {other}")
         self.cut |= {(one, other), (other, one)}
 
     async def slow_peer(self) -> None:
-        """Everything that one peer sends and gets takes long."""
+        """Delay all messages to and from one peer."""
         name = self.rng.choice(list(self.peers))
         self.trace(f"{name} is slow")
         self.slow[name] = self.rng.choice([0.05, 0.2])
@@ -156,12 +159,12 @@ class Faults(World):
             await leader.remove_voter(peer, 3)
 
     async def change_hastily(self) -> None:
-        """An operator does not wait for one change of the voters before asking for the next."""
+        """Request a change of the voters without waiting for the previous change."""
         for _ in range(self.rng.randint(2, 3)):
             self.loop.create_task(self._quietly(self.change_voters()))
 
     async def crash_amid(self) -> None:
-        """Crash in the middle of a change of the voters, of a hand-over, or of a log snapshot and
+        """Crash during a change of the voters, a leadership transfer, or a log snapshot and
         compaction.
         """
         work = self.rng.choice(
@@ -188,12 +191,12 @@ class Faults(World):
     async def compact(self) -> None:
         peer = self.rng.choice(list(self.peers.values()))
         if peer.store is not None and peer.store.pool and peer.store.last_applied[0]:
-            with contextlib.suppress(DiskFull, OSError):  # the log snapshot before it stays
+            with contextlib.suppress(DiskFull, OSError):  # the previous log snapshot stays
                 await peer.store.compact()
 
     async def rivals(self) -> None:
-        """The leader dies, and the timers of two others fire at the same moment, again and again:
-        votes split.
+        """Kill the leader and repeatedly fire the timers of two other peers together, to split the
+        vote.
         """
         leader = self.leader()
         if leader is None:
@@ -227,7 +230,7 @@ class Faults(World):
         disk.space = None
 
     async def break_disk(self) -> None:
-        """The next fsync fails: the peer must stop. It comes back when the disk is sound again."""
+        """Make the next fsync fail. The peer must stop, and it restarts when the disk works again."""
         peer = self.rng.choice(list(self.peers.values()))
         disk = peer.disk
         disk.fail_sync = True
@@ -245,9 +248,9 @@ class Faults(World):
         disk.latency_s = before
 
     async def rot(self) -> None:
-        """A bit of what was fsynced flips while the machine is off: the peer must refuse to start.
+        """Flip an fsynced bit while the machine is off. The peer must refuse to start.
 
-        (The bit is then put right.)
+        The bit is restored afterwards.
         """
         peer = self.rng.choice(list(self.peers.values()))
         if peer.store is None:
@@ -268,7 +271,7 @@ class Faults(World):
             peer.clock.jump(step)
 
     async def freeze(self) -> None:
-        """The process does not run: neither messages nor timers get through, later all at once."""
+        """Freeze the process. Its messages and timers are held and later delivered all at once."""
         leader = self.leader() if self.rng.random() < 0.5 else None
         peer = (
             self.peers[leader.peer]
@@ -282,7 +285,7 @@ class Faults(World):
             self.thaw(peer)
 
     async def break_connection(self) -> None:
-        """A connection breaks though both ends live."""
+        """Break a connection while both peers keep running."""
         one, other = self.rng.sample(list(self.peers.values()), 2)
         for peer, lost in ((one, other), (other, one)):
             if peer.store is not None:
@@ -290,15 +293,16 @@ class Faults(World):
 
 
 def _campaign(core: RaftCore, now: float) -> None:
-    """Its pre-votes, if it needed any, have come long ago."""
+    """Start an election as if any necessary pre-votes had already arrived."""
     if not core.is_leader and core.votes and core.may_lead and core._installing is None:
         core.election.campaign(now, transfer=False)
 
 
 def check_rot(rng: random.Random, peer: Peer) -> None:
-    """Flip one bit of a copy of the disk.
+    """Flip one bit on a copy of the disk.
 
-    A start may go on only where wal.md says that nothing can be seen: in the last group.
+    The start may succeed only if the bit is in the last group, where wal.md says that damage cannot
+    be detected.
     """
     before = load(peer.disk, peer.name)
     if before is None:
@@ -319,5 +323,5 @@ def check_rot(rng: random.Random, peer: Peer) -> None:
         before.log.entries,
         before.log.hard,
     ):
-        return  # a seal, which holds nothing
+        return  # a seal, which holds no data
     raise AssertionError(f"{peer.name} starts although byte {place} of {name} is damaged")

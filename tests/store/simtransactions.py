@@ -1,13 +1,14 @@
-"""Transactions in the simulated pool: the real engine on every peer, over the simulated store, with
-steps that fail, hang and die.
+"""Transactions in the simulated pool: the real engine on every peer, with steps that fail or hang.
 
-run(seed) is the life of sim.py with commands beside its clients. A command here makes or removes a
-thing on some peers, in steps that are done and undone as those of gd2raft/steps are; what a step
-leaves on a peer outlives a crash, as a directory does. At the end: every transaction has ended, no
-lock is held, nothing is left over, and every peer has exactly what the state says, so that no
-transaction is half done. `python -m tests.store.simtransactions SEED` replays one with a trace.
+run(seed) runs sim.py with commands in addition to its clients. A command creates or removes an
+object on some peers, in steps that are done and undone like those of gd2raft/steps. The effect of a
+step survives a crash, as a directory does.
 
-The engine reads its clock and draws its ids from modules; here both are the simulation's.
+At the end every transaction must have finished, with no lock held and nothing left over. Every peer
+must have exactly the objects that the state lists, so no transaction is half done. `python -m
+tests.store.simtransactions SEED` replays a run with a trace.
+
+The engine gets its clock and its ids from modules. The simulation replaces both.
 """
 
 from __future__ import annotations
@@ -115,7 +116,7 @@ COMMANDS: dict[str, Command[Any]] = {
 
 
 class NoNotes:
-    """These steps write none."""
+    """A stub, because these steps write no notes."""
 
     def list(self) -> Sequence[str]:
         return []
@@ -125,9 +126,9 @@ class NoNotes:
 
 
 class Engine:
-    """What a daemon has above its store, on one peer for one life.
+    """The layers of a daemon above its store, for one run of one peer.
 
-    `things`: what is on the peer; it outlives this.
+    `things` holds the objects on the peer and survives a restart.
     """
 
     def __init__(self, world: Transactions, peer: Peer, store: RaftStore, things: set[str]) -> None:
@@ -156,7 +157,7 @@ class Engine:
         self._becoming = asyncio.get_running_loop().create_task(self._become_current())
 
     def kill(self) -> None:
-        """Nothing of it runs any more."""
+        """Stop all tasks of the engine."""
         for task in (
             self._leading,
             self._becoming,
@@ -168,8 +169,9 @@ class Engine:
                 task.cancel()
 
     async def _become_current(self) -> None:
-        """As peers/member.py: only a state that was as new as the pool's says what is left to be
-        undone here.
+        """Catch up with the pool, as peers/member.py does.
+
+        Only a current state shows what to undo here.
         """
         while not self._known.current:
             try:
@@ -179,7 +181,7 @@ class Engine:
                 await asyncio.sleep(0.5)
 
     async def _lead(self) -> None:
-        """As peers/member.py: take over when this peer begins to lead, and look again while it
+        """Take over when this peer becomes leader and recheck while it leads, as peers/member.py
         does.
         """
         led = False
@@ -240,8 +242,8 @@ class Engine:
     async def _do(
         self, kind: str, transaction: str, arguments: Thing, undo: bool
     ) -> dict[str, Any]:
-        """A step: it may take long, fail before or after its effect, or hang; the peer may die
-        meanwhile.
+        """Run a step. It may be slow, hang, or fail before or after its effect, and the peer may
+        die.
         """
         rng, trouble = self._world.rng, self._world.step_trouble
         await asyncio.sleep(rng.random() * rng.choice([0.01, 0.2, 1.0]))
@@ -276,10 +278,10 @@ class Transactions(sim.Sim):
         self.engines: dict[str, Engine] = {}
         self.things: dict[str, set[str]] = {name: set() for name in self.peers}
         self.liveness = {name: frozenset(self.peers) for name in self.peers}
-        # a command needs some time without faults to come through
+        # A command needs some time without faults to complete.
         self.fault_pause_s = self.rng.choice([1.5, 5.0])
         self.step_trouble = self.rng.choice([0.0, 0.02, 0.1])
-        self.answers: list[tuple[str, str]] = []  # (transaction, done or what else was said)
+        self.answers: list[tuple[str, str]] = []  # (transaction, "done" or the error)
         self.asked = 0
 
     async def start(self, peer: Peer) -> None:
@@ -323,7 +325,7 @@ class Transactions(sim.Sim):
             looking.cancel()
 
     async def _look_around(self) -> None:
-        """Who sees whom, half a second late at most."""
+        """Update which peers can reach each other, with a delay of at most half a second."""
         while True:
             for me in self.peers:
                 self.liveness[me] = frozenset(
@@ -334,7 +336,7 @@ class Transactions(sim.Sim):
             await asyncio.sleep(0.5)
 
     async def operator(self, number: int) -> None:
-        """Somebody who types commands, at any peer."""
+        """Simulate an operator who runs commands on random peers."""
         while self.loop.now < self.duration_s:
             await asyncio.sleep(self.rng.random() * 0.5)
             peer = self.rng.choice(list(self.peers.values()))
@@ -390,7 +392,7 @@ class Transactions(sim.Sim):
         await self.come_together(self.loop.now + 30)
 
     def _unrest(self) -> list[str]:
-        """Transactions, locks and leftovers in the state, as the peer with the newest one sees it."""
+        """Return the transactions, locks and leftovers in the newest state of any peer."""
         store = max((p.store for p in self.peers.values() if p.store), key=lambda s: s.revision)
         return [
             key
@@ -400,7 +402,7 @@ class Transactions(sim.Sim):
         ]
 
     async def _clear_stuck(self) -> None:
-        """What an administrator does about a transaction that could not be undone."""
+        """Clear a transaction that could not be undone, as an administrator would."""
         engine = self.rng.choice(list(self.engines.values()))
         for key, item in engine.store.list(model.TRANSACTIONS):
             record = model.load(key, item.value, Transaction)
@@ -437,7 +439,7 @@ class Transactions(sim.Sim):
 
 
 class _Silent:
-    """Where the engine's log goes: into the trace."""
+    """A logger that writes the engine's log to the trace."""
 
     def __init__(self, world: Transactions) -> None:
         self._world = world
@@ -453,7 +455,7 @@ class _Silent:
 
 @contextlib.contextmanager
 def _of_the_simulation(world: Transactions) -> Iterator[None]:
-    """The engine's clock, ids and log are the simulation's."""
+    """Replace the engine's clock, ids and log with those of the simulation."""
     clock = SimpleNamespace(monotonic=world.loop.time, time=world.loop.time)
     ids = SimpleNamespace(
         uuid4=lambda: uuid.UUID(int=world.rng.getrandbits(128), version=4),
@@ -481,9 +483,7 @@ def _of_the_simulation(world: Transactions) -> Iterator[None]:
 def run(
     seed: int, *, peers: int = 3, duration_s: float = 12.0, trace: bool = False
 ) -> Transactions:
-    """One simulated life with transactions; raises AssertionError with the seed when something that
-    must hold does not.
-    """
+    """Simulate one pool with transactions. Raises AssertionError with the seed on a violation."""
     world = Transactions(seed, peers=peers, duration_s=duration_s, trace=trace)
     with _of_the_simulation(world):
         sim.live(world)

@@ -1,6 +1,4 @@
-"""The world of the simulator: a virtual clock, machines, a network, and the faults that befall
-them. sim.py lives in it.
-"""
+"""The simulator's environment for sim.py: a virtual clock, machines, a network and their faults."""
 
 from __future__ import annotations
 
@@ -44,14 +42,15 @@ otherwise.
 
 
 def impatient(seed: int) -> bool:
-    """Whether a run of this seed is one of many faults and elections that begin together: three in
-    eight of those with five peers.
+    """Return whether this seed has many faults and simultaneous elections.
+
+    That applies to three in eight of the seeds with five peers.
     """
     return seed % 16 in (2, 6, 14)
 
 
 class _Selector:
-    """Instead of waiting, the clock moves."""
+    """A selector that advances the clock instead of waiting."""
 
     def __init__(self, loop: SimLoop) -> None:
         self._loop = loop
@@ -69,7 +68,7 @@ class _Selector:
 
 
 class SimLoop(asyncio.BaseEventLoop):
-    """An event loop whose time is a number."""
+    """An event loop with virtual time."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -104,9 +103,7 @@ class Timer:
 
 
 class SimClock(LoopClock):
-    """A clock that runs at a rate of its own and jumps; its timers wait while the process is
-    frozen.
-    """
+    """A clock that drifts and jumps. Its timers are held while the process is frozen."""
 
     def __init__(self, peer: Peer, rate: float, offset_s: float) -> None:
         super().__init__(rate, offset_s)
@@ -130,8 +127,9 @@ class SimClock(LoopClock):
 
 
 class Peer:
-    """One machine: its disk outlives its store. frozen: what waits until its process runs again;
-    None while it does.
+    """One machine, whose disk survives restarts of its store.
+
+    `frozen` holds the callbacks that wait for the process to resume, or None while it runs.
     """
 
     def __init__(self, name: str, disk: MemoryDisk) -> None:
@@ -140,13 +138,13 @@ class Peer:
         self.store: RaftStore | None = None
         self.clock: SimClock | None = None
         self.frozen: list[Callable[[], None]] | None = None
-        self.broken = False  # stopped by itself, because its disk failed
+        self.broken = False  # stopped because its disk failed
         self.life = 0
         self.revision = 0
 
 
 class Write:
-    """One commit of a client: value is unique. clock: by which the deadline was set."""
+    """One commit of a client. `value` is unique, and `clock` is the clock that set the deadline."""
 
     def __init__(
         self, key: str, value: bytes, invoked: float, deadline: float, clock: SimClock | None
@@ -162,7 +160,7 @@ class Write:
 
 
 class World:
-    """Peers, what connects them, and what is checked while they run."""
+    """The peers, their network, and the invariants that are checked while they run."""
 
     starts_suspended = False
 
@@ -231,7 +229,7 @@ class World:
 
         def fatal(error: Exception) -> None:
             if alive() and me.disk.fail_sync and "contradicts" not in str(error):
-                me.broken = True  # as it must
+                me.broken = True  # the expected reaction
                 self.loop.call_soon(self.crash, me)
             elif alive():
                 self.fatal.append(f"{me.name}: {error}")
@@ -271,9 +269,9 @@ class World:
     async def call(
         self, me: str, to: str, work: Callable[[RaftStore], Coroutine[Any, Any, bytes]]
     ) -> bytes:
-        """An RPC: refused while the peer is down, without an answer when the network loses it.
+        """Make an RPC. It is refused while the peer is down, and hangs if the network loses it.
 
-        A request that is on its way arrives though its caller has given up, as on a real network.
+        A request in transit arrives even if its caller has given up, as on a real network.
         """
         answer: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         request = asyncio.get_running_loop().create_task(self._request(me, to, work, answer))
@@ -300,7 +298,7 @@ class World:
         self.pool_of.setdefault(to, []).append(serving)
         try:
             data = await serving
-        except asyncio.CancelledError:  # the one that was asked died: the connection breaks
+        except asyncio.CancelledError:  # the callee died, so the connection breaks
             await asyncio.sleep(self.latency(to, me))
             if (to, me) not in self.cut and not answer.done():
                 answer.set_exception(ConnectionResetError(to))
@@ -319,9 +317,9 @@ class World:
             answer.set_result(data)
 
     async def _travel(self, me: str, to: str) -> bool:
-        """Whether a request comes through.
+        """Return whether a request is delivered.
 
-        What is sent into a cut is sent again when the cut is short, as TCP does.
+        A request sent during a short partition is retransmitted, as in TCP.
         """
         await asyncio.sleep(self.latency(me, to))
         patience = self.loop.now + (self.rng.random() * RESENT_S if self.rng.random() < 0.5 else 0)
@@ -397,9 +395,9 @@ class World:
         )
 
     def watch_proposals(self, peer: Peer, core: RaftCore, pump: Callable[[], None]) -> None:
-        """Nothing is proposed after its deadline.
+        """Check that nothing is proposed after its deadline.
 
-        (Where a clock was wrong the deadline was too.)
+        If a clock was wrong, the deadline was wrong too.
         """
         before = core.log.last_index
         pump()
@@ -411,7 +409,7 @@ class World:
     def _check_proposal(self, peer: Peer, value: bytes) -> None:
         write = self.written.get(value)
         if write is None:
-            return  # not a client's
+            return  # not a client's write
         self.proposals += 1
         right = (
             peer.clock is not None
@@ -441,19 +439,19 @@ class World:
             task.cancel()
 
     def _notice(self, peer: Peer, lost: str) -> None:
-        """The connection to a process that ended breaks."""
+        """Break the connections to a process that has exited."""
         if peer.store is not None and peer.frozen is None and (lost, peer.name) not in self.cut:
             peer.store.lost(lost)
 
     def latency(self, *ends: str) -> float:
-        """On the way between those peers; `slow` ones add to it."""
+        """Return the latency between two peers. Peers in `slow` add to it."""
         slow = sum(self.slow.get(peer, 0.0) for peer in ends) if self.slow else 0.0
         return self.rng.random() * (self.delay_s + slow) * (20 if self.rng.random() < 0.02 else 1)
 
     async def _quietly(self, work: Coroutine[Any, Any, None]) -> None:
         try:
             await work
-        except (StoreError, StorageError) as error:  # on_fatal says if that must not be
+        except (StoreError, StorageError) as error:  # on_fatal reports it if it is unexpected
             self.trace(f"refused: {error}")
         except AssertionError as error:
             self.fatal.append(str(error))
@@ -464,7 +462,7 @@ class World:
 
 
 def kill(store: RaftStore) -> None:
-    """What kill -9 does, as far as this process can: nothing of the store runs any more."""
+    """Simulate kill -9 by stopping all tasks of the store."""
     if store._voter is not None:
         store._voter.stop()
     if store._local.storage is not None:

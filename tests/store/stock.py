@@ -1,8 +1,7 @@
-"""PySyncObj 0.3.17 as it comes, for tests that show its defects: one SyncObj, its clock and its
-network in the test's hands.
+"""Unmodified PySyncObj 0.3.17 with a test-controlled clock and network, to show its defects.
 
-The kernel of ours replaces the module's clock and journal when it is imported; here both are put
-back for the length of a test.
+Importing our kernel replaces the library's clock and journal. This module restores both for the
+duration of a test.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ class Clock:
 
 
 class Wire(Transport):
-    """Keeps what is sent."""
+    """A transport that records the sent messages."""
 
     def __init__(self) -> None:
         super().__init__(None, None, [])  # type: ignore[no-untyped-call]
@@ -53,7 +52,7 @@ class NoPoller:
 
 
 class Register(module.SyncObj):  # type: ignore[misc]
-    """Keys and values, and how often something was applied."""
+    """A key-value store that counts the applied operations."""
 
     def __init__(self, peer: str, others: Iterable[str], conf: Any, wire: Wire) -> None:
         super().__init__(Node(peer), [Node(other) for other in others], conf=conf, transport=wire)
@@ -71,7 +70,7 @@ class Register(module.SyncObj):  # type: ignore[misc]
 
 
 class Stock:
-    """Makes peers on one clock; `restart` is a kill -9 and a start from the same files."""
+    """Creates peers on one clock. `restart` simulates kill -9 and a start from the same files."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.clock = Clock()
@@ -87,7 +86,7 @@ class Stock:
         dump: Path | None = None,
         **settings: Any,
     ) -> tuple[Any, Wire]:
-        """Peer `a` with the others, connected to all."""
+        """Start peer `a`, connected to all other peers."""
         conf = module.SyncObjConf(
             autoTick=False,
             appendEntriesUseBatch=True,  # otherwise it opens a pipe
@@ -112,7 +111,7 @@ class Stock:
         assert peer._isLeader()
 
     def alone(self, **settings: Any) -> Any:
-        """A pool of one that leads."""
+        """Return the leader of a pool of one."""
         peer, _ = self.start("", **settings)
         self.ticks(peer)
         assert peer._isLeader()
@@ -132,9 +131,7 @@ RAN: list[str] = []
 
 
 def ran(text: str) -> None:
-    """What an outsider's pickle calls in these tests: a function of the outsider's choice, one that
-    does no harm.
-    """
+    """Record the call. This is the harmless function that an outsider's pickle calls in the tests."""
     RAN.append(text)
 
 

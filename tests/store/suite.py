@@ -1,6 +1,6 @@
-"""What every `Store` promises, as tests: subclass StoreSuite and give it an `open_store`.
+"""The contract of every `Store`, as tests. Subclass StoreSuite and define `open_store`.
 
-Runs against memory, Raft, and what comes.
+The suite runs against every implementation.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class StoreSuite:
     def run(self, folder: Path, body: Body) -> None:
         asyncio.run(self.with_store(folder, body))
 
-    def test_a_commit_is_seen_by_get_and_list_with_its_revision(self, tmp_path: Path) -> None:
+    def test_get_and_list_return_a_commit_with_its_revision(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             assert store.get("a/1") is None
             first = await store.commit(put("a/1", b"x"), timeout_s=T)
@@ -78,7 +78,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_commit_whose_expectation_moved_changes_nothing_and_names_the_keys(
+    def test_a_commit_with_a_stale_expectation_changes_nothing_and_names_the_keys(
         self, tmp_path: Path
     ) -> None:
         async def body(store: Store) -> None:
@@ -118,7 +118,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_of_two_commits_under_one_guard_key_at_the_same_time_one_is_refused(
+    def test_one_of_two_concurrent_commits_under_one_guard_key_is_refused(
         self, tmp_path: Path
     ) -> None:
         async def body(store: Store) -> None:
@@ -139,7 +139,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_counting_by_compare_and_swap_loses_no_step(self, tmp_path: Path) -> None:
+    def test_a_compare_and_swap_counter_loses_no_increment(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             await store.commit(put("n", b"0"), timeout_s=T)
 
@@ -187,7 +187,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_rewritten_key_keeps_when_it_was_created_and_a_deleted_one_begins_anew(
+    def test_a_rewritten_key_keeps_its_creation_revision_and_a_recreated_key_gets_a_new_one(
         self, tmp_path: Path
     ) -> None:
         async def body(store: Store) -> None:
@@ -209,7 +209,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_deleting_a_key_that_is_not_there_is_done_and_no_change(self, tmp_path: Path) -> None:
+    def test_deleting_a_missing_key_succeeds_without_a_change(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             watch = store.watch()
             assert (await store.commit(Commit(delete=("never",)), timeout_s=T)).outcome == "done"
@@ -219,7 +219,9 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_commit_that_only_expects_checks_and_changes_no_key(self, tmp_path: Path) -> None:
+    def test_a_commit_with_only_expectations_checks_them_and_changes_no_key(
+        self, tmp_path: Path
+    ) -> None:
         async def body(store: Store) -> None:
             done = await store.commit(put("k", b"1"), timeout_s=T)
             check = Commit((Expect("k", done.revision), Expect("other", ABSENT)))
@@ -233,7 +235,9 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_keys_are_text_of_any_script_and_listed_by_code_point(self, tmp_path: Path) -> None:
+    def test_keys_may_be_any_unicode_text_and_are_listed_by_code_point(
+        self, tmp_path: Path
+    ) -> None:
         async def body(store: Store) -> None:
             names = ["v/a b", "v/z", "v/é", "v/\u65e5\u672c", "v/\U0001f4be"]
             await store.commit(
@@ -257,9 +261,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_commit_past_the_limits_is_refused_before_anything_happens(
-        self, tmp_path: Path
-    ) -> None:
+    def test_a_commit_over_the_limits_is_refused_without_effect(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             before = store.revision
             many = Commit(
@@ -284,7 +286,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_key_and_a_value_as_large_as_the_limits_are_kept(self, tmp_path: Path) -> None:
+    def test_a_key_and_a_value_of_the_maximum_size_are_stored(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             key, value = "x" * KEY_BYTES_MAX, bytes(range(256)) * (VALUE_BYTES_MAX // 256)
             assert (await store.commit(put(key, value), timeout_s=T)).outcome == "done"
@@ -293,7 +295,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_watch_gives_every_change_under_its_prefix_in_order(self, tmp_path: Path) -> None:
+    def test_a_watch_delivers_every_change_under_its_prefix_in_order(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             watch = store.watch("w/")
             await store.commit(put("w/a", b"1"), timeout_s=T)
@@ -332,7 +334,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_watch_from_a_forgotten_revision_says_so(self, tmp_path: Path) -> None:
+    def test_a_watch_from_a_compacted_revision_reports_it(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             for number in range(12):
                 value = bytes([number]) * self.filler_bytes
@@ -349,9 +351,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_reader_that_was_told_to_list_again_misses_nothing_from_there(
-        self, tmp_path: Path
-    ) -> None:
+    def test_a_reader_that_must_list_again_misses_no_later_change(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             slow = store.watch()
             for number in range(24):
@@ -373,7 +373,7 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_linearizable_read_of_a_quiet_store_is_at_the_revision_of_its_state(
+    def test_a_linearizable_read_of_an_idle_store_returns_the_revision_of_its_state(
         self, tmp_path: Path
     ) -> None:
         async def body(store: Store) -> None:
@@ -386,14 +386,16 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_a_linearizable_read_sees_what_was_acknowledged(self, tmp_path: Path) -> None:
+    def test_a_linearizable_read_sees_acknowledged_writes(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:
             result = await store.commit(put("k", b"v"), timeout_s=T)
             assert await store.linearizable(timeout_s=T) >= result.revision
 
         self.run(tmp_path, body)
 
-    def test_waiting_for_a_revision_ends_with_it_or_with_its_timeout(self, tmp_path: Path) -> None:
+    def test_waiting_for_a_revision_returns_when_it_is_reached_or_times_out(
+        self, tmp_path: Path
+    ) -> None:
         async def body(store: Store) -> None:
             waiting = asyncio.ensure_future(store.wait_revision(store.revision + 1, timeout_s=T))
             await store.commit(put("k", b"v"), timeout_s=T)
@@ -403,7 +405,9 @@ class StoreSuite:
 
         self.run(tmp_path, body)
 
-    def test_the_status_names_a_leader_a_quorum_and_the_revision(self, tmp_path: Path) -> None:
+    def test_the_status_reports_the_leader_the_quorum_and_the_revision(
+        self, tmp_path: Path
+    ) -> None:
         async def body(store: Store) -> None:
             await store.commit(put("k", b"v"), timeout_s=T)
             status = store.status()

@@ -1,4 +1,4 @@
-"""Which keys have changed since one asked last."""
+"""Tracking which keys have changed since the last query."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def change(store: MemoryStore, *keys: str) -> None:
     asyncio.run(store.commit(Commit(put=tuple(Put(key, b"x") for key in keys)), timeout_s=1))
 
 
-def test_each_change_is_named_once_without_its_prefix() -> None:
+def test_each_changed_key_is_reported_once_without_its_prefix() -> None:
     store = MemoryStore()
     changed = ChangedKeys("a/")
     change(store, "a/before")
@@ -32,7 +32,7 @@ def test_each_change_is_named_once_without_its_prefix() -> None:
     assert changed.take(store) == set()
 
 
-def test_more_changes_than_one_batch_are_all_named() -> None:
+def test_changes_that_span_several_batches_are_all_reported() -> None:
     store = MemoryStore()
     changed = ChangedKeys("a/")
     changed.take(store)
@@ -41,7 +41,7 @@ def test_more_changes_than_one_batch_are_all_named() -> None:
     assert len(changed.take(store) or ()) == 2 * BATCH_MAX + 1
 
 
-def test_it_may_be_any_when_the_store_has_forgotten_or_is_another_one() -> None:
+def test_any_key_may_have_changed_if_the_history_is_compacted_or_the_store_is_replaced() -> None:
     stores = [MemoryStore(), MemoryStore()]
     stores[0]._history = History(0, events_max=3)
     changed = ChangedKeys("a/")

@@ -1,5 +1,6 @@
-"""How long a pool is without a leader when its leader's process dies: Raft cores alone, with messages
-that take their time, on a clock that is a number.
+"""The time without a leader after the leader's process dies.
+
+The tests run bare Raft cores with delayed messages on a virtual clock.
 """
 
 from __future__ import annotations
@@ -20,8 +21,10 @@ WARM_UP_S, GIVE_UP_S = 6.0, 60.0
 
 
 class Voters:
-    """`slow_s`: the least and the longest time of a message, and of the news that a connection
-    broke, after what was sent by it.
+    """A group of Raft cores.
+
+    `slow_s` is the minimum and maximum delay of a message. It also applies to the notification of a
+    broken connection, which arrives after that connection's messages.
     """
 
     def __init__(self, seed: int, size: int, slow_s: tuple[float, float]) -> None:
@@ -68,7 +71,7 @@ class Voters:
             )
 
     def _follow(self, name: str, now: float) -> None:
-        """What the shell does after an event, with a disk that takes no time."""
+        """Do the shell's work after an event, with a disk that has no latency."""
         core = self.cores[name]
         while True:
             core.log.take_changes()
@@ -100,7 +103,7 @@ class Voters:
 
 
 def without_leader_s(seed: int, size: int) -> float:
-    """From the death of the leader to the next."""
+    """Return the time from the leader's death to the election of the next leader."""
     voters = Voters(seed, size, (0.005, 0.05))
     killed = voters.until(lambda now: now > WARM_UP_S and voters.leader() is not None, 0.0)
     old = voters.leader()
@@ -110,11 +113,12 @@ def without_leader_s(seed: int, size: int) -> float:
 
 
 @pytest.mark.parametrize("size", [3, 5])
-def test_a_leader_that_dies_is_followed_by_the_first_who_asks_and_votes_are_not_split(
+def test_the_first_candidate_replaces_a_dead_leader_without_a_split_vote(
     size: int,
 ) -> None:
-    """Voters that notice at nearly the same time asked in the same term: one death in six was
-    followed by a second and more without a leader.
+    """Voters that noticed at almost the same time used to campaign in the same term.
+
+    One failure in six then left the pool without a leader for a second or more.
     """
     late = [seed for seed in range(100) if without_leader_s(seed, size) > SETTINGS.election_min_s]
     assert len(late) <= 3

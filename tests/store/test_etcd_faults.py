@@ -1,9 +1,9 @@
-"""Histories of three stores on a real etcd of three, whose members are killed and stopped and whose
-answers are lost: linearizable?
+"""Linearizability of three stores on a real three-member etcd under faults.
 
-The faults are drawn from a seed that a failure shows; the timing is the machine's, so a seed alone
-does not replay it. A few faults in a few seconds: what one of them can do alone is in
-test_etcd_store.py and test_etcd_members.py, scripted.
+Members are killed and paused, and responses are lost. The faults are drawn from a seed that a
+failure prints. Timing depends on the machine, so the seed alone does not replay a run. This test
+injects a few faults in a few seconds. test_etcd_store.py and test_etcd_members.py have scripted
+tests of single faults.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ async def change(
 async def trouble(
     etcd: EtcdServers, proxies: list[LossyProxy], chance: random.Random, until: float
 ) -> int:
-    """One member at a time is killed or stands still for a while; answers get lost all the time."""
+    """Kill or pause one member at a time, and drop responses throughout."""
     loop, faults = asyncio.get_running_loop(), 0
     while loop.time() < until - 6.0:
         for proxy in proxies:
@@ -91,7 +91,7 @@ async def trouble(
         faults += 1
         await asyncio.sleep(
             chance.uniform(0.3, 2.0) if kill else chance.uniform(3.0, 4.5)
-        )  # past the deadline of a call, so that others are used
+        )  # longer than a call's deadline, to force a failover
         if kill:
             etcd.start(number)
         else:
@@ -131,7 +131,7 @@ async def run(folder: Path, seed: int) -> tuple[Recorder, int, int]:
         return record, faults, sum(proxy.lost for proxy in proxies)
 
 
-def test_what_three_stores_saw_of_a_troubled_etcd_is_linearizable(tmp_path: Path) -> None:
+def test_the_history_of_three_stores_is_linearizable_under_etcd_faults(tmp_path: Path) -> None:
     seed = random.randrange(1 << 32)
     record, faults, lost = asyncio.run(run(tmp_path, seed))
     history = record.history()

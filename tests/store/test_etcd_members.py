@@ -1,4 +1,4 @@
-"""The store on an etcd of three whose members come and go: failing over, no quorum, compaction."""
+"""The store on a three-member etcd whose members fail: failover, loss of quorum and compaction."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def three(tmp_path: Path) -> Iterator[EtcdServers]:
 
 
 @awaited
-async def test_a_store_goes_on_with_another_member_when_its_own_is_killed(
+async def test_a_store_fails_over_when_its_member_is_killed(
     three: EtcdServers,
 ) -> None:
     async with opened(three.endpoints, new_pool(), may_lead=lambda store: False) as store:
@@ -47,8 +47,8 @@ async def test_a_store_goes_on_with_another_member_when_its_own_is_killed(
 
 
 @awaited
-async def test_a_member_that_stands_still_is_left_for_another(three: EtcdServers) -> None:
-    """A stopped process keeps its connections: only silence tells."""
+async def test_a_store_fails_over_when_its_member_is_paused(three: EtcdServers) -> None:
+    """A stopped process keeps its connections, so only a timeout detects it."""
     pool = new_pool()
     async with opened(three.endpoints, pool) as store:
         await store.commit(one("k", b"1"), timeout_s=T)
@@ -65,7 +65,7 @@ async def test_a_member_that_stands_still_is_left_for_another(three: EtcdServers
 
 
 @awaited
-async def test_without_a_quorum_of_etcd_writes_are_refused_fast_and_reads_go_on(
+async def test_without_an_etcd_quorum_writes_are_refused_quickly_and_reads_continue(
     three: EtcdServers,
 ) -> None:
     async with opened(three.endpoints, new_pool()) as store:
@@ -87,7 +87,7 @@ async def test_without_a_quorum_of_etcd_writes_are_refused_fast_and_reads_go_on(
 
 
 @awaited
-async def test_what_was_compacted_while_the_watch_was_broken_is_loaded_and_readers_are_told(
+async def test_a_compaction_during_a_broken_watch_reloads_the_state_and_notifies_readers(
     three: EtcdServers,
 ) -> None:
     pool = new_pool()

@@ -1,6 +1,6 @@
-"""What the store on etcd promises beyond the suite: exactly once, fencing, limits, clear errors.
+"""Guarantees of the etcd store beyond the suite: exactly once, fencing, limits and clear errors.
 
-One file, because its tests share one etcd.
+The tests are in one file because they share one etcd.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.system
 
 @pytest.fixture(scope="module")
 def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:
-    """One that all tests here share and leave running."""
+    """An etcd server that all tests in this module share and leave running."""
     with etcd_servers(tmp_path_factory.mktemp("etcd"), 1) as servers:
         yield servers
 
@@ -44,7 +44,7 @@ class AllWritten(msgspec.Struct, frozen=True):
 
 
 async def versions(store: EtcdStore) -> dict[str, int]:
-    """How often etcd says that each key was written: a commit that was done twice shows."""
+    """Return etcd's write count of each key, which reveals a commit that was applied twice."""
     layout = store._layout
     found = await store._gateway.call(
         RANGE,
@@ -59,7 +59,7 @@ async def versions(store: EtcdStore) -> dict[str, int]:
 
 
 @awaited
-async def test_commits_whose_answers_are_lost_are_done_once_each(etcd: EtcdServers) -> None:
+async def test_commits_with_lost_responses_are_applied_exactly_once(etcd: EtcdServers) -> None:
     proxy = LossyProxy(etcd.addresses[0])
     async with opened([await proxy.open()], new_pool()) as store:
         await until(store.leads)
@@ -78,7 +78,7 @@ async def test_commits_whose_answers_are_lost_are_done_once_each(etcd: EtcdServe
 
 
 @awaited
-async def test_many_commits_at_a_time_are_done_once_each_though_answers_are_lost(
+async def test_concurrent_commits_with_lost_responses_are_applied_exactly_once(
     etcd: EtcdServers,
 ) -> None:
     proxy = LossyProxy(etcd.addresses[0])
@@ -101,7 +101,7 @@ async def test_many_commits_at_a_time_are_done_once_each_though_answers_are_lost
 
 
 @awaited
-async def test_a_copy_of_a_commit_that_turns_up_late_changes_nothing(etcd: EtcdServers) -> None:
+async def test_a_late_duplicate_of_a_commit_changes_nothing(etcd: EtcdServers) -> None:
     async with opened(etcd.endpoints, new_pool()) as store:
         await store.commit(one("k", b"1"), timeout_s=T)
         session = store._commits._session
@@ -117,7 +117,7 @@ async def test_a_copy_of_a_commit_that_turns_up_late_changes_nothing(etcd: EtcdS
 
 
 @awaited
-async def test_answers_in_etcd_are_deleted_when_nobody_asks_for_them_any_more(
+async def test_results_stored_in_etcd_are_deleted_when_no_longer_needed(
     etcd: EtcdServers,
 ) -> None:
     async with opened(etcd.endpoints, new_pool()) as store:
@@ -131,11 +131,11 @@ async def test_answers_in_etcd_are_deleted_when_nobody_asks_for_them_any_more(
 
 
 @awaited
-async def test_a_commit_that_was_refused_after_a_lost_answer_can_not_happen_later(
+async def test_a_commit_refused_after_a_lost_response_cannot_apply_later(
     etcd: EtcdServers,
 ) -> None:
     proxy = LossyProxy(etcd.addresses[0])
-    # the answer lost is the commit's
+    # so that the lost response is the commit's
     async with opened([await proxy.open()], new_pool(), may_lead=lambda store: False) as store:
         await store.commit(one("k", b"other's"), timeout_s=T)
         proxy.lose_answers = 1
@@ -160,7 +160,7 @@ async def test_a_commit_that_was_refused_after_a_lost_answer_can_not_happen_late
 
 
 @awaited
-async def test_a_commit_without_any_answer_is_of_unknown_outcome_and_the_next_one_goes_on(
+async def test_a_commit_without_a_response_has_an_unknown_outcome_and_the_next_one_succeeds(
     etcd: EtcdServers,
 ) -> None:
     proxy = LossyProxy(etcd.addresses[0])
@@ -187,11 +187,11 @@ async def test_a_session_whose_keys_are_gone_from_etcd_is_replaced(etcd: EtcdSer
         assert store._commits._session is not session
 
 
-# who leads
+# leadership
 
 
 @awaited
-async def test_when_the_leader_ends_another_one_leads_at_once_in_a_later_term(
+async def test_when_the_leader_stops_another_peer_leads_at_once_in_a_later_term(
     etcd: EtcdServers,
 ) -> None:
     pool = new_pool()
@@ -230,7 +230,7 @@ async def test_a_leader_whose_key_was_taken_commits_nothing(etcd: EtcdServers) -
 
 
 @awaited
-async def test_a_leader_that_can_not_renew_its_lease_stops_leading_before_another_begins(
+async def test_a_leader_that_cannot_renew_its_lease_steps_down_before_another_is_elected(
     etcd: EtcdServers,
 ) -> None:
     pool, proxy = new_pool(), LossyProxy(etcd.addresses[0])
@@ -255,7 +255,7 @@ async def test_a_leader_that_can_not_renew_its_lease_stops_leading_before_anothe
 
 
 @awaited
-async def test_a_peer_that_may_not_lead_does_not(etcd: EtcdServers) -> None:
+async def test_an_ineligible_peer_does_not_become_leader(etcd: EtcdServers) -> None:
     pool = new_pool()
     async with opened(
         etcd.endpoints, pool, may_lead=lambda store: store.get("peers/a") is not None
@@ -268,7 +268,7 @@ async def test_a_peer_that_may_not_lead_does_not(etcd: EtcdServers) -> None:
 
 
 @awaited
-async def test_a_leader_hands_over(etcd: EtcdServers) -> None:
+async def test_a_leader_transfers_its_leadership(etcd: EtcdServers) -> None:
     pool = new_pool()
     async with opened(etcd.endpoints, pool) as a, opened(etcd.endpoints, pool, "b") as b:
         await until(lambda: a.leads() or b.leads())
@@ -278,11 +278,11 @@ async def test_a_leader_hands_over(etcd: EtcdServers) -> None:
         assert not old.leads()
 
 
-# the copy on the disk
+# the local copy on disk
 
 
 @awaited
-async def test_a_store_begins_with_its_copy_while_etcd_is_away_and_only_with_its_own_and_whole_one(
+async def test_while_etcd_is_offline_a_store_starts_only_from_its_own_intact_local_copy(
     tmp_path: Path,
 ) -> None:
     pool, folder = new_pool(), tmp_path / "copy"
@@ -320,7 +320,7 @@ async def test_a_store_begins_with_its_copy_while_etcd_is_away_and_only_with_its
 
 
 @awaited
-async def test_an_etcd_that_went_back_to_an_older_backup_stops_the_store(etcd: EtcdServers) -> None:
+async def test_restoring_etcd_from_an_older_backup_stops_the_store(etcd: EtcdServers) -> None:
     told: list[Exception] = []
     async with opened(etcd.endpoints, new_pool(), on_fatal=told.append) as store:
         await store.commit(one("k"), timeout_s=T)
@@ -333,7 +333,7 @@ async def test_an_etcd_that_went_back_to_an_older_backup_stops_the_store(etcd: E
 
 
 @awaited
-async def test_a_commit_of_more_keys_than_etcd_takes_is_refused_and_says_which_flag_of_etcd_helps(
+async def test_a_commit_with_too_many_keys_is_refused_and_names_the_etcd_flag_to_raise(
     etcd: EtcdServers,
 ) -> None:
     async with opened(etcd.endpoints, new_pool()) as store:
@@ -361,7 +361,7 @@ async def test_a_commit_of_more_keys_than_etcd_takes_is_refused_and_says_which_f
 
 
 @awaited
-async def test_with_a_larger_limit_of_etcd_larger_commits_are_done(tmp_path: Path) -> None:
+async def test_a_higher_etcd_limit_allows_larger_commits(tmp_path: Path) -> None:
     options = {"max-txn-ops": "10000", "max-request-bytes": "600000"}
     with etcd_servers(tmp_path, 1, **options) as servers:
         async with opened(servers.endpoints, new_pool()) as store:
@@ -396,21 +396,23 @@ async def test_other_users_of_the_same_etcd_are_neither_seen_nor_disturbed(
 
 
 @awaited
-async def test_a_pool_that_is_not_in_this_etcd_is_not_made_up(etcd: EtcdServers) -> None:
+async def test_a_pool_that_is_missing_from_etcd_is_not_created(etcd: EtcdServers) -> None:
     with pytest.raises(StoreError, match="holds no pool"):
         async with opened(etcd.endpoints, new_pool(), "b"):
             pass
 
 
 @awaited
-async def test_an_etcd_that_does_not_answer_is_named() -> None:
+async def test_the_error_names_an_unresponsive_etcd() -> None:
     settings = Settings(endpoints=endpoints(["http://127.20.0.1:1"]), open_timeout_s=0.5)
     with pytest.raises(StoreError, match=r"127\.20\.0\.1:1.*etcdendpoints"):
         await EtcdStore.open("a", new_pool(), settings, create=True)
 
 
 @awaited
-async def test_what_is_no_etcd_is_refused_within_the_time_to_open(etcd: EtcdServers) -> None:
+async def test_a_server_that_is_not_etcd_is_refused_within_the_open_timeout(
+    etcd: EtcdServers,
+) -> None:
     async def talk(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"220 a mail server\r\n\r\n")
@@ -430,7 +432,7 @@ async def test_what_is_no_etcd_is_refused_within_the_time_to_open(etcd: EtcdServ
 
 
 @awaited
-async def test_a_pool_that_is_emptied_under_its_peers_stops_them_with_its_name(
+async def test_deleting_a_pool_from_etcd_stops_its_peers_with_an_error_that_names_it(
     etcd: EtcdServers,
 ) -> None:
     told: list[Exception] = []
@@ -462,6 +464,6 @@ async def test_keys_of_a_newer_format_are_left_alone(etcd: EtcdServers) -> None:
     "text",
     ["", "ftp://a:1", "http://", "http://a:99999", "http://a:1/path", "http://user:word@a:1"],
 )
-def test_an_endpoint_that_is_no_url_of_etcd_is_refused(text: str) -> None:
+def test_an_endpoint_that_is_not_an_etcd_url_is_refused(text: str) -> None:
     with pytest.raises(BadEndpoint, match="endpoint"):
         endpoints([text])

@@ -1,4 +1,4 @@
-"""The store on an etcd that asks for certificates."""
+"""The store on an etcd that requires client certificates."""
 
 from __future__ import annotations
 
@@ -17,9 +17,7 @@ pytestmark = pytest.mark.system
 
 
 def certificates(folder: Path) -> dict[str, Path]:
-    """A CA, and one certificate for both sides: it names no address, so the client is told not to
-    look for one.
-    """
+    """A CA and one certificate for both sides. It names no address, so the client skips that check."""
     made = {
         name: folder / f"{name}.pem"
         for name in ("ca", "ca-key", "cert", "key", "request", "extensions")
@@ -42,7 +40,7 @@ def certificates(folder: Path) -> dict[str, Path]:
 
 
 @awaited
-async def test_an_etcd_that_asks_for_certificates_is_used_with_them_and_not_without(
+async def test_an_etcd_that_requires_certificates_works_only_with_them(
     tmp_path: Path,
 ) -> None:
     files = certificates(tmp_path)

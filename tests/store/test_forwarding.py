@@ -1,6 +1,4 @@
-"""A commit that travels to the leader keeps the deadline of the one who asked, however long it is
-on its way.
-"""
+"""A forwarded commit keeps its caller's deadline, however long it is in transit."""
 
 from __future__ import annotations
 
@@ -22,9 +20,7 @@ OPERATION = batch.encode_operation(Operation("s", 1, 0, Commit()))
 
 
 class Leader:
-    """What forwarding needs of a leader: its clock shows 1000, its term is 7; it keeps the
-    deadlines that it is given.
-    """
+    """A fake leader with clock 1000 and term 7 that records the deadlines it receives."""
 
     term = 7
 
@@ -58,18 +54,18 @@ def ask(leader: Leader, data: bytes, timeout_s: float = 60.0) -> Answer:
 
 
 @pytest.mark.fast
-def test_the_deadline_named_on_the_leaders_clock_is_never_later_than_meant() -> None:
+def test_a_deadline_converted_to_the_leaders_clock_is_never_later_than_intended() -> None:
     clock = LeaderClock()
-    clock.note("l", Answer("ok", clock=1000.0, term=7), now=50.0)  # given at some time up to 50
+    clock.note("l", Answer("ok", clock=1000.0, term=7), now=50.0)  # sent at some time up to 50
     request = clock.request("l", OPERATION, 52.0, 50.5)
     assert request.term == 7 and request.latest is not None and 1001.9 < request.latest <= 1002.0
 
 
 @pytest.mark.fast
-def test_a_slow_answer_makes_the_known_clock_no_worse_and_another_term_begins_anew() -> None:
+def test_a_slow_response_keeps_the_clock_estimate_and_a_new_term_resets_it() -> None:
     clock = LeaderClock()
     clock.note("l", Answer("ok", clock=1000.0, term=7), now=50.0)
-    clock.note("l", Answer("ok", clock=1001.0, term=7), now=53.0)  # two seconds on its way
+    clock.note("l", Answer("ok", clock=1001.0, term=7), now=53.0)  # two seconds in transit
     request = clock.request("l", OPERATION, 60.0, 53.0)
     assert request.latest is not None and request.latest > 1009.9
     clock.note("l", Answer("ok", clock=5.0, term=8), now=54.0)
@@ -89,9 +85,7 @@ def test_a_leader_keeps_the_earlier_of_both_deadlines() -> None:
 
 
 @pytest.mark.fast
-def test_a_leader_of_another_term_does_not_trust_a_deadline_on_a_clock_that_may_not_be_its_own() -> (
-    None
-):
+def test_a_leader_ignores_the_clock_of_a_deadline_from_another_term() -> None:
     leader = Leader()
     assert (
         ask(leader, forwarding.encode_requests([Request(OPERATION, 30.0, 6, 1e9)])).status
@@ -101,7 +95,7 @@ def test_a_leader_of_another_term_does_not_trust_a_deadline_on_a_clock_that_may_
 
 
 @pytest.mark.fast
-def test_operations_of_one_request_are_answered_together_each_for_itself() -> None:
+def test_operations_in_one_request_get_separate_results_in_one_response() -> None:
     leader = Leader()
     good, late = Request(OPERATION, 30.0), Request(OPERATION, 30.0, 6, 1e9)
     replies: list[bytes] = []
@@ -129,7 +123,7 @@ def test_a_request_without_operations_or_with_too_many_is_refused_as_a_whole(cou
     assert [answer.status for answer in answers] == ["bad"] * 3 and str(count) in answers[0].message
 
 
-def test_commits_of_one_moment_travel_in_one_request(tmp_path: Path) -> None:
+def test_simultaneous_commits_are_sent_in_one_request(tmp_path: Path) -> None:
     async def body() -> None:
         pool = Pool(tmp_path)
         stores = await pool.form("a", "b", "c")
@@ -155,7 +149,7 @@ def test_commits_of_one_moment_travel_in_one_request(tmp_path: Path) -> None:
     asyncio.run(body())
 
 
-def test_a_commit_that_the_network_holds_back_past_its_deadline_never_happens(
+def test_a_commit_delayed_past_its_deadline_is_never_applied(
     tmp_path: Path,
 ) -> None:
     async def body() -> None:

@@ -1,6 +1,4 @@
-"""The checker of histories: it finds what is wrong, accepts what is right, and agrees with trying
-every order.
-"""
+"""The linearizability checker rejects bad histories, accepts good ones and matches brute force."""
 
 from __future__ import annotations
 
@@ -64,18 +62,16 @@ def test_reads_see_the_last_write() -> None:
     )
 
 
-def test_a_stale_read_is_found() -> None:
+def test_a_stale_read_is_detected() -> None:
     assert not holds(write(b"a", 0, 1), write(b"b", 2, 3), read(b"a", 4, 5))
 
 
-def test_a_read_beside_a_write_may_see_either_side_but_two_reads_not_first_the_new_then_the_old() -> (
-    None
-):
+def test_concurrent_reads_may_see_either_value_but_not_the_new_one_before_the_old_one() -> None:
     assert holds(write(b"a", 0, 9), read(None, 1, 2), read(b"a", 3, 4))
     assert not holds(write(b"a", 0, 9), read(b"a", 1, 2), read(None, 3, 4))
 
 
-def test_a_lost_write_is_found() -> None:
+def test_a_lost_write_is_detected() -> None:
     assert not holds(write(b"a", 0, 1), read(None, 2, 3))
 
 
@@ -91,21 +87,21 @@ def test_a_write_of_unknown_outcome_may_happen_late_or_never_but_only_once() -> 
     )
 
 
-def test_a_value_that_nobody_wrote_is_found() -> None:
+def test_a_value_that_was_never_written_is_detected() -> None:
     assert not holds(write(b"a", 0, 1), read(b"ghost", 2, 3))
 
 
-def test_an_effect_before_the_invocation_is_found() -> None:
+def test_an_effect_before_the_invocation_is_detected() -> None:
     assert not holds(read(b"a", 0, 1), write(b"a", 2, 3))
 
 
-def test_comparisons_that_succeed_or_fail_for_no_reason_are_found() -> None:
+def test_an_unexplained_compare_and_swap_result_is_detected() -> None:
     assert holds(write(b"a", 0, 1), cas(b"a", b"b", 2, 3), cas(b"a", b"c", 4, 5, "conflict"))
     assert not holds(write(b"a", 0, 1), cas(b"x", b"b", 2, 3))
     assert not holds(write(b"a", 0, 1), cas(b"a", b"b", 2, 3, "conflict"))
 
 
-def test_a_conflict_may_be_due_to_a_write_of_unknown_outcome_that_nobody_read() -> None:
+def test_a_conflict_may_be_due_to_an_unread_write_of_unknown_outcome() -> None:
     assert holds(write(b"a", 0, 1), write(b"u", 2, None), cas(b"a", b"b", 3, 4, "conflict"))
 
 
@@ -113,19 +109,19 @@ def test_two_comparisons_with_the_same_value_do_not_both_succeed() -> None:
     assert not holds(write(b"a", 0, 1), cas(b"a", b"b", 2, 6), cas(b"a", b"c", 3, 7))
 
 
-def test_keys_are_judged_by_themselves() -> None:
+def test_keys_are_checked_independently() -> None:
     assert holds(write(b"a", 0, 1, "x"), read(None, 2, 3, "y"))
     assert not holds(write(b"a", 0, 1, "x"), read(None, 2, 3, "y"), read(None, 4, 5, "x"))
 
 
-def test_the_message_names_the_key_and_what_does_not_fit() -> None:
+def test_the_message_names_the_key_and_the_offending_operation() -> None:
     with pytest.raises(
         NotLinearizable, match=r"history of k is not linearizable(.|\n)*r: read\(k, a\)"
     ):
         check([write(b"a", 0, 1), write(b"b", 2, 3), read(b"a", 4, 5)])
 
 
-def test_a_search_without_an_end_is_no_pass() -> None:
+def test_an_abandoned_search_does_not_pass() -> None:
     crowd = [write(b"%d" % n, 0, 100) for n in range(30)] + [
         read(b"%d" % n, 1, 99) for n in range(30)
     ]
@@ -133,7 +129,7 @@ def test_a_search_without_an_end_is_no_pass() -> None:
         check([*crowd, read(b"ghost", 101, 102)], steps_max=2000)
 
 
-def test_a_recorder_keeps_the_order_of_events_and_what_stayed_unknown() -> None:
+def test_a_recorder_keeps_the_order_of_events_and_the_unknown_outcomes() -> None:
     recorder = Recorder()
     first, second = recorder.invoke("a", "write", "k", b"1"), recorder.invoke("b", "read", "k")
     lost, refused = (
@@ -153,8 +149,9 @@ def test_a_recorder_keeps_the_order_of_events_and_what_stayed_unknown() -> None:
 
 
 def by_trying_everything(history: list[Operation]) -> bool:
-    """The definition, word by word: some subset with all the known ones, in some order that
-    respects real time.
+    """Apply the definition by brute force.
+
+    Try every subset that includes all known operations, in every order that respects real time.
     """
     unknown = [op for op in history if op.returned is None]
     known = [op for op in history if op.returned is not None]
@@ -195,7 +192,7 @@ def random_history(rng: random.Random) -> list[Operation]:
     return history
 
 
-def test_the_checker_agrees_with_trying_every_order() -> None:
+def test_the_checker_agrees_with_brute_force() -> None:
     rng, verdicts = random.Random(1), [0, 0]
     for _ in range(1500):
         history = random_history(rng)

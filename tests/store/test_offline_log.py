@@ -1,6 +1,4 @@
-"""A log folder without a daemon: all that is in it counts, and a new one is made only where there
-is none.
-"""
+"""Offline access to a log directory: all entries apply, and an existing log is never overwritten."""
 
 from __future__ import annotations
 
@@ -19,7 +17,7 @@ pytestmark = pytest.mark.fast
 
 
 def folder_of(tmp_path: Path, keys: int) -> Path:
-    """Of voter a of three, whose log was never known to be committed."""
+    """Create the log directory of voter a of three, with no entry known to be committed."""
     log = Log(0, 0, Config(0, ("a", "b", "c")), HardState(3, "b"))
     for index in range(1, keys + 1):
         operation = Operation(commit=Commit(put=(Put(f"k{index}", b"v"),)))
@@ -40,7 +38,7 @@ def planted(tmp_path: Path) -> Path:
     return tmp_path / "new"
 
 
-def test_entries_that_were_not_known_to_be_committed_count(tmp_path: Path) -> None:
+def test_entries_not_known_to_be_committed_are_applied(tmp_path: Path) -> None:
     found = offline_log.read_folder(folder_of(tmp_path, 5), "a")
     assert (found.pool, found.index, found.term, found.committed, found.voters) == (
         "old-pool",
@@ -58,7 +56,7 @@ def test_the_new_log_has_the_state_and_one_voter(tmp_path: Path) -> None:
     assert len(found.frozen.items) == 5
 
 
-def test_a_log_is_not_made_where_one_is(tmp_path: Path) -> None:
+def test_an_existing_log_is_not_overwritten(tmp_path: Path) -> None:
     folder = planted(tmp_path)
     before = (folder / WAL).read_bytes()
     with pytest.raises(StorageError, match="the directory is not empty"):
@@ -70,7 +68,7 @@ def test_a_log_is_not_made_where_one_is(tmp_path: Path) -> None:
     assert (folder / WAL).read_bytes() == before
 
 
-def test_a_folder_without_a_log_or_of_another_peer_is_refused(tmp_path: Path) -> None:
+def test_a_directory_without_a_log_or_from_another_peer_is_refused(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="holds no log"):
         offline_log.read_folder(tmp_path, "a")
     with pytest.raises(WalCorrupt, match="belongs to the peer a"):
@@ -96,7 +94,7 @@ def test_every_flipped_byte_of_an_exported_file_is_refused_with_file_and_offset(
             offline_log.read_file(file)
 
 
-def test_a_revision_of_the_lost_future_is_never_used_again(tmp_path: Path) -> None:
+def test_a_revision_of_the_lost_history_is_never_reused(tmp_path: Path) -> None:
     found = offline_log.read_folder(folder_of(tmp_path, 3), "a")
     ahead = offline_log.changed(
         found.frozen, lambda _state: Operation(commit=Commit(put=(Put("k1", b"w"),)))

@@ -1,4 +1,4 @@
-"""A learner's log on its disk: what waits to be written, how long, and what doesn't wait."""
+"""Deferred writes of a learner's log: which writes are delayed, and for how long."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_entries_are_applied_at_once_and_written_soon_and_not_fsynced() -> None:
     during(work, 0.05)
 
 
-def test_many_bytes_do_not_wait() -> None:
+def test_a_large_amount_of_data_is_written_without_delay() -> None:
     async def work(storage: Storage, disk: MemoryDisk) -> None:
         grown(storage, entries(1, 3, module.PUT_OFF_BYTES_MAX // 8))
         assert last_on_disk(disk) == 0
@@ -85,7 +85,7 @@ def test_many_bytes_do_not_wait() -> None:
     during(work, LONG_S)
 
 
-def test_who_waits_until_they_are_written_does_not_wait_for_the_fsync() -> None:
+def test_waiting_for_the_write_does_not_wait_for_the_fsync() -> None:
     async def work(storage: Storage, disk: MemoryDisk) -> None:
         grown(storage, entries(1, 3))
         await storage.written()
@@ -94,7 +94,7 @@ def test_who_waits_until_they_are_written_does_not_wait_for_the_fsync() -> None:
     during(work, LONG_S)
 
 
-def test_on_a_full_disk_nothing_more_is_applied_until_it_is_written() -> None:
+def test_on_a_full_disk_nothing_more_is_applied_until_the_write_succeeds() -> None:
     async def work(storage: Storage, disk: MemoryDisk) -> None:
         disk.space = 0
         grown(storage, entries(1, 1))
@@ -110,7 +110,7 @@ def test_on_a_full_disk_nothing_more_is_applied_until_it_is_written() -> None:
     during(work, 0.05)
 
 
-def test_a_daemon_that_ends_in_order_leaves_nothing_unwritten() -> None:
+def test_a_clean_shutdown_writes_all_pending_entries() -> None:
     async def work(storage: Storage, disk: MemoryDisk) -> None:
         grown(storage, entries(1, 7))
         await storage.close()
@@ -119,7 +119,7 @@ def test_a_daemon_that_ends_in_order_leaves_nothing_unwritten() -> None:
     during(work, LONG_S)
 
 
-def test_a_learner_that_is_to_vote_has_everything_on_its_disk_first() -> None:
+def test_a_learner_writes_everything_to_disk_before_it_becomes_a_voter() -> None:
     async def work(storage: Storage, disk: MemoryDisk) -> None:
         grown(storage, entries(1, 4))
         storage.lazy_s = None

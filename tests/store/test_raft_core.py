@@ -1,7 +1,7 @@
-"""The known defects of the kernel alone, one scripted scene each: what a peer that is late, twice,
-or lying can't do to us.
+"""One scripted scenario for each known defect of the unguarded kernel.
 
-docs/design/consensus.md names these tests beside the defects (D1, D2, ...).
+Late, duplicated or false messages must do no harm. docs/design/consensus.md lists these tests next
+to the defects (D1, D2, ...).
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def entry(index: int, term: int, text: str = "x") -> Entry:
 
 
 class Scene:
-    """One Raft core, `a`, on a log in memory; we play the others."""
+    """One Raft core, `a`, with an in-memory log. The test plays the other peers."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class Scene:
         self.core.flush(self.now)
 
     def say(self, peer: str, message: m.Message) -> list[tuple[str, m.Message]]:
-        """A message from a peer: what we answer, at once or after an fsync."""
+        """Deliver a message from a peer and return the responses, immediate or after an fsync."""
         self.core.receive(peer, message, self.now)
         out = self.said()
         self.sync()
@@ -73,7 +73,7 @@ class Scene:
         return self.said()
 
     def elect(self) -> None:
-        """Make us leader by the votes of all others."""
+        """Make the core leader with the votes of all other peers."""
         self.pass_time(3.0)
         others = [peer for peer in self.log.config.voters if peer != "a"]
         for peer in others:
@@ -109,7 +109,7 @@ def of(kind: type[Any], said: list[tuple[str, m.Message]]) -> list[Any]:
     return [message for _, message in said if isinstance(message, kind)]
 
 
-def test_d1_a_vote_leaves_only_when_it_is_on_the_disk_and_is_given_once_a_term() -> None:
+def test_d1_a_vote_is_sent_only_after_it_is_durable_and_only_once_per_term() -> None:
     scene = Scene()
     scene.core.receive("b", m.Vote(5, 0, 0, False), scene.now)
     (out,) = scene.core.take_outbox()
@@ -121,12 +121,12 @@ def test_d1_a_vote_leaves_only_when_it_is_on_the_disk_and_is_given_once_a_term()
     assert of(m.VoteReply, again.say("c", m.Vote(5, 9, 4, False))) == []
 
 
-def test_a_leader_that_leads_nobody_asks_for_no_timer_until_somebody_learns_from_it() -> None:
+def test_a_leader_without_followers_sets_no_timer_until_a_learner_follows_it() -> None:
     scene = Scene(voters=("a",))
     scene.pass_time(3.0)
     assert scene.core.is_leader
     scene.propose()
-    scene.pass_time(1.0)  # it has announced the entry, to nobody
+    scene.pass_time(1.0)  # the entry is announced, with no recipients
     assert scene.core.next_timer() == math.inf
     assert scene.core.has_quorum(scene.now + 3600)
     scene.core.observe("b", scene.now)
@@ -138,22 +138,22 @@ def test_a_leader_that_leads_nobody_asks_for_no_timer_until_somebody_learns_from
     assert scene.core.next_timer() == math.inf
 
 
-def test_d2_a_message_that_repeats_a_prefix_cuts_nothing() -> None:
+def test_d2_a_message_that_repeats_a_prefix_truncates_nothing() -> None:
     scene = Scene(entries=tuple(entry(i, 1) for i in range(1, 11)), commit=8)
     said = scene.say("b", append(1, (2, 1), entry(3, 1), entry(4, 1), commit=4))
     assert scene.log.last_index == 10
     assert [reply.match for reply in of(m.AppendReply, said)] == [4]
 
 
-def test_d2_a_message_that_differs_replaces_only_from_the_difference_on() -> None:
+def test_d2_a_conflicting_message_replaces_entries_only_from_the_first_difference() -> None:
     scene = Scene(entries=tuple(entry(i, 1) for i in range(1, 6)), commit=2)
     scene.say("b", append(2, (1, 1), entry(2, 1), entry(3, 1), entry(4, 2, "new"), commit=3))
     assert [(e.index, e.term) for e in scene.log.entries[1:]] == [(1, 1), (2, 1), (3, 1), (4, 2)]
     assert scene.core.commit_index == 3
 
 
-def test_a_commit_index_counts_only_as_far_as_the_message_has_compared_the_logs() -> None:
-    """Entries behind what the leader's message covers may be another leader's."""
+def test_a_commit_index_applies_only_to_the_entries_that_the_message_has_matched() -> None:
+    """Entries after those that the leader's message covers may come from another leader."""
     scene = Scene(entries=tuple(entry(i, 1) for i in range(1, 6)))
     scene.say("b", append(2, (2, 1), commit=5))
     assert scene.core.commit_index == 2
@@ -168,7 +168,7 @@ def test_an_attempt_to_replace_a_committed_entry_is_reported_and_changes_nothing
     assert (scene.core.log.last_index, scene.core.log.last_term, scene.core.leader) == (5, 1, "")
 
 
-def test_d3_an_acknowledgement_of_an_older_leadership_counts_for_nothing() -> None:
+def test_d3_an_acknowledgement_from_an_earlier_term_is_ignored() -> None:
     scene = Scene()
     scene.elect()
     index = scene.propose()
@@ -178,8 +178,8 @@ def test_d3_an_acknowledgement_of_an_older_leadership_counts_for_nothing() -> No
     assert scene.core.commit_index == index
 
 
-def test_acknowledgements_that_decide_nothing_are_noted_as_others_are_and_more_quickly() -> None:
-    """Two leaders are told the same; one of them takes the short way where there is one."""
+def test_the_fast_path_for_acknowledgements_gives_the_same_state_as_the_normal_path() -> None:
+    """Two leaders receive the same messages. One of them uses the fast path where possible."""
     dice, noted, whole = random.Random(7), 0, Scene(FIVE)
     short = Scene(FIVE)
     for scene in (whole, short):
@@ -210,7 +210,7 @@ def test_acknowledgements_that_decide_nothing_are_noted_as_others_are_and_more_q
 
 
 def after(scene: Scene) -> tuple[object, ...]:
-    """All that a leader knows and wants, without what it holds as objects of its own."""
+    """Return the leader's state and pending output, without its private objects."""
     core = scene.core
     progress = {
         peer: {name: value for name, value in vars(one).items() if name != "snapshot"}
@@ -226,23 +226,21 @@ def after(scene: Scene) -> tuple[object, ...]:
     )
 
 
-def test_d3_is_seen_when_it_is_planted() -> None:
-    """The simulator meets this one too rarely."""
+def test_d3_is_detected_when_it_is_planted() -> None:
+    """The simulator triggers this bug too rarely."""
     with planted.BUGS["count_acknowledgements_of_old_terms"](), pytest.raises(AssertionError):
-        test_d3_an_acknowledgement_of_an_older_leadership_counts_for_nothing()
+        test_d3_an_acknowledgement_from_an_earlier_term_is_ignored()
 
 
-def test_an_acknowledgement_leaves_only_when_the_entries_are_on_the_disk() -> None:
+def test_an_acknowledgement_is_sent_only_after_the_entries_are_durable() -> None:
     scene = Scene()
     scene.core.receive("b", append(1, (0, 0), entry(1, 1)), scene.now)
     (out,) = scene.core.take_outbox()
     assert out.message == m.AppendReply(1, 1, 1, 0) and out.gate == scene.log.change_number > 0
 
 
-def test_an_announcement_of_what_is_committed_is_answered_only_when_that_says_something_new() -> (
-    None
-):
-    """Four answers to each of them were a fifth of a leader's work for a change."""
+def test_a_commit_announcement_is_answered_only_if_there_is_something_new_to_report() -> None:
+    """The four responses to each announcement were a fifth of the leader's work per change."""
     scene = Scene()
     assert [r.match for r in of(m.AppendReply, scene.say("b", append(1, (0, 0), entry(1, 1))))] == [
         1
@@ -262,18 +260,19 @@ def test_an_announcement_of_what_is_committed_is_answered_only_when_that_says_so
     ] == [1], "so is another leader"
 
 
-def test_what_is_committed_is_told_with_the_next_entries_while_there_are_many_and_soon_after_the_last() -> (
+def test_under_load_the_commit_index_is_sent_with_the_next_entries_and_soon_after_the_last() -> (
     None
 ):
-    """A message less to each voter for each change, and a wake-up of each; but nobody who waits for
-    it waits for entries.
+    """This saves one message and one wake-up per voter and change.
+
+    A peer that waits for the commit index does not have to wait for entries.
     """
     scene = Scene()
     scene.elect()
     scene.pass_time(SETTINGS.heartbeat_s)  # the next heartbeat comes after all of this
 
     def told_without_entries(wait_s: float) -> int:
-        """One more is committed, and so much time goes by."""
+        """Commit one more entry and let the given time pass."""
         index = scene.propose()
         said = scene.said()
         for peer in ("b", "c"):
@@ -307,9 +306,7 @@ def test_a_leader_commits_only_what_is_on_its_own_disk() -> None:
 
 
 def test_entries_of_older_terms_are_not_committed_by_counting() -> None:
-    """Figure 8 of the Raft paper: only an entry of the leader's own term brings the older ones
-    along.
-    """
+    """Figure 8 of the Raft paper: older entries commit only with an entry of the current term."""
     scene = Scene(entries=(entry(1, 1), entry(2, 2)))
     scene.elect()
     scene.say("b", m.AppendReply(scene.core.term, 1, 2, 0))
@@ -329,7 +326,7 @@ def test_d12_a_second_change_of_the_voters_waits_for_the_first() -> None:
     assert scene.core.propose_config(FIVE, scene.now) is None
 
 
-def test_d13_a_change_of_the_voters_holds_from_the_log_and_goes_with_it() -> None:
+def test_d13_a_voter_change_applies_when_it_is_logged_and_reverts_when_it_is_truncated() -> None:
     from gd2raft.store.raft.log import config_command
 
     change = Entry(config_command(FIVE), 2, 1)
@@ -341,7 +338,7 @@ def test_d13_a_change_of_the_voters_holds_from_the_log_and_goes_with_it() -> Non
     assert set(scene.log.config.voters) == set(THREE)
 
 
-def test_d14_a_leader_that_hears_no_majority_steps_down_within_an_election_timeout() -> None:
+def test_d14_a_leader_without_a_majority_steps_down_within_an_election_timeout() -> None:
     scene = Scene()
     scene.elect()
     for _ in range(10):
@@ -380,7 +377,7 @@ def test_a_read_fails_when_the_leadership_is_lost() -> None:
     assert not scene.core.is_leader and scene.core.take_instructions() == [(ticket, None)]
 
 
-def test_d15_a_follower_of_a_living_leader_grants_no_vote_and_keeps_its_term() -> None:
+def test_d15_a_follower_of_a_live_leader_grants_no_vote_and_keeps_its_term() -> None:
     scene = Scene()
     scene.say("b", append(7, (0, 0)))
     assert of(m.VoteReply, scene.say("c", m.Vote(99, 50, 90, False))) == []
@@ -390,20 +387,20 @@ def test_d15_a_follower_of_a_living_leader_grants_no_vote_and_keeps_its_term() -
     ] == [False]
 
 
-def test_d15_a_vote_for_a_handed_over_leadership_is_granted() -> None:
+def test_d15_a_vote_for_a_leadership_transfer_is_granted() -> None:
     scene = Scene()
     scene.say("b", append(7, (0, 0)))
     assert len(of(m.VoteReply, scene.say("c", m.Vote(8, 0, 0, True)))) == 1
 
 
-def test_d15_without_a_majority_of_pre_votes_the_term_does_not_move() -> None:
+def test_d15_the_term_does_not_increase_without_a_majority_of_pre_votes() -> None:
     scene = Scene()
     for _ in range(20):
         scene.pass_time(SETTINGS.election_max_s)
     assert scene.core.term == 0
 
 
-def test_a_voter_that_just_began_looks_for_a_leader_sooner_than_one_that_lost_it() -> None:
+def test_a_newly_started_voter_campaigns_sooner_than_one_that_lost_its_leader() -> None:
     scene = Scene()
     assert of(m.PreVote, scene.pass_time(0.7 * SETTINGS.election_min_s)) != []
     scene.say("b", append(1, (0, 0)))
@@ -411,7 +408,7 @@ def test_a_voter_that_just_began_looks_for_a_leader_sooner_than_one_that_lost_it
     assert of(m.PreVote, scene.pass_time(SETTINGS.election_max_s)) != []
 
 
-def test_a_voter_that_just_began_gives_the_one_it_votes_for_the_whole_time_out() -> None:
+def test_a_newly_started_voter_gives_its_candidate_the_full_timeout() -> None:
     scene = Scene()
     scene.say("b", m.Vote(1, 0, 0, False))
     assert of(m.PreVote, scene.pass_time(0.99 * SETTINGS.election_min_s)) == []
@@ -433,7 +430,7 @@ def test_a_late_pre_vote_does_not_make_a_leader_campaign() -> None:
     assert scene.core.term == 1
 
 
-def test_d16_a_vote_of_one_voter_counts_once() -> None:
+def test_d16_a_duplicate_vote_counts_once() -> None:
     scene = Scene(FIVE)
     scene.pass_time(3.0)
     for peer in "bc":
@@ -446,7 +443,7 @@ def test_d16_a_vote_of_one_voter_counts_once() -> None:
     assert scene.core.is_leader
 
 
-def test_d16_a_vote_of_one_who_does_not_vote_counts_nothing() -> None:
+def test_d16_a_vote_from_a_non_voter_is_ignored() -> None:
     scene = Scene()
     scene.pass_time(3.0)
     scene.say("b", m.PreVoteReply(1, True, False))
@@ -454,14 +451,14 @@ def test_d16_a_vote_of_one_who_does_not_vote_counts_nothing() -> None:
     assert scene.core.role == "candidate"
 
 
-def test_d13b_a_removed_voter_gets_no_vote_and_is_told() -> None:
+def test_d13b_a_removed_voter_gets_no_vote_and_is_notified() -> None:
     scene = Scene(("a", "b"), entries=(entry(1, 1), entry(2, 1)), commit=2)
     said = scene.say("gone", m.PreVote(5, 1, 1))
     assert [(reply.granted, reply.removed) for reply in of(m.PreVoteReply, said)] == [(False, True)]
     assert of(m.VoteReply, scene.say("gone", m.Vote(5, 1, 1, False))) == [] and scene.core.term < 5
 
 
-def test_a_removed_voter_is_told_until_it_knows_and_then_left_to_the_feed() -> None:
+def test_a_removed_voter_is_notified_until_it_confirms_and_then_uses_the_feed() -> None:
     scene = Scene()
     scene.elect()
     for peer in "bc":
@@ -503,7 +500,7 @@ def test_d19_garbage_is_refused_when_decoded(data: bytes) -> None:
         m.decode(data)
 
 
-def test_every_message_survives_the_wire() -> None:
+def test_every_message_survives_encoding_and_decoding() -> None:
     samples: list[m.Message] = [
         m.PreVote(1, 2, 3), m.PreVoteReply(1, True, False), m.Vote(1, 2, 3, True), m.VoteReply(4),
         append(5, (1, 1), entry(2, 5), commit=1), m.AppendReply(1, 2, 3, 4), m.Stale(9), m.TimeoutNow(2),
@@ -516,16 +513,17 @@ def test_every_message_survives_the_wire() -> None:
     assert {type(sample) for sample in samples} == set(m.KINDS)
 
 
-def test_a_lagging_log_is_found_one_term_at_a_time_not_one_entry() -> None:
-    """D22: the kernel alone walks back an entry per round trip."""
+def test_a_lagging_log_is_searched_by_term_and_not_by_entry() -> None:
+    """D22: the unguarded kernel steps back one entry per round trip."""
     scene = Scene(entries=(entry(1, 1), *(entry(i, 2) for i in range(2, 50))))
     said = scene.say("b", append(9, (40, 8), entry(41, 9)))
     assert [(reply.match, reply.next) for reply in of(m.AppendReply, said)] == [(0, 2)]
 
 
-def test_a_voter_that_lost_what_it_had_acknowledged_is_told_of_and_brought_up_to_date() -> None:
-    """An old copy of its state was put back while we lead: without care every later commit would
-    wait for its silence to end.
+def test_a_voter_that_lost_acknowledged_entries_is_reported_and_caught_up() -> None:
+    """An old copy of the voter's state was restored during this term.
+
+    Unless that is handled, every later commit would wait for the silent voter.
     """
     scene = Scene()
     scene.elect()
@@ -555,7 +553,7 @@ def test_a_voter_that_lost_what_it_had_acknowledged_is_told_of_and_brought_up_to
     assert scene.core.commit_index == new and scene.core.take_instructions() == []
 
 
-def test_a_denial_that_was_overtaken_by_an_acknowledgement_proves_nothing() -> None:
+def test_a_rejection_overtaken_by_an_acknowledgement_is_ignored() -> None:
     scene = Scene()
     scene.elect()
     early = scene.core._round
@@ -568,15 +566,16 @@ def test_a_denial_that_was_overtaken_by_an_acknowledgement_proves_nothing() -> N
     assert scene.core.forgotten == 0 and scene.core.progress["b"].match == index
 
 
-def test_a_denial_from_the_start_of_a_term_below_what_was_acknowledged_is_probed_there() -> None:
-    """Its log goes on with entries of the old term that we don't have: it asks for that term from
-    its start, which it shares with us.
+def test_a_rejection_at_a_term_start_below_the_acknowledged_index_is_probed_there() -> None:
+    """The voter's log continues with entries of the old term that the leader lacks.
+
+    It requests that term from its start, which both logs share.
     """
     scene = Scene(entries=tuple(entry(index, 1) for index in range(1, 4)), commit=1)
     scene.elect()
     index = scene.propose()
     scene.pass_time(SETTINGS.heartbeat_s)
-    # it matched there, and the rest was lost on its way
+    # It matched there, and the rest was lost in transit.
     scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 3, 0))
     scene.pass_time(SETTINGS.heartbeat_s)
     said = scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 0, 2))
@@ -588,7 +587,7 @@ def test_a_denial_from_the_start_of_a_term_below_what_was_acknowledged_is_probed
 
 
 def under_load() -> Scene:
-    """Commits have followed each other closely, and c was quicker than b."""
+    """Return a scene in which commits came in quick succession and c answered faster than b."""
     scene = Scene()
     scene.elect()
     scene.say("b", m.AppendReply(scene.core.term, 1, scene.log.last_index, 0))
@@ -597,7 +596,7 @@ def under_load() -> Scene:
     return scene
 
 
-def test_under_load_a_spare_voter_gets_entries_together_and_stands_in_for_one_that_stalls() -> None:
+def test_under_load_a_spare_voter_gets_batched_entries_and_replaces_a_stalled_voter() -> None:
     scene = under_load()
     indexes = [scene.propose(), scene.propose()]
     assert [peer for peer, _ in scene.said()] == ["c", "c"]

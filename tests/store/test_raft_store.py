@@ -1,6 +1,4 @@
-"""Peers with real files on a network in memory: what an operator does to them, and what must come
-out.
-"""
+"""Operator scenarios on peers with real files and an in-memory network."""
 
 from __future__ import annotations
 
@@ -76,7 +74,7 @@ def test_a_lone_voter_leads_at_once_after_a_restart(tmp_path: Path) -> None:
     scene(tmp_path, body, Settings(election_min_s=60.0, election_max_s=120.0))
 
 
-def test_writes_go_on_after_the_leader_is_gone_and_it_catches_up_when_it_is_back(
+def test_writes_continue_without_the_old_leader_and_it_catches_up_on_its_return(
     tmp_path: Path,
 ) -> None:
     async def body(pool: Pool) -> None:
@@ -146,7 +144,9 @@ def test_a_slow_flush_is_logged_with_its_duration(tmp_path, caplog, monkeypatch)
     scene(tmp_path, body)
 
 
-def test_a_write_caught_by_a_partition_is_unknown_and_never_happens_twice(tmp_path: Path) -> None:
+def test_a_write_interrupted_by_a_partition_has_an_unknown_outcome_and_never_applies_twice(
+    tmp_path: Path,
+) -> None:
     async def body(pool: Pool) -> None:
         await pool.form("a", "b", "c")
         leader = await pool.leader()
@@ -165,7 +165,7 @@ def test_a_write_caught_by_a_partition_is_unknown_and_never_happens_twice(tmp_pa
     scene(tmp_path, body)
 
 
-def test_a_learner_follows_becomes_a_voter_and_a_learner_again(tmp_path: Path) -> None:
+def test_a_learner_follows_is_promoted_and_is_demoted_again(tmp_path: Path) -> None:
     async def body(pool: Pool) -> None:
         (first,) = await pool.form("a")
         await fill(first, 20)
@@ -187,7 +187,7 @@ def test_a_learner_follows_becomes_a_voter_and_a_learner_again(tmp_path: Path) -
     scene(tmp_path, body)
 
 
-def test_a_peer_that_does_not_answer_is_not_made_a_voter(tmp_path: Path) -> None:
+def test_an_unresponsive_peer_is_not_promoted_to_voter(tmp_path: Path) -> None:
     async def body(pool: Pool) -> None:
         (first,) = await pool.form("a")
         with pytest.raises(StoreError, match="did not catch up"):
@@ -198,7 +198,7 @@ def test_a_peer_that_does_not_answer_is_not_made_a_voter(tmp_path: Path) -> None
     scene(tmp_path, body)
 
 
-def test_leadership_is_handed_over_on_request_without_a_lost_write(tmp_path: Path) -> None:
+def test_a_requested_leadership_transfer_loses_no_write(tmp_path: Path) -> None:
     async def body(pool: Pool) -> None:
         await pool.form("a", "b", "c")
         leader = await pool.leader()
@@ -231,11 +231,11 @@ def test_a_voter_too_far_behind_gets_a_log_snapshot(tmp_path: Path) -> None:
     scene(tmp_path, body, SMALL)
 
 
-def test_a_learner_takes_no_entries_behind_what_it_has_not_applied_and_none_of_an_unknown_type(
+def test_a_learner_rejects_entries_after_unapplied_ones_and_entries_of_an_unknown_type(
     tmp_path: Path,
 ) -> None:
-    """It may have voted, been cut off and removed: then its log ends with what the pool never
-    committed.
+    """A former voter that was cut off and removed may have uncommitted entries at the end of its
+    log.
     """
 
     async def body(pool: Pool) -> None:
@@ -262,7 +262,7 @@ def test_a_learner_takes_no_entries_behind_what_it_has_not_applied_and_none_of_a
     scene(tmp_path, body)
 
 
-def test_a_learner_too_far_behind_gets_a_log_snapshot_and_goes_on_with_entries(
+def test_a_learner_too_far_behind_gets_a_log_snapshot_and_continues_with_entries(
     tmp_path: Path,
 ) -> None:
     async def body(pool: Pool) -> None:
@@ -304,7 +304,7 @@ def test_a_learner_has_the_end_of_its_log_in_memory_and_all_of_it_in_its_file(
         await learner.wait_revision(325, timeout_s=T)
         assert learner._local.log is not None and len(learner._local.log.entries) <= 2 * 10 + 25
 
-        late = await pool.start("m")  # what it follows has not got the beginning any more
+        late = await pool.start("m")  # its upstream has compacted the start of the log
         await late.reset_to_learner(POOL)
         feeds.append(pool.feed("m", "l"))
         await late.wait_revision(325, timeout_s=T)
@@ -344,10 +344,8 @@ def test_the_log_is_compacted_and_the_files_stay_small(tmp_path: Path) -> None:
     scene(tmp_path, body, SMALL)
 
 
-def test_peers_compact_at_entries_of_their_own_no_later_than_twice_as_many(tmp_path: Path) -> None:
-    """All at the same entry, they would write all their snapshots to a disk that they share at
-    once.
-    """
+def test_peers_compact_at_different_indexes_within_twice_the_threshold(tmp_path: Path) -> None:
+    """Otherwise peers that share a disk would all write their log snapshots at once."""
     found: dict[str, int] = {}
 
     async def body(pool: Pool) -> None:
@@ -367,7 +365,7 @@ def test_peers_compact_at_entries_of_their_own_no_later_than_twice_as_many(tmp_p
     ), found
 
 
-def test_a_peer_that_joins_another_pool_forgets_its_own_and_keeps_it_archived(
+def test_a_peer_that_joins_another_pool_archives_its_old_state(
     tmp_path: Path,
 ) -> None:
     async def body(pool: Pool) -> None:
@@ -403,7 +401,7 @@ def test_a_crash_between_the_two_steps_of_leaving_a_pool_is_resolved(tmp_path: P
 
 
 @pytest.mark.parametrize("damage", ["flip", "truncate", "swap"])
-def test_a_damaged_log_snapshot_stops_the_start_and_names_the_file(
+def test_a_damaged_log_snapshot_prevents_the_start_and_the_error_names_the_file(
     tmp_path: Path, damage: str
 ) -> None:
     async def body(pool: Pool) -> None:
@@ -427,7 +425,7 @@ def test_a_damaged_log_snapshot_stops_the_start_and_names_the_file(
     scene(tmp_path, body)
 
 
-def test_a_missing_log_stops_the_start(tmp_path: Path) -> None:
+def test_a_missing_log_prevents_the_start(tmp_path: Path) -> None:
     async def body(pool: Pool) -> None:
         (store,) = await pool.form("a")
         await store.compact()
@@ -465,7 +463,7 @@ def test_a_failed_fsync_stops_the_store_and_acknowledges_nothing(
     scene(tmp_path, body)
 
 
-def test_a_full_disk_refuses_writes_and_is_left_behind_when_there_is_space_again(
+def test_a_full_disk_refuses_writes_until_space_is_freed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def body(pool: Pool) -> None:
@@ -559,8 +557,8 @@ def test_non_members_other_pools_and_garbage_change_nothing(tmp_path: Path) -> N
     scene(tmp_path, body)
 
 
-def test_a_hundred_thousand_keys_are_back_within_seconds(tmp_path: Path) -> None:
-    """The goal is 2 s on a quiet machine; here only that it is of that order."""
+def test_a_hundred_thousand_keys_are_loaded_within_seconds(tmp_path: Path) -> None:
+    """The goal is 2 s on an idle machine. This test checks only the order of magnitude."""
 
     async def body(pool: Pool) -> None:
         (store,) = await pool.form("a")
@@ -581,7 +579,7 @@ def test_a_hundred_thousand_keys_are_back_within_seconds(tmp_path: Path) -> None
     scene(tmp_path, body)
 
 
-def test_a_folder_of_another_peer_is_refused(tmp_path: Path) -> None:
+def test_the_directory_of_another_peer_is_refused(tmp_path: Path) -> None:
     async def body(pool: Pool) -> None:
         await pool.form("a")
         await pool.stop("a")

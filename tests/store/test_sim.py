@@ -1,5 +1,6 @@
-"""Whole pools from seeds: a fixed share of them here; `python -m tests.store.sim SEED PEERS`
-replays one with a trace.
+"""Simulations of whole pools with a fixed set of seeds.
+
+`python -m tests.store.sim SEED PEERS` replays one with a trace.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ REPLAYED_S = 12.0 if LONG else 4.0
 
 
 @pytest.mark.parametrize("seed", range(72 if LONG else 6))
-def test_three_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
+def test_three_simulated_peers_keep_all_invariants_under_faults(seed: int) -> None:
     sim.run(seed)
 
 
 @pytest.mark.parametrize("seed", range(10_000, 10_048) if LONG else [10_002])
-def test_five_simulated_peers_keep_every_promise_under_faults(seed: int) -> None:
+def test_five_simulated_peers_keep_all_invariants_under_faults(seed: int) -> None:
     sim.run(seed, peers=5)
 
 
@@ -70,12 +71,12 @@ def test_a_seed_replays_exactly() -> None:
     assert life() == life()
 
 
-def test_a_tick_that_is_left_out_would_have_changed_nothing(
+def test_a_skipped_tick_would_have_changed_nothing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The kernel is ticked only after something has happened to it that it may have to follow.
+    """The kernel normally gets a tick only after an event that may require one.
 
-    Here it is ticked after everything.
+    This test ticks it after every event.
     """
     settle, left_out = RaftCore._settle, 0
 
@@ -129,12 +130,12 @@ def test_a_failing_run_names_its_seed_and_replays_exactly(
 
 
 async def _nothing_resumed(_engine: object) -> None:
-    """Planted: the next leader leaves alone what the one before had begun."""
+    """Plant a bug: a new leader does not resume the transactions of its predecessor."""
 
 
 @pytest.mark.timeout(600)
 @long_only
-def test_a_planted_bug_of_transactions_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_planted_transaction_bug_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LeaderEngine, "resume_all", _nothing_resumed)
     for seed in range(200):
         try:
@@ -146,29 +147,40 @@ def test_a_planted_bug_of_transactions_is_found(monkeypatch: pytest.MonkeyPatch)
 
 @pytest.mark.parametrize("seed", [1000277, 900005, 10006522, 2526579903])
 def test_a_seed_that_once_failed_does_not_fail_again(seed: int) -> None:
-    """1000277: a client waited for the last 1e-16 s of its time without end. 900005: a leader
-    removed a voter, who had the entry, and crashed before it had it itself: nobody could be elected
-    any more. 10006522: a log snapshot from the leader took the place of a state that had grown
-    beyond it meanwhile. 2526579903: the only voter lost its leadership while it added a second, who
-    lacked that entry and dropped each request for its vote: nobody was ever elected again."""
+    """These seeds found bugs.
+
+    1000277: a client waited forever for the last 1e-16 s of its timeout.
+
+    900005: a leader removed a voter and crashed when only that voter had stored the entry. No
+    leader could be elected afterwards.
+
+    10006522: a log snapshot from the leader replaced a state that had meanwhile advanced past it.
+
+    2526579903: the only voter lost its leadership while it added a second voter. The second voter
+    lacked that entry and dropped every vote request, so no leader was ever elected again.
+    """
     sim.run(seed, peers=sim.peers_of(seed))
 
 
 @pytest.mark.parametrize("seed", [7001364, 10001280, 20001992, 20018648])
 def test_a_seed_with_transactions_that_once_failed_does_not_fail_again(seed: int) -> None:
-    """7001364: a peer that started again undid by its old state what it had undone before, and what
-    a later command was built upon. 10001280: a command that came again was planned on an old state,
-    planned anew, and refused for its own effect. 20001992, 20018648: an undo that a peer could not
-    do at first was tried again after a later command had changed the same thing there."""
+    """These seeds found bugs.
+
+    7001364: a restarted peer used its old state to repeat an undo, and removed something that a
+    later command depended on.
+
+    10001280: a retried command was planned on an old state, planned again, and refused because of
+    its own effect.
+
+    20001992, 20018648: a failed undo was retried after a later command had changed the same object
+    on that peer.
+    """
     simtransactions.run(seed, peers=sim.peers_of(seed))
 
 
 @long_only
-def test_new_seeds_keep_every_promise_too() -> None:
-    """The message of a failure names the seed:
-
-    `python -m tests.store.sim SEED PEERS` replays it.
-    """
+def test_new_seeds_keep_all_invariants() -> None:
+    """A failure prints the seed, and `python -m tests.store.sim SEED PEERS` replays it."""
     first = int.from_bytes(os.urandom(4), "big")
     for seed in range(first, first + 6):
         sim.run(seed, peers=sim.peers_of(seed))

@@ -1,6 +1,4 @@
-"""The log snapshot's bytes: what was written is read again, damage is refused, and so is what a
-newer daemon wrote.
-"""
+"""The log snapshot format: round trips, damaged files, and files from other releases."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ def small() -> Frozen:
 
 
 def large() -> Frozen:
-    """More items and sessions than one chunk takes."""
+    """Return a state with more items and sessions than fit in one chunk."""
     state = KeyValueState()
     for number in range(snapshot.ITEMS_PER_CHUNK * 2 + 1):
         state.apply(Operation(f"s{number}"))
@@ -54,13 +52,13 @@ def written(frozen: Frozen) -> bytes:
 @pytest.mark.parametrize(
     "frozen", [KeyValueState().freeze(), small(), large()], ids=["empty", "small", "large"]
 )
-def test_what_was_written_is_read_again(frozen: Frozen) -> None:
+def test_a_log_snapshot_survives_a_round_trip(frozen: Frozen) -> None:
     meta, found = snapshot.decode("file", written(frozen))
     assert (meta.pool, meta.index, meta.term, meta.config) == ("p", 3, 1, Config(0, ("a",)))
     assert found == frozen
 
 
-def test_one_of_a_daemon_before_is_read() -> None:
+def test_a_log_snapshot_from_an_older_daemon_is_read() -> None:
     assert snapshot.decode("file", OF_FORMAT_1)[1] == small()
 
 
@@ -75,7 +73,9 @@ def test_any_damage_is_refused(data: bytes) -> None:
             snapshot.decode("file", data[:position])
 
 
-def test_one_of_a_newer_daemon_is_refused_with_its_format(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_log_snapshot_from_a_newer_daemon_is_refused_with_its_format_number(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(snapshot, "FORMAT", 7)
     data = written(small())
     monkeypatch.undo()
@@ -84,7 +84,7 @@ def test_one_of_a_newer_daemon_is_refused_with_its_format(monkeypatch: pytest.Mo
 
 
 def test_columns_of_different_lengths_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its checksums are right: somebody wrote it so."""
+    """The checksums are correct, so the file was written that way."""
     dumps = cbor2.dumps
 
     def without_a_value(chunk: Any) -> bytes:

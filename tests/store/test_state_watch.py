@@ -1,5 +1,6 @@
-"""What changes in a store is told at once or in the next turn, each change once, whatever the one
-who is told does with it.
+"""A state watch reports each change once, immediately or in the next loop iteration.
+
+That holds whatever the callback does with the change.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def scene(body: Callable[[MemoryStore, Told, StateWatch], Awaitable[None]]) -> N
     asyncio.run(run())
 
 
-def test_each_change_is_told_once_in_the_next_turn() -> None:
+def test_each_change_is_reported_once_in_the_next_loop_iteration() -> None:
     async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
         await commit(store, "before")
         watch.start()
@@ -56,7 +57,7 @@ def test_each_change_is_told_once_in_the_next_turn() -> None:
     scene(body)
 
 
-def test_what_is_held_is_told_when_it_is_released_and_not_again() -> None:
+def test_held_changes_are_reported_once_when_released() -> None:
     async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
         watch.start()
         watch.hold()
@@ -74,7 +75,7 @@ def test_what_is_held_is_told_when_it_is_released_and_not_again() -> None:
     scene(body)
 
 
-def test_a_change_that_can_not_be_followed_does_not_end_it() -> None:
+def test_a_failing_callback_does_not_stop_the_watch() -> None:
     async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
         watch.start()
         await commit(store, "bad")
@@ -85,7 +86,7 @@ def test_a_change_that_can_not_be_followed_does_not_end_it() -> None:
     scene(body)
 
 
-def test_one_who_was_left_behind_is_told_that_anything_may_have_changed() -> None:
+def test_a_watcher_that_fell_behind_is_notified_that_anything_may_have_changed() -> None:
     async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
         watch.start()
         watch.hold()

@@ -1,8 +1,9 @@
-"""The defects of PySyncObj 0.3.17 alone, each shown on the library itself: why our guard, log and
-transport exist.
+"""The defects of unmodified PySyncObj 0.3.17, which are why we have our own guard, log and
+transport.
 
-docs/design/consensus.md names beside each the test that shows ours without it. When one of these
-fails after an upgrade, the library has mended something, and what stands around it may go.
+For each defect, docs/design/consensus.md names the test that shows our store is free of it. If one
+of these tests fails after an upgrade, the library has fixed the defect and our workaround can be
+removed.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def stock(monkeypatch: pytest.MonkeyPatch) -> Iterator[Stock]:
 
 @pytest.fixture
 def syncs(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Everything by which a process can bring bytes to the disk, noted."""
+    """Record every system call that can flush data to disk."""
     seen: list[str] = []
 
     class Noted(mmap.mmap):
@@ -55,11 +56,11 @@ def syncs(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return seen
 
 
-def test_these_are_the_defects_of_the_version_that_is_installed() -> None:
+def test_the_installed_version_is_the_one_with_these_defects() -> None:
     assert VERSION == "0.3.17"
 
 
-def test_d0_acknowledges_commits_that_were_never_brought_to_the_disk(
+def test_d0_acknowledges_commits_that_were_never_flushed_to_disk(
     stock: Stock, tmp_path: Path, syncs: list[str]
 ) -> None:
     peer = stock.alone(journal=tmp_path / "journal", dump=tmp_path / "dump")
@@ -80,7 +81,7 @@ def test_d1_sends_a_vote_that_is_not_on_the_disk(
     assert syncs == []
 
 
-def test_d2_a_message_that_repeats_a_prefix_cuts_applied_entries(stock: Stock) -> None:
+def test_d2_a_message_that_repeats_a_prefix_truncates_applied_entries(stock: Stock) -> None:
     peer, wire = stock.start()
     wire.deliver("b", entries(1, (1, 0), *((NOOP, i, 1) for i in range(2, 11)), commit=10))
     peer.doTick()
@@ -89,7 +90,7 @@ def test_d2_a_message_that_repeats_a_prefix_cuts_applied_entries(stock: Stock) -
     assert peer._getRaftLogSize() == 4
 
 
-def test_d3_an_acknowledgement_of_an_older_leadership_commits_an_entry_of_this_one(
+def test_d3_an_acknowledgement_from_an_earlier_term_commits_an_entry_of_the_current_term(
     stock: Stock,
 ) -> None:
     _, follower_wire = stock.start()
@@ -107,7 +108,7 @@ def test_d3_an_acknowledgement_of_an_older_leadership_commits_an_entry_of_this_o
     assert leader.raftCommitIndex == 3
 
 
-def test_d4_a_crash_between_the_dump_and_the_cut_of_the_journal_loses_what_was_acknowledged_meanwhile(
+def test_d4_a_crash_between_dump_and_journal_truncation_loses_acknowledged_entries(
     stock: Stock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     files = {"journal": tmp_path / "journal", "dump": tmp_path / "dump"}
@@ -117,7 +118,7 @@ def test_d4_a_crash_between_the_dump_and_the_cut_of_the_journal_loses_what_was_a
     stock.ticks(peer)
     peer.forceLogCompaction()
     peer.doTick()
-    # As while the forked dumper runs: it finishes although its parent dies.
+    # This simulates the forked dumper, which finishes even if its parent dies.
     monkeypatch.setattr(
         pysyncobj.serializer.Serializer,
         "checkSerializing",
@@ -133,7 +134,7 @@ def test_d4_a_crash_between_the_dump_and_the_cut_of_the_journal_loses_what_was_a
     assert len(again.data) == 100
 
 
-def test_d5_a_crash_while_the_journal_is_cut_loses_its_end(
+def test_d5_a_crash_during_journal_truncation_loses_the_last_entries(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     journal = FileJournal(str(tmp_path / "journal"))
@@ -170,7 +171,7 @@ def test_d6_a_journal_without_a_dump_file_is_empty_after_a_compaction_and_a_clea
     assert again.data == {}
 
 
-def test_d7_a_damaged_dump_is_an_empty_state_that_leads(stock: Stock, tmp_path: Path) -> None:
+def test_d7_a_damaged_dump_gives_a_leader_with_an_empty_state(stock: Stock, tmp_path: Path) -> None:
     files = {"journal": tmp_path / "journal", "dump": tmp_path / "dump"}
     peer = stock.alone(**files)
     for number in range(50):
@@ -185,7 +186,7 @@ def test_d7_a_damaged_dump_is_an_empty_state_that_leads(stock: Stock, tmp_path: 
     assert again.data == {}
 
 
-def test_d8_a_flipped_bit_in_the_journal_is_believed_and_a_zeroed_tail_stops_the_start(
+def test_d8_a_flipped_journal_bit_is_accepted_and_a_zeroed_tail_prevents_the_start(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "journal"
@@ -246,7 +247,7 @@ def add_member(peer: Any, name: str) -> None:
 
 
 def leader_with_members(stock: Stock, **settings: Any) -> tuple[Any, Any]:
-    """It leads, and its first entry is applied."""
+    """Return a leader whose first entry is applied."""
     peer, wire = stock.start(dynamicMembershipChange=True, **settings)
     stock.elect(peer, wire)
     wire.deliver("b", ack(2))
@@ -256,7 +257,7 @@ def leader_with_members(stock: Stock, **settings: Any) -> tuple[Any, Any]:
     return peer, wire
 
 
-def test_d12_three_changes_of_the_members_are_in_force_before_the_first_is_committed(
+def test_d12_three_membership_changes_apply_before_the_first_is_committed(
     stock: Stock,
 ) -> None:
     peer, _ = leader_with_members(stock)
@@ -267,7 +268,7 @@ def test_d12_three_changes_of_the_members_are_in_force_before_the_first_is_commi
     assert peer.raftCommitIndex == 2
 
 
-def test_d13_an_uncommitted_change_of_the_members_is_forgotten_at_a_restart(
+def test_d13_an_uncommitted_membership_change_is_lost_on_restart(
     stock: Stock, tmp_path: Path
 ) -> None:
     peer, _ = leader_with_members(stock, journal=tmp_path / "journal")
@@ -280,7 +281,7 @@ def test_d13_an_uncommitted_change_of_the_members_is_forgotten_at_a_restart(
     assert {node.id for node in again.otherNodes} == set("bc"), "and not in force"
 
 
-def test_d13b_a_new_member_counts_with_an_empty_log_and_a_leader_can_not_leave(
+def test_d13b_a_new_member_counts_with_an_empty_log_and_a_leader_cannot_leave(
     stock: Stock,
 ) -> None:
     peer, wire = leader_with_members(stock)
@@ -301,7 +302,7 @@ def test_d13b_a_new_member_counts_with_an_empty_log_and_a_leader_can_not_leave(
     assert answers == [module.FAIL_REASON.REQUEST_DENIED]
 
 
-def test_d14_a_leader_cut_off_believes_in_itself_for_half_a_minute_and_a_stale_one_is_not_told(
+def test_d14_a_partitioned_leader_leads_for_half_a_minute_and_a_stale_one_is_not_notified(
     stock: Stock,
 ) -> None:
     peer, wire = stock.start()
@@ -316,7 +317,7 @@ def test_d14_a_leader_cut_off_believes_in_itself_for_half_a_minute_and_a_stale_o
     assert follower_wire.sent == []
 
 
-def test_d15_a_follower_of_a_living_leader_gives_a_disturber_its_term_and_its_vote(
+def test_d15_a_follower_of_a_live_leader_adopts_a_disruptive_term_and_votes(
     stock: Stock,
 ) -> None:
     peer, wire = stock.start()
@@ -328,7 +329,7 @@ def test_d15_a_follower_of_a_living_leader_gives_a_disturber_its_term_and_its_vo
     assert len(wire.of("response_vote")) == 1
 
 
-def test_d16_one_voter_twice_is_a_majority_of_five(stock: Stock) -> None:
+def test_d16_a_duplicate_vote_gives_a_majority_of_five(stock: Stock) -> None:
     peer, wire = stock.start("bcde")
     stock.elect(peer, wire, "bb")
 
@@ -347,28 +348,28 @@ def test_d17_a_large_entry_ends_before_its_last_piece(stock: Stock) -> None:
 
 
 class Outsider:
-    """A pickle of it calls a function when it is read."""
+    """An object whose pickle calls a function when it is loaded."""
 
     def __reduce__(self) -> tuple[Any, tuple[str]]:
         return ran, ("by an outsider",)
 
 
 def connection_with(data: bytes) -> Any:
-    """A connection that has received `data`, without a socket."""
+    """Return a connection without a socket that has received `data`."""
     connection: Any = TcpConnection.__new__(TcpConnection)
     connection.encryptor = connection.recvRandKey = None
     connection._TcpConnection__readBuffer = data
     return connection
 
 
-def test_d18_what_an_outsider_sends_is_executed_before_anyone_asks_who_it_is() -> None:
+def test_d18_data_from_an_outsider_is_executed_before_authentication() -> None:
     RAN.clear()
     body = zlib.compress(pickle.dumps(Outsider()))
     connection_with(struct.pack("i", len(body)) + body)._TcpConnection__processParseMessage()
     assert RAN == ["by an outsider"]
 
 
-def test_d18_what_stands_in_an_entry_of_the_log_is_executed(stock: Stock) -> None:
+def test_d18_the_content_of_a_log_entry_is_executed(stock: Stock) -> None:
     RAN.clear()
     peer, wire = stock.start()
     regular = bytes([module._COMMAND_TYPE.REGULAR])
@@ -378,7 +379,7 @@ def test_d18_what_stands_in_an_entry_of_the_log_is_executed(stock: Stock) -> Non
     assert RAN == ["by an outsider"]
 
 
-def test_d19_a_message_of_two_gigabytes_is_waited_for() -> None:
+def test_d19_a_message_of_two_gigabytes_is_not_rejected() -> None:
     connection = connection_with(struct.pack("i", 2**31 - 1) + bytes(1024 * 1024))
     assert connection._TcpConnection__processParseMessage() is None
     assert len(connection._TcpConnection__readBuffer) == 1024 * 1024 + 4, "kept, and more is read"
@@ -392,7 +393,7 @@ class Visitor:
     def disconnect(self) -> None: ...
 
 
-def test_d20_every_visitor_that_comes_and_goes_leaves_an_entry_behind() -> None:
+def test_d20_every_closed_incoming_connection_leaks_an_entry() -> None:
     transport: Any = TCPTransport.__new__(TCPTransport)
     transport._nodeAddrToNode, transport._connections = {}, {}
     transport._readonlyNodes, transport._nodes, transport._unknownConnections = set(), set(), set()
@@ -410,7 +411,7 @@ def test_d20_every_visitor_that_comes_and_goes_leaves_an_entry_behind() -> None:
     assert len(transport._connections) == 100
 
 
-def test_d21_a_command_that_waited_an_hour_for_a_leader_is_sent_to_it_all_the_same(
+def test_d21_a_command_that_waited_an_hour_for_a_leader_is_still_sent(
     stock: Stock,
 ) -> None:
     peer, wire = stock.start(raftMinTimeout=1e6, raftMaxTimeout=2e6, connectionTimeout=3e6)
@@ -422,7 +423,7 @@ def test_d21_a_command_that_waited_an_hour_for_a_leader_is_sent_to_it_all_the_sa
     assert len(wire.of("apply_command")) == 1
 
 
-def test_d22_a_log_that_differs_is_walked_back_one_entry_a_round_trip(stock: Stock) -> None:
+def test_d22_a_conflicting_log_is_searched_one_entry_per_round_trip(stock: Stock) -> None:
     _, wire = stock.start()
     wire.deliver("b", entries(2, (1, 0), *((NOOP, i, 2) for i in range(2, 50))))
     wire.sent.clear()

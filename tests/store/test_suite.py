@@ -1,4 +1,4 @@
-"""The suite of `Store` against every implementation."""
+"""Runs the `Store` suite against every implementation."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class TestOneVoter(StoreSuite):
 
 
 class OfThree(StoreSuite):
-    """With a small history: TestOneVoter fills one of the usual size."""
+    """Uses a small history. TestOneVoter fills a history of the normal size."""
 
     filler_bytes = 4096
     settings = msgspec.structs.replace(FAST, events_bytes_max=64 * filler_bytes)
@@ -79,14 +79,14 @@ class TestLearner(OfThree):
 
 @pytest.fixture(scope="module")
 def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdServers]:
-    """One etcd for the tests of a class; each has a pool of its own in it."""
+    """One etcd for all tests of a class. Each test has its own pool in it."""
     with etcd_servers(tmp_path_factory.mktemp("etcd"), 1) as servers:
         yield servers
 
 
 @pytest.mark.system
 class TestEtcd(StoreSuite):
-    """With a small history: TestMemory fills one of the usual size."""
+    """Uses a small history. TestMemory fills a history of the normal size."""
 
     filler_bytes = 4096
 
@@ -105,7 +105,7 @@ class TestEtcd(StoreSuite):
 
 
 class TestFollowerOnEtcd(TestEtcd):
-    """A peer that doesn't lead, while another one does."""
+    """Runs the suite on a follower."""
 
     async def with_store(self, folder: Path, body: Body) -> None:
         pool = str(uuid.uuid4())

@@ -1,6 +1,4 @@
-"""The log on disk: whatever happens to its bytes, it is a good log again or a clear refusal, never
-something else.
-"""
+"""The write-ahead log: after any damage it is either read as a valid log or clearly refused."""
 
 from __future__ import annotations
 
@@ -39,7 +37,10 @@ def empty_log() -> Log:
 
 
 class Written:
-    """A file written in groups. `sizes`: where each group ended; `states`: the log after it."""
+    """A file written in groups.
+
+    `sizes` holds the end offset of each group, and `states` the log after it.
+    """
 
     def __init__(self) -> None:
         self.log = empty_log()
@@ -51,7 +52,7 @@ class Written:
         self.states = [shape(self.log)]
 
     def group(self, *, seal: bool = True) -> None:
-        """Bring the log's changes to the file, as Storage does."""
+        """Write the log's changes to the file, as Storage does."""
         self.data += b"".join(
             wal.encode_group(NONCE, len(self.data), self.group_start, self.log.take_changes())
         )
@@ -88,7 +89,7 @@ def recover(data: bytes) -> wal.Recovered:
     return wal.recover("raft.wal", data, "peer")
 
 
-def test_what_was_written_comes_back() -> None:
+def test_a_log_survives_a_round_trip() -> None:
     written = sample()
     recovered = recover(written.data)
     assert shape(recovered.log) == written.states[-1] and recovered.torn == 0
@@ -96,8 +97,9 @@ def test_what_was_written_comes_back() -> None:
 
 
 def test_every_truncated_file_gives_a_prefix_of_what_was_written_or_a_refusal() -> None:
-    """A cut is what a crash leaves of the last group; where it comes back, it is as some prefix of
-    the records says.
+    """A crash may truncate the last group.
+
+    If the file opens, it must match a prefix of the records.
     """
     written = sample()
     prefixes = {shape(recover(written.data[:end]).log) for end in record_ends(written.data)}
@@ -112,9 +114,10 @@ def test_every_truncated_file_gives_a_prefix_of_what_was_written_or_a_refusal() 
 
 
 @pytest.mark.parametrize("flip", [0x01, 0x80, 0xFF])
-def test_every_flipped_byte_of_a_synced_file_is_found(flip: int) -> None:
-    """All groups were fsynced and sealed: only the last seal itself may go unnoticed, and with it
-    nothing is lost.
+def test_every_flipped_byte_of_a_synced_file_is_detected(flip: int) -> None:
+    """All groups were fsynced and sealed.
+
+    Only damage to the last seal, which holds no data, may pass.
     """
     written = sample()
     last_seal = len(written.data) - len(wal.encode_seal(NONCE, 0))
@@ -132,7 +135,7 @@ def test_every_flipped_byte_of_a_synced_file_is_found(flip: int) -> None:
 
 
 @pytest.mark.parametrize("flip", [0x01, 0x80, 0xFF])
-def test_a_flipped_byte_of_the_unsynced_tail_cuts_the_tail_and_nothing_before_it(flip: int) -> None:
+def test_a_flipped_byte_in_the_unsynced_tail_discards_only_the_tail(flip: int) -> None:
     written = sample(seal_last=False)
     tail = len(written.data) - len(sample_tail(written))
     allowed = {
@@ -145,10 +148,8 @@ def test_a_flipped_byte_of_the_unsynced_tail_cuts_the_tail_and_nothing_before_it
         assert shape(recover(bytes(damaged)).log) in allowed
 
 
-def test_a_tail_whose_first_part_never_reached_the_disk_is_cut_off_whole() -> None:
-    """A disk writes in the order it likes: the second record of an unsynced group may be there
-    without the first.
-    """
+def test_a_tail_whose_first_part_never_reached_the_disk_is_discarded_entirely() -> None:
+    """A disk can reorder writes, so an unsynced group may have its second record but not its first."""
     written = sample(seal_last=False)
     tail = len(written.data) - len(sample_tail(written))
     damaged = written.data[:tail] + bytes(10) + written.data[tail + 10 :]
@@ -156,7 +157,7 @@ def test_a_tail_whose_first_part_never_reached_the_disk_is_cut_off_whole() -> No
     assert shape(recovered.log) == written.states[-2] and recovered.torn > 0
 
 
-def test_a_record_moved_to_another_place_is_none() -> None:
+def test_a_record_moved_to_another_offset_is_invalid() -> None:
     written = sample()
     ends = record_ends(written.data)
     moved = written.data + written.data[ends[0] : ends[1]]
@@ -170,7 +171,7 @@ def test_a_log_of_another_peer_is_refused() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"x", b"gd2raft-wal\n", bytes(4096), b"garbage" * 1000])
-def test_a_file_that_is_no_log_is_refused(data: bytes) -> None:
+def test_a_file_that_is_not_a_log_is_refused(data: bytes) -> None:
     with pytest.raises(WalCorrupt):
         recover(data)
 
@@ -184,7 +185,7 @@ def test_a_newer_kind_of_record_is_refused_and_not_skipped() -> None:
         recover(written.data)
 
 
-def test_two_daemons_can_not_share_a_folder(tmp_path: Path) -> None:
+def test_two_daemons_cannot_share_a_directory(tmp_path: Path) -> None:
     disk = RealDisk(tmp_path)
     with pytest.raises(StorageError, match="another daemon"):
         RealDisk(tmp_path)
@@ -215,7 +216,7 @@ def header_size(data: bytes) -> int:
 
 
 def record_ends(data: bytes) -> list[int]:
-    """Offsets after the header and after each record."""
+    """Return the offsets after the header and after each record."""
     ends = [header_size(data)]
     while ends[-1] < len(data):
         record = wal._read_record(NONCE, data, ends[-1])
@@ -225,11 +226,11 @@ def record_ends(data: bytes) -> list[int]:
 
 
 def sample_tail(written: Written) -> bytes:
-    """The bytes of the last group, without the seal before it."""
+    """Return the bytes of the last group, without the preceding seal."""
     return written.data[record_ends(written.data)[-3] :]
 
 
-def test_zeros_written_ahead_are_no_torn_tail_and_the_log_goes_on_in_their_place(
+def test_preallocated_zeros_are_not_a_torn_tail_and_are_overwritten_by_new_records(
     tmp_path: Path,
 ) -> None:
     async def body() -> None:
@@ -262,7 +263,7 @@ async def appended(
     return await asyncio.wait_for(outcome, 10)
 
 
-def test_many_pieces_are_written_in_their_order_also_when_the_kernel_takes_some_of_them(
+def test_many_buffers_are_written_in_order_despite_partial_writes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pieces, real, sizes = (
@@ -296,14 +297,14 @@ def test_many_pieces_are_written_in_their_order_also_when_the_kernel_takes_some_
     )
 
 
-def test_a_log_with_zeros_behind_it_is_whole() -> None:
+def test_a_log_followed_by_zeros_is_intact() -> None:
     log = Log(0, 0, Config(0, ("peer",)))
     content, _ = wal.encode_file(wal.Identity("pool", "peer"), b"12345678", log)
     recovered = wal.recover("raft.wal", content + bytes(1000), "peer")
     assert (recovered.size, recovered.torn) == (len(content), 0)
 
 
-def test_a_run_is_written_as_it_came_and_read_back_like_entries() -> None:
+def test_a_run_is_written_verbatim_and_read_back_as_entries() -> None:
     log = Log(0, 0, Config(0, ("peer",)), HardState(2, ""))
     came = [entry(1, 1), entry(2, 1), Entry(config_command(["peer", "other"]), 3, 1), entry(4, 1)]
     run = wal.unpack(wal.pack(came))
@@ -328,12 +329,12 @@ def test_a_run_is_written_as_it_came_and_read_back_like_entries() -> None:
         bytes(16) + b"\x90more",
     ],
 )
-def test_what_is_no_run_is_refused(data: bytes) -> None:
+def test_an_invalid_run_is_refused(data: bytes) -> None:
     with pytest.raises(ValueError, match="cannot decode the packed entries"):
         wal.unpack(data)
 
 
-def test_entries_that_came_at_once_are_as_durable_as_those_that_came_one_by_one() -> None:
+def test_batched_entries_are_as_durable_as_single_entries() -> None:
     one_by_one, at_once = (Log(0, 0, Config(0, ("peer",)), HardState(2, "")) for _ in range(2))
     came = [entry(1, 1), entry(2, 1), Entry(config_command(["peer", "other"]), 3, 1), entry(4, 1)]
     for one in came:
@@ -354,14 +355,14 @@ def test_entries_that_came_at_once_are_as_durable_as_those_that_came_one_by_one(
 @pytest.mark.parametrize(
     "came", [[entry(1, 1), entry(3, 1)], [entry(2, 1)], [entry(1, 2), entry(2, 1)]]
 )
-def test_a_log_with_a_gap_or_a_step_back_is_not_made(came: list[Entry]) -> None:
+def test_a_log_with_a_gap_or_a_decreasing_index_is_not_created(came: list[Entry]) -> None:
     log = empty_log()
     with pytest.raises(AssertionError, match="after"):
         log.extend(came)
     assert (log.last_index, log.changes) == (0, [])
 
 
-def test_zeros_are_written_ahead_only_where_one_fsync_follows_the_other(tmp_path: Path) -> None:
+def test_zeros_are_preallocated_only_during_consecutive_fsyncs(tmp_path: Path) -> None:
     async def sizes() -> list[int]:
         disk, found = RealDisk(tmp_path), []
         await disk.replace("log", [b""])

@@ -1,8 +1,7 @@
-"""Real glusterfsd bricks and mounts against a SunRpcServer of the test: volfiles, command lines,
-cleaning up.
+"""Runs real glusterfsd bricks and mounts against a test's SunRpcServer, and cleans up after them.
 
-Everything runs on one 127.12.x.y address of its own, because GlusterFS clients ask for bricks on
-port 24007 only.
+Each rig has its own 127.12.x.y address, because GlusterFS clients look up bricks only on port
+24007.
 """
 
 from __future__ import annotations
@@ -72,9 +71,9 @@ BRICK_STACK = [
 
 
 def volfile(stack: list[tuple[str, str, list[str]]], **values: str) -> str:
-    """A linear graph, bottom first.
+    """Return a linear graph, bottom first.
 
-    A name with a slash, or equal to the volume's, is used as it is.
+    A name that contains a slash or equals the volume's name is used unchanged.
     """
     out, below = [], ""
     for kind, name, options in stack:
@@ -109,7 +108,7 @@ def client_volfile(address: str, brick: str, *, window: str = "1MB", extra: bool
 
 
 def heal_volfile(address: str, brick: str) -> str:
-    """A replica of the brick and of one that never comes up, as a self-heal daemon gets it."""
+    """Return a self-heal daemon's volfile for a replica of the brick and a brick that never starts."""
 
     def client(index: int, subvolume: str) -> list[str]:
         options = [
@@ -177,9 +176,7 @@ class Manager:
 
 
 class Rig:
-    """One brick and one mount at most; `folder` is short because of the 107 bytes of a unix
-    socket's path.
-    """
+    """At most one brick and one mount. The directory is short because a socket path has 107 bytes."""
 
     def __init__(self, folder: Path, manager: Manager) -> None:
         self.folder = folder
@@ -202,7 +199,7 @@ class Rig:
         return BrickOpClient(str(self.socket_path), timeout_s=WAIT_S)
 
     async def start_brick(self) -> int:
-        """Starts glusterfsd in the foreground, waits for its SIGNIN, returns its port."""
+        """Start glusterfsd in the foreground, wait for its SIGNIN and return its port."""
         (self.brick_path / ".glusterfs" / "indices").mkdir(parents=True, exist_ok=True)
         os.setxattr(self.brick_path, "trusted.glusterfs.volume-id", uuid.UUID(self.volume_id).bytes)
         port = free_port(self.manager.address)
@@ -252,7 +249,7 @@ class Rig:
         return code
 
     async def start_healer(self) -> BrickOpClient:
-        """Starts a self-heal daemon; it must be told a pidfile, else it tears its graph down."""
+        """Start a self-heal daemon. It needs a pid file, or it tears down its graph."""
         address, key = self.manager.address, f"shd/{VOLUME}"
         self.manager.backend.specs[key] = heal_volfile(address, self.brick_name)
         self.manager.backend.xdata["pidfile"] = f"{self.folder}/shd.pid"
@@ -296,11 +293,11 @@ class Rig:
         )
 
     async def meta(self, path: str) -> str:
-        """A file of the client's own view of its graphs."""
+        """Read a file from the client's own view of its graphs."""
         return (await sh("cat", f"{self.mountpoint}/.meta/{path}")).strip()
 
     async def clean(self) -> None:
-        # of a mount whose process has just ended even a stat fails
+        # Even stat fails on a mount whose process has just exited.
         if os.path.lexists(self.mountpoint):
             with contextlib.suppress(RuntimeError):
                 await sh("umount", "-l", str(self.mountpoint))
@@ -319,8 +316,8 @@ async def spawn(words: list[str]) -> asyncio.subprocess.Process:
 
 
 async def sh(*words: str) -> str:
-    """Runs a command that a hanging mount may block; its output, or RuntimeError."""
-    # not a pipe: the daemon that mount leaves behind would hold it open
+    """Run a command that a hanging mount may block, and return its output. Raises RuntimeError."""
+    # A pipe would be held open by the daemon that mount starts.
     with tempfile.TemporaryFile() as out:
         process = await asyncio.create_subprocess_exec(
             *words, stdin=asyncio.subprocess.DEVNULL, stdout=out, stderr=out
@@ -351,7 +348,7 @@ def listen(address: str) -> socket.socket:
 
 
 def own_address() -> tuple[str, socket.socket]:
-    """An address on which nobody else uses port 24007."""
+    """Return an address on which port 24007 is free."""
     for i in range(200):
         address = f"127.12.{1 + os.getpid() % 250}.{1 + i}"
         with contextlib.suppress(OSError):

@@ -1,6 +1,4 @@
-"""What the tests of gd2raft.sunrpc share: a backend made of dicts, a raw ONC RPC client, a log that
-remembers.
-"""
+"""Shared helpers of the sunrpc tests: a fake backend, a raw ONC RPC client and a recording log."""
 
 from __future__ import annotations
 
@@ -20,8 +18,9 @@ WAIT_S = 20.0
 
 
 class Backend:
-    """Volfiles by key, ports by brick; `getspec_hook` runs inside getspec, `broken` makes every
-    call raise.
+    """Holds volfiles by key and ports by brick.
+
+    `getspec_hook` runs inside getspec, and `broken` makes every call raise.
     """
 
     def __init__(self) -> None:
@@ -109,7 +108,7 @@ class Log:
 
 
 class House:
-    """A running server on a port of its own."""
+    """A running server on its own port."""
 
     def __init__(self, backend: Backend, server: SunRpcServer, log: Log, port: int) -> None:
         self.backend = backend
@@ -132,7 +131,10 @@ class Client:
         self.writer.write(data)
 
     async def record(self) -> bytes:
-        """The next record from the server. EOFError when it closed the connection."""
+        """Return the next record from the server.
+
+        Raises EOFError if the server closed the connection.
+        """
         async with asyncio.timeout(WAIT_S):
             while (record := self._assembler.pop()) is None:
                 data = await self.reader.read(65536)
@@ -151,7 +153,7 @@ class Client:
     async def call(
         self, program: int, version: int, procedure: int, args: bytes = b""
     ) -> tuple[int, bytes]:
-        """(accept status, results) of one call."""
+        """Make one call and return (accept status, results)."""
         self._xid += 1
         self.send(frame(encode_call(self._xid, program, version, procedure, args, credential=True)))
         record = await self.record()
@@ -160,7 +162,7 @@ class Client:
         return status, record[24:]
 
     async def getspec(self, key: str) -> tuple[int, bytes]:
-        """(op_ret, volfile)."""
+        """Call GETSPEC and return (op_ret, volfile)."""
         status, results = await self.call(HANDSHAKE, 2, 2, getspec_args(key))
         assert status == 0
         op_ret, _errno, size = struct.unpack_from(">iiI", results)

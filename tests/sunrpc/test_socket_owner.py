@@ -1,4 +1,4 @@
-"""Both ways of asking the kernel whose a local connection is."""
+"""Both ways of asking the kernel which user owns a local connection."""
 
 import os
 import socket
@@ -13,7 +13,7 @@ NOBODY = 65534
 
 
 def connected(host, user):
-    """The client's socket, and what the server knows of it."""
+    """Return the client's socket and the server's view of it."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server(("::", 0), family=socket.AF_INET6, dualstack_ipv6=True) as server:
         client = socket.socket(family)
@@ -34,7 +34,7 @@ def test_the_user_of_a_connection_is_found(host, user):
         assert is_of_root(info) is (user == 0)
 
 
-def test_a_closed_connection_is_not_of_who_listens_on_its_port_now():
+def test_a_closed_connection_is_not_attributed_to_a_new_listener_on_its_port():
     client, info = connected("127.0.0.1", os.geteuid())
     client.close()
     assert not is_of_root(info)

@@ -1,6 +1,4 @@
-"""Brick operations against a process made for the test: what is sent, and that no process can make
-the caller wait.
-"""
+"""Brick operations against a fake process: what is sent, and that no process can block the caller."""
 
 from __future__ import annotations
 
@@ -25,8 +23,10 @@ pytestmark = pytest.mark.fast
 def against(
     tmp_path: Path, answer: Callable[[Call], bytes], use: Callable[[BrickOpClient], Awaitable[None]]
 ) -> list[Call]:
-    """Runs `use` on a client of a unix server that answers each call with `answer`'s bytes and
-    hangs up if there are none.
+    """Run `use` on a client of a Unix socket server.
+
+    The server responds to each call with the bytes from `answer`, and disconnects if there are
+    none.
     """
     seen: list[Call] = []
 
@@ -60,7 +60,7 @@ def test_terminate_names_the_brick(tmp_path: Path) -> None:
     assert call.args == opaque(b"/bricks/b1") + b"\0\0\0\1" + opaque(b"") + opaque(b"")
 
 
-def test_status_sends_every_key_that_the_brick_insists_on_and_decodes_the_output(
+def test_status_sends_every_key_that_the_brick_requires_and_decodes_the_output(
     tmp_path: Path,
 ) -> None:
     async def use(client: BrickOpClient) -> None:
@@ -106,7 +106,7 @@ def test_heal_lists_the_subvolumes(tmp_path: Path) -> None:
         (lambda _c: frame(b"abc"), "bytes wanted"),
     ],
 )
-def test_a_senseless_answer_is_a_failure_that_names_socket_and_operation(
+def test_an_invalid_response_is_a_failure_that_names_the_socket_and_operation(
     tmp_path: Path, answer: Callable[[Call], bytes], cause: str
 ) -> None:
     async def use(client: BrickOpClient) -> None:
@@ -117,7 +117,7 @@ def test_a_senseless_answer_is_a_failure_that_names_socket_and_operation(
     against(tmp_path, answer, use)
 
 
-def test_a_process_that_never_answers_is_a_failure_in_time(tmp_path: Path) -> None:
+def test_a_process_that_never_responds_causes_a_timeout(tmp_path: Path) -> None:
     async def main() -> None:
         listener = await asyncio.start_unix_server(lambda _r, _w: None, tmp_path / "s")
         with pytest.raises(BrickOpFailed, match=r"no answer within 0\.1 s"):
@@ -127,7 +127,7 @@ def test_a_process_that_never_answers_is_a_failure_in_time(tmp_path: Path) -> No
     asyncio.run(main())
 
 
-def test_a_socket_that_is_not_there_is_a_failure(tmp_path: Path) -> None:
+def test_a_missing_socket_is_a_failure(tmp_path: Path) -> None:
     async def main() -> None:
         with pytest.raises(BrickOpFailed, match="No such file"):
             await BrickOpClient(str(tmp_path / "s")).terminate("/b1")

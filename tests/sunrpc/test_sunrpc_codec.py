@@ -1,6 +1,4 @@
-"""XDR, records, dict_t and message heads: what they encode, what they refuse, and that nothing else
-ever comes out.
-"""
+"""XDR, records, dict_t and message headers: what they encode, and that bad input raises cleanly."""
 
 from __future__ import annotations
 
@@ -68,7 +66,7 @@ def test_fetchspec_is_the_44_bytes_that_glusterd_sends() -> None:
     ) + bytes(16)
 
 
-def test_the_length_of_a_volfile_is_counted_in_bytes_not_letters() -> None:
+def test_the_length_of_a_volfile_is_counted_in_bytes_not_characters() -> None:
     result = m.getspec_result("é", {})
     assert Reader(result).i32() == 2
 
@@ -78,7 +76,7 @@ def test_the_length_of_a_volfile_is_counted_in_bytes_not_letters() -> None:
     st.lists(st.binary(min_size=1, max_size=200), max_size=5),
     st.lists(st.integers(min_value=0), max_size=10),
 )
-def test_records_survive_any_cutting_of_the_stream(records: list[bytes], cuts: list[int]) -> None:
+def test_records_survive_any_splitting_of_the_stream(records: list[bytes], cuts: list[int]) -> None:
     assembler, out = RecordAssembler(), []
     for piece in chop(b"".join(map(frame, records)), cuts):
         assembler.feed(piece)
@@ -90,7 +88,7 @@ def test_records_survive_any_cutting_of_the_stream(records: list[bytes], cuts: l
 
 @sample_of(100)
 @given(st.lists(st.binary(min_size=1, max_size=50), min_size=1, max_size=8))
-def test_a_record_in_several_fragments_is_put_together(fragments: list[bytes]) -> None:
+def test_a_fragmented_record_is_reassembled(fragments: list[bytes]) -> None:
     stream = b"".join(len(f).to_bytes(4, "big") + f for f in fragments[:-1]) + frame(fragments[-1])
     assembler = RecordAssembler()
     assembler.feed(stream)
@@ -99,7 +97,7 @@ def test_a_record_in_several_fragments_is_put_together(fragments: list[bytes]) -
 
 @sample_of(100)
 @given(st.lists(st.binary(max_size=300), max_size=20))
-def test_any_bytes_give_records_or_a_record_error_and_never_more_than_the_limit_is_kept(
+def test_any_bytes_give_records_or_a_record_error_within_the_buffer_limit(
     pieces: list[bytes],
 ) -> None:
     assembler = RecordAssembler(bytes_max=1000, fragments_max=4)
@@ -204,7 +202,7 @@ def test_a_credential_over_its_limit_is_refused() -> None:
         decode_call(bytes(head.u32(0).opaque(bytes(CREDENTIAL_BYTES_MAX + 1)).u32(0).opaque(b"")))
 
 
-def test_a_reply_survives_a_round_trip_and_a_call_is_no_reply() -> None:
+def test_a_reply_survives_a_round_trip_and_a_call_is_not_a_reply() -> None:
     reply = decode_reply(encode_success(9, b"abcd"))
     assert (reply.xid, reply.stat, reply.results) == (9, 0, b"abcd")
     with pytest.raises(XdrError, match="a call came"):
@@ -224,7 +222,7 @@ def test_a_nul_inside_a_string_is_refused() -> None:
 
 @sample_of(100)
 @given(st.binary(max_size=400))
-def test_whatever_came_from_the_wire_can_be_logged(data: bytes) -> None:
+def test_any_received_value_can_be_logged(data: bytes) -> None:
     shown = printable(data.decode("utf-8", "surrogateescape"))
     shown.encode("ascii")
     assert shown.isprintable()

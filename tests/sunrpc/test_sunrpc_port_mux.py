@@ -1,6 +1,4 @@
-"""One port for HTTP and ONC RPC: what the first bytes say, and a mux that gives whole sockets away
-and never hangs.
-"""
+"""One port for HTTP and ONC RPC: protocol detection, and a mux that hands over sockets."""
 
 from __future__ import annotations
 
@@ -43,7 +41,7 @@ pytestmark = pytest.mark.fast
         (b"\r\n", "garbage"),
     ],
 )
-def test_the_first_bytes_say_what_is_spoken(first: bytes, kind: str | None) -> None:
+def test_the_first_bytes_identify_the_protocol(first: bytes, kind: str | None) -> None:
     assert classify(first) == kind
 
 
@@ -57,7 +55,7 @@ def test_more_bytes_never_change_a_verdict(data: bytes) -> None:
 
 
 class Hands:
-    """Takes the sockets that the mux gives away."""
+    """Receives the sockets that the mux hands over."""
 
     def __init__(self) -> None:
         self.taken: list[tuple[str, socket.socket]] = []
@@ -74,7 +72,7 @@ class Hands:
 
 
 class Listener(socket.socket):
-    """A listener whose next accepts fail as told."""
+    """A listener whose next accept calls fail with the given errors."""
 
     failures: list[int] = []
 
@@ -133,7 +131,7 @@ def test_sockets_are_handed_over_with_every_byte_unread() -> None:
     asyncio.run(main())
 
 
-def test_a_request_that_comes_letter_by_letter_is_recognised_without_spinning() -> None:
+def test_a_request_that_arrives_byte_by_byte_is_recognised_without_spinning() -> None:
     looks: list[bytes] = []
 
     def counted(first: bytes) -> str | None:
@@ -147,7 +145,7 @@ def test_a_request_that_comes_letter_by_letter_is_recognised_without_spinning() 
             half.write(b"PUT")
             half.write_eof()
             await until(
-                lambda: looks.count(b"PUT") >= 4, "the half-closed connection to be looked at again"
+                lambda: looks.count(b"PUT") >= 4, "the half-closed connection to be checked again"
             )
             assert looks.count(b"PUT") < 100, "looked at without a pause"
             assert looks.count(b"DELET") <= 2, "bytes that were seen don't wake the mux again"
@@ -204,7 +202,7 @@ def test_tls_is_handed_over_when_it_is_served() -> None:
     asyncio.run(main())
 
 
-def test_one_who_says_nothing_or_leaves_is_closed() -> None:
+def test_a_silent_or_disconnected_client_is_closed() -> None:
     async def main() -> None:
         async with mux(decide_s=0.2) as (port, hands, _log, listener):
             silent, half = await connect(listener), await connect(listener)
@@ -213,7 +211,7 @@ def test_one_who_says_nothing_or_leaves_is_closed() -> None:
             assert await is_closed(half[0])
             _reader, writer = await connect(listener)
             writer.write_eof()
-            await until(lambda: port.undecided == 0, "the one who left")
+            await until(lambda: port.undecided == 0, "the disconnected client to be closed")
             assert hands.taken == []
             for _r, w in (silent, half, (_reader, writer)):
                 w.close()
@@ -221,14 +219,14 @@ def test_one_who_says_nothing_or_leaves_is_closed() -> None:
     asyncio.run(main())
 
 
-def test_silent_connections_do_not_keep_others_out() -> None:
+def test_silent_connections_do_not_block_others() -> None:
     async def main() -> None:
         async with mux(undecided_max=3) as (port, hands, _log, listener):
             silent = [await connect(listener) for _ in range(10)]
             _reader, writer = await connect(listener)
             writer.write(b"\x80")
-            await until(lambda: bool(hands.taken), "the one who speaks")
-            await until(lambda: port.undecided <= 3, "the oldest to be dropped")
+            await until(lambda: bool(hands.taken), "the active client to be handed over")
+            await until(lambda: port.undecided <= 3, "the oldest connection to be dropped")
             assert await is_closed(silent[0][0])
             for _r, w in (*silent, (_reader, writer)):
                 w.close()
@@ -237,16 +235,16 @@ def test_silent_connections_do_not_keep_others_out() -> None:
 
 
 @pytest.mark.parametrize("code", [errno.EMFILE, errno.ENFILE, errno.ECONNABORTED])
-def test_a_failing_accept_is_survived(code: int) -> None:
+def test_the_mux_survives_a_failing_accept(code: int) -> None:
     async def main() -> None:
         async with mux() as (_port, hands, log, listener):
             first = await connect(listener)
             first[1].write(b"\x80")
-            await until(lambda: len(hands.taken) == 1, "the first")
+            await until(lambda: len(hands.taken) == 1, "the first connection")
             listener.failures = [code, code]
             second = await connect(listener)
             second[1].write(b"\x80")
-            await until(lambda: len(hands.taken) == 2, "the second, after the failures")
+            await until(lambda: len(hands.taken) == 2, "the second connection, after the failures")
             assert not listener.failures
             assert len(log.at("warning")) == (0 if code == errno.ECONNABORTED else 2)
             for _r, w in (first, second):
@@ -255,7 +253,7 @@ def test_a_failing_accept_is_survived(code: int) -> None:
     asyncio.run(main())
 
 
-def test_a_server_that_fails_to_take_a_socket_costs_that_socket_only() -> None:
+def test_a_failed_handover_loses_only_that_socket() -> None:
     async def main() -> None:
         async def fail(_sock: socket.socket) -> None:
             raise RuntimeError("broken on purpose")
@@ -267,7 +265,7 @@ def test_a_server_that_fails_to_take_a_socket_costs_that_socket_only() -> None:
             assert len(log.at("error")) == 1
             _reader, other = await connect(listener)
             other.write(b"\x80")
-            await until(lambda: bool(hands.taken), "the other")
+            await until(lambda: bool(hands.taken), "the other connection")
             writer.close()
             other.close()
 

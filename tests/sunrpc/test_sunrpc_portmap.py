@@ -12,7 +12,7 @@ from gd2raft.sunrpc.portmap import port_of_brick
 pytestmark = pytest.mark.fast
 
 
-def test_the_port_of_a_brick_that_runs_is_told_and_of_another_one_not() -> None:
+def test_only_a_running_brick_has_a_port() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.ports["/bricks/b1"] = 51862
@@ -27,7 +27,7 @@ def test_the_port_of_a_brick_that_runs_is_told_and_of_another_one_not() -> None:
 @pytest.mark.parametrize(
     "answer", [b"", b"\x80\0\0\4\0\0\0\1", b"HTTP/1.1 400 Bad Request\r\n\r\n", None]
 )
-def test_who_answers_nothing_or_nonsense_knows_no_port(answer: bytes | None) -> None:
+def test_a_missing_or_invalid_response_gives_no_port(answer: bytes | None) -> None:
     async def answers(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.read(1)
         if answer is not None:

@@ -67,14 +67,16 @@ def test_a_changed_option_is_reconfigured_in_place_and_a_changed_graph_is_switch
             assert await r.manager.server.refresh(lambda group: group == key) == 1
 
             async def switched() -> bool:
-                await sh("ls", str(r.mountpoint))  # a graph takes over with the next operation
+                await sh(
+                    "ls", str(r.mountpoint)
+                )  # a new graph takes effect with the next operation
                 try:
                     return f"{VOLUME}-io-cache" in await sh(
                         "ls", f"{r.mountpoint}/.meta/graphs/active"
                     )
                 except (
                     RuntimeError
-                ):  # "Bad file descriptor": the client went over to the new graph while it was read
+                ):  # "Bad file descriptor": the client switched graphs during the read
                     return False
 
             await until(switched, "the new graph")
@@ -121,7 +123,7 @@ def test_a_killed_brick_is_found_on_its_new_port() -> None:
     asyncio.run(main())
 
 
-def test_bricks_and_clients_work_on_without_the_server_and_come_back_to_it() -> None:
+def test_bricks_and_clients_keep_working_without_the_server_and_reconnect_to_it() -> None:
     async def main() -> None:
         async with rig() as r:
             await mounted(r)
@@ -160,7 +162,7 @@ def test_status_and_profile_of_a_real_brick() -> None:
     asyncio.run(main())
 
 
-def test_a_real_brick_that_never_answers_is_given_up_in_time() -> None:
+def test_a_real_brick_that_never_responds_causes_a_timeout() -> None:
     async def main() -> None:
         async with rig() as r:
             await r.start_brick()
@@ -172,7 +174,7 @@ def test_a_real_brick_that_never_answers_is_given_up_in_time() -> None:
     asyncio.run(main())
 
 
-def test_a_real_self_heal_daemon_takes_its_volfile_counts_and_says_why_it_can_not_heal() -> None:
+def test_a_real_self_heal_daemon_loads_its_volfile_and_reports_counts_and_heal_errors() -> None:
     async def main() -> None:
         async with rig() as r:
             await r.start_brick()

@@ -1,6 +1,4 @@
-"""The server as a client sees it: the captured bytes, errors of the RPC layer, limits, deadlines,
-refresh.
-"""
+"""The server as a client sees it: captured bytes, RPC errors, limits, deadlines and refresh."""
 
 from __future__ import annotations
 
@@ -128,7 +126,7 @@ def test_a_call_in_many_fragments_is_answered() -> None:
         (DUMP, 1, 1, b"\0", 4, b""),
     ],
 )
-def test_what_is_not_served_gets_the_error_of_the_rpc_layer(
+def test_an_unsupported_call_gets_an_rpc_layer_error(
     program: int, version: int, procedure: int, args: bytes, status: int, rest: bytes
 ) -> None:
     async def main() -> None:
@@ -140,7 +138,7 @@ def test_what_is_not_served_gets_the_error_of_the_rpc_layer(
     asyncio.run(main())
 
 
-def test_another_rpc_version_is_denied_and_the_connection_goes_on() -> None:
+def test_another_rpc_version_is_denied_and_the_connection_stays_open() -> None:
     async def main() -> None:
         async with house() as h:
             client = await h.client()
@@ -193,7 +191,7 @@ def test_a_reply_to_a_callback_is_ignored() -> None:
     asyncio.run(main())
 
 
-def test_a_record_that_never_ends_is_closed_and_an_idle_connection_is_not() -> None:
+def test_an_unfinished_record_times_out_but_an_idle_connection_does_not() -> None:
     async def main() -> None:
         async with house(Limits(record_s=0.2)) as h:
             idle, torn, half = await h.client(), await h.client(), await h.client()
@@ -206,7 +204,7 @@ def test_a_record_that_never_ends_is_closed_and_an_idle_connection_is_not() -> N
     asyncio.run(main())
 
 
-def test_the_largest_incomplete_record_is_dropped_when_all_together_hold_too_much() -> None:
+def test_the_largest_incomplete_record_is_dropped_when_the_total_exceeds_the_limit() -> None:
     async def main() -> None:
         async with house(Limits(buffered_bytes_max=100_000, record_s=600)) as h:
             small, large = await h.client(), await h.client()
@@ -219,7 +217,7 @@ def test_the_largest_incomplete_record_is_dropped_when_all_together_hold_too_muc
     asyncio.run(main())
 
 
-def test_a_reader_that_does_not_read_is_closed() -> None:
+def test_a_client_that_does_not_read_is_disconnected() -> None:
     async def main() -> None:
         async with house(Limits(drain_s=0.2)) as h:
             h.backend.specs["big"] = "x" * 1_000_000
@@ -254,7 +252,7 @@ def test_callbacks_to_a_stuck_reader_do_not_pile_up() -> None:
     asyncio.run(main())
 
 
-def test_connections_over_the_limit_are_refused_and_room_is_used_again() -> None:
+def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused() -> None:
     async def main() -> None:
         async with house(Limits(connections_max=2)) as h:
             first, second = await h.client(), await h.client()
@@ -269,7 +267,7 @@ def test_connections_over_the_limit_are_refused_and_room_is_used_again() -> None
     asyncio.run(main())
 
 
-def test_a_backend_that_raises_costs_an_error_reply_and_a_log_line() -> None:
+def test_a_backend_exception_gives_an_error_reply_and_a_log_line() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.broken = True
@@ -295,7 +293,7 @@ def test_a_backend_that_raises_costs_an_error_reply_and_a_log_line() -> None:
     asyncio.run(main())
 
 
-def test_a_backend_that_hangs_costs_an_error_reply() -> None:
+def test_a_hanging_backend_gives_an_error_reply() -> None:
     async def main() -> None:
         async with house(Limits(backend_s=0.1)) as h:
             h.backend.getspec_hook = asyncio.Event().wait  # type: ignore[assignment]
@@ -396,7 +394,7 @@ def test_volume_ids_and_events_are_passed_on() -> None:
     asyncio.run(main())
 
 
-def test_refresh_tells_only_those_whose_volfile_changed() -> None:
+def test_refresh_notifies_only_clients_whose_volfile_changed() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.specs = {"/v1": "one", "v1.tcp": "one", "v2": "two"}
@@ -419,7 +417,7 @@ def test_refresh_tells_only_those_whose_volfile_changed() -> None:
     asyncio.run(main())
 
 
-def test_a_change_during_the_first_getspec_is_told_after_its_reply() -> None:
+def test_a_change_during_the_first_getspec_is_announced_after_its_reply() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.specs["v1"] = "old"
@@ -437,7 +435,7 @@ def test_a_change_during_the_first_getspec_is_told_after_its_reply() -> None:
             h.backend.specs["v1"] = "new"
             refreshing = asyncio.create_task(h.server.refresh(lambda group: group == "nobody"))
             for _ in range(20):
-                # time for a refresh that doesn't wait for its turn to show itself
+                # Give a refresh that does not wait for its turn time to show up.
                 await asyncio.sleep(0)
             go_on.set()
             assert b"old" in await client.record()
@@ -447,7 +445,7 @@ def test_a_change_during_the_first_getspec_is_told_after_its_reply() -> None:
     asyncio.run(main())
 
 
-def test_refresh_goes_on_past_a_volfile_that_can_not_be_made() -> None:
+def test_refresh_continues_past_a_volfile_that_cannot_be_generated() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.specs = {"v1": "one"}
@@ -463,7 +461,7 @@ def test_refresh_goes_on_past_a_volfile_that_can_not_be_made() -> None:
     asyncio.run(main())
 
 
-def test_clients_are_listed_with_what_they_asked_for() -> None:
+def test_clients_are_listed_with_their_requested_volfiles() -> None:
     async def main() -> None:
         async with house() as h:
             h.backend.specs["/v1"] = "one"
@@ -506,7 +504,7 @@ def test_closing_drops_every_connection_and_signs_nothing_out() -> None:
             await client.call(PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", 5, 6))
             await h.server.close()
             assert await client.closed_by_server()
-            await until(lambda: not h.server.clients(), "the connection to go")
+            await until(lambda: not h.server.clients(), "the connection to close")
             assert h.backend.ports == {"/b1": 5}
             ours, theirs = socket.socketpair()
             await h.server.adopt(theirs)
@@ -516,7 +514,7 @@ def test_closing_drops_every_connection_and_signs_nothing_out() -> None:
     asyncio.run(main())
 
 
-def test_no_random_bytes_silence_the_server() -> None:
+def test_random_bytes_never_stop_the_server() -> None:
     rng = random.Random(20240)
     seeds = [
         frame(encode_call(1, HANDSHAKE, 2, 2, getspec_args("v1"), credential=True)),
@@ -544,13 +542,15 @@ def test_no_random_bytes_silence_the_server() -> None:
                 assert await good.getspec("v1") == (3, b"one")
                 for client in clients:
                     client.close()
-            await until(lambda: len(h.server.clients()) == 1, "the hostile connections to be gone")
+            await until(
+                lambda: len(h.server.clients()) == 1, "the misbehaving connections to close"
+            )
             assert not h.log.at("error")
 
     asyncio.run(main())
 
 
-def test_a_server_needs_no_limits_to_be_made() -> None:
+def test_a_server_can_be_created_with_default_limits() -> None:
     from sunrpc_kit import Backend, Log
 
     assert SunRpcServer(Backend(), log=Log()).clients() == []
@@ -563,8 +563,8 @@ def test_addresses_of_this_machine_are_local_and_others_are_not() -> None:
     assert canonical("fe80::1%eth0") == "fe80::1"
 
 
-def test_a_client_is_not_sent_for_a_volfile_that_it_is_too_old_for() -> None:
-    """It would exit, and its mount with it."""
+def test_a_client_is_not_told_to_fetch_a_volfile_that_it_is_too_old_for() -> None:
+    """The client would exit and its mount would fail."""
 
     async def too_old(request: GetspecRequest) -> GetspecReply:
         return GetspecReply("", op_errno=errno.ENOTSUP)

@@ -1,4 +1,4 @@
-"""Lets the tests of this folder import its helpers."""
+"""Lets the tests in this directory import its helpers."""
 
 from __future__ import annotations
 

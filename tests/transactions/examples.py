@@ -1,7 +1,6 @@
-"""An example of every command, for the tests that interrupt them all: what the state was before,
-and a request.
+"""An initial state and a request for every command, for the tests that interrupt them all.
 
-A command without an example fails test_interrupted.py: add a line to EXAMPLES when you add a
+A command without an example fails test_interrupted.py. Add a line to EXAMPLES when you add a
 command.
 """
 
@@ -57,14 +56,16 @@ AT_NODE2 = {**FOUND, "address": "node2:24008", "hostname": "node2", "client_addr
 
 
 class Example(NamedTuple):
-    """`given`: what was done before, commands with their requests or functions of the state."""
+    """`given` builds the initial state from commands with their requests, or functions of the
+    state.
+    """
 
     request: dict[str, Any]
     given: tuple[tuple[str, dict[str, Any]] | Callable[[KeyValueState], None], ...] = ()
 
 
 def a_stuck_transaction(state: KeyValueState) -> None:
-    """A create that could not be undone, with its lock."""
+    """Add a create that could not be undone, with its lock."""
     plan = planned("volume-create", {**TWO_BRICKS, "name": "lost"}, state)[0]
     record = Transaction(
         id=STUCK, command="volume-create", phase=Phase.STUCK, plan=msgspec.to_builtins(plan), initiator=INITIATOR, started=1.0,
@@ -79,7 +80,7 @@ def a_stuck_transaction(state: KeyValueState) -> None:
 
 
 def scripts_everywhere(state: KeyValueState) -> None:
-    """Every peer has hook scripts for everything."""
+    """Give every peer hook scripts for every operation."""
     names = tuple(
         f"{operation}/{when}" for operation in hooks.OPERATIONS for when in ("pre", "post")
     )
@@ -131,13 +132,13 @@ def with_authority(state: KeyValueState) -> None:
 
 
 def taken_over(state: KeyValueState) -> None:
-    """All peers came from glusterd, and may go back."""
+    """Mark all peers as taken over from glusterd and able to return to it."""
     record = takeover.Takeover(glusterds=())
     state.apply(Operation(commit=Commit(put=(Put(takeover.KEY, model.dump(record)),))))
 
 
 def device_of(number: int) -> devices.Device:
-    """Of node `number`."""
+    """Return the device of peer `number`."""
     return devices.Device(
         id=f"{number:032x}",
         peer_id=PEERS[number - 1],
@@ -156,7 +157,7 @@ def devices_everywhere(state: KeyValueState) -> None:
 
 
 def quota_of_an_old_cluster(state: KeyValueState) -> None:
-    """It counts bytes only."""
+    """Enable quota as an old pool did, which counts only bytes."""
     volume = View(state).volume("v1")
     assert volume is not None
     old = msgspec.structs.replace(
@@ -431,7 +432,7 @@ def state_of(example: Example) -> KeyValueState:
 def planned(
     command: str, request: dict[str, Any], state: KeyValueState
 ) -> tuple[Plan, tuple[Expect, ...]]:
-    """The plan, and what it relies on."""
+    """Return the plan and the state that it relies on."""
     known = commands()[command]
     # only a peer that is down is replaced
     lost = {PEERS[1]} if command == "peer-replace" else set()

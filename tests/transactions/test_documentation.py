@@ -1,6 +1,4 @@
-"""docs/design/transactions.md says what the code says: its table of commits is made from
-core.phases.MOVES.
-"""
+"""docs/design/transactions.md matches the code. Its table of commits comes from core.phases.MOVES."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ def table() -> str:
     return "\n".join(f"| {name(m.old)} | {name(m.new)} | {m.why} |" for m in MOVES)
 
 
-def test_the_table_of_commits_is_that_of_the_code() -> None:
+def test_the_table_of_commits_matches_the_code() -> None:
     assert table() in TEXT, f"put this into docs/design/transactions.md:\n{table()}"
 
 
@@ -37,7 +35,7 @@ def test_every_phase_can_be_entered_and_left() -> None:
     assert {old for old, _ in POSSIBLE} >= set(Phase)
 
 
-def test_what_is_committed_is_never_undone_again() -> None:
+def test_a_committed_transaction_is_never_undone() -> None:
     assert {new for old, new in POSSIBLE if old is Phase.COMPLETING} == {Phase.COMPLETING, None}
 
 
@@ -53,7 +51,7 @@ def test_what_is_committed_is_never_undone_again() -> None:
         (r"closed after (\d+) s of silence", RpcLimits().dead_after_s),
     ],
 )
-def test_a_number_in_the_text_is_that_of_the_code(pattern: str, value: float) -> None:
+def test_the_numbers_in_the_text_match_the_code(pattern: str, value: float) -> None:
     found = re.search(pattern, " ".join(TEXT.split()))
     assert found is not None
     assert float(found[1].replace(",", "")) == value

@@ -1,9 +1,8 @@
-"""Every command's plan, interrupted at every commit and after every step, once and twice: it ends
-done or undone.
+"""Every command is completed or undone when it is interrupted once or twice at any commit or step.
 
-The leader dies before or after a commit, between steps, with a step on its way that arrives much
-later; a peer dies before, during or after a step; a step fails half done; an administrator aborts.
-world.py says what can go wrong.
+The leader dies before or after a commit, between steps, or with a step in transit that arrives much
+later. A peer dies before, during or after a step. A step fails half done. An administrator aborts.
+world.py defines the possible faults.
 """
 
 from __future__ import annotations
@@ -31,8 +30,9 @@ PAIRS_MAX = 50
 
 
 class Run:
-    """One life, with the choices of `script` (then all goes well); `offered`: what could have been
-    chosen at each point.
+    """One run that follows the choices in `script` and has no faults after them.
+
+    `offered` records the available choices at each point.
     """
 
     def __init__(
@@ -62,7 +62,7 @@ class Run:
 
 
 def runs(name: str, example: Example, faults: int) -> Iterator[tuple[World, list[str]]]:
-    """Every life with so many things going wrong at most (but see PAIRS_MAX)."""
+    """Yield every run with at most this many faults, limited by PAIRS_MAX."""
     start = state_of(example)
     run = Run(name, example, start, planned(name, example.request, start))
     waiting: list[tuple[list[int], int]] = [([], 0)]
@@ -84,7 +84,7 @@ def runs(name: str, example: Example, faults: int) -> Iterator[tuple[World, list
 
 
 def values(state: KeyValueState) -> dict[str, bytes]:
-    """What the state says, without answers that are remembered and without guard keys."""
+    """Return the state's values without remembered responses and guard keys."""
     return {
         key: item.value
         for key, item in state.list("")
@@ -97,7 +97,7 @@ def is_guard(key: str) -> bool:
 
 
 def check(world: World, before: dict[str, bytes], plan: Plan) -> None:
-    """Done or undone, and nothing held."""
+    """Check that the transaction is completed or undone and holds nothing."""
     state = world.state
     after = values(state)
     assert state.get(model.TRANSACTIONS + ID) is None, "it never ended"
@@ -123,7 +123,7 @@ def check(world: World, before: dict[str, bytes], plan: Plan) -> None:
     else:
         here = {
             key.removeprefix(model.PEERS) for key in after if key.startswith(model.PEERS)
-        }  # what a peer that left has is its own affair
+        }  # leftovers on a detached peer are not checked
         traceful = {e for e in world.effects if e[0] in here and not steps()[e[1]].kind.traceless}
         assert traceful == set(), "undone, but a step's effect is still there"
         assert after == before, "undone, but the state is another"
@@ -136,7 +136,7 @@ def test_every_command_has_an_example() -> None:
 
 
 @pytest.mark.parametrize(("name", "example"), CASES, ids=IDS)
-def test_a_command_that_is_interrupted_twice_anywhere_ends_done_or_undone(
+def test_a_command_interrupted_twice_anywhere_is_completed_or_undone(
     name: str, example: Example
 ) -> None:
     start = state_of(example)
@@ -153,7 +153,7 @@ def test_a_command_that_is_interrupted_twice_anywhere_ends_done_or_undone(
 
 
 @pytest.mark.parametrize(("name", "example"), CASES, ids=IDS)
-def test_what_a_plan_does_before_its_changes_can_be_undone(name: str, example: Example) -> None:
+def test_every_step_before_the_commit_can_be_undone(name: str, example: Example) -> None:
     check_undoable(
         planned(name, example.request, state_of(example))[0],
         {name: code.kind for name, code in steps().items()},
@@ -165,10 +165,8 @@ def test_a_plans_result_names_what_the_route_replies_with(name: str, example: Ex
     check_result(commands()[name], planned(name, example.request, state_of(example))[0])
 
 
-def test_the_explorer_reaches_what_it_is_about() -> None:
-    """A check that everything passes would be worth nothing: it must have seen stuck transactions,
-    leftovers and late steps.
-    """
+def test_the_explorer_reaches_the_interesting_states() -> None:
+    """The exploration is only useful if it reaches stuck transactions, leftovers and late steps."""
     (example, *_) = EXAMPLES["volume-create"]
     seen = {
         word

@@ -1,6 +1,4 @@
-"""A peer that was away undoes by itself what aborted transactions left on it, and throws old notes
-away.
-"""
+"""A peer that was offline undoes the leftovers of aborted transactions and deletes old notes."""
 
 from __future__ import annotations
 
@@ -41,16 +39,16 @@ KIND = StepKind("folder.make", Folder, undoable=True, timeout_s=5)
 
 
 class Peer:
-    """A undo worker with a store in memory; steps are only written down.
+    """An undo worker with an in-memory store. Steps are only recorded.
 
-    `broken`: paths whose undo fails.
+    `broken` holds the paths whose undo fails.
     """
 
     def __init__(self, notes: Path) -> None:
         self.store = MemoryStore()
         self.ran: list[tuple[str, bool]] = []
         self.broken: set[str] = set()
-        self.away = False  # what is broken is away
+        self.away = False  # the broken paths are on a missing disk
         self.hangs: asyncio.Event | None = None  # a "do" waits for it
         self.begun: Callable[[], None] = lambda: None
         self.known = KnownPool(ME, self.store)
@@ -105,7 +103,7 @@ def with_peer(test: Callable[[Peer, Path], Awaitable[None]]) -> Callable[[Path],
 
 
 @with_peer
-async def test_what_was_left_is_undone_in_its_order_and_forgotten(peer: Peer, notes: Path) -> None:
+async def test_leftovers_are_undone_in_order_and_removed(peer: Peer, notes: Path) -> None:
     await peer.leave("/b", "/a")
     peer.undo_worker.start()
     await until(lambda: not peer.left())
@@ -113,7 +111,7 @@ async def test_what_was_left_is_undone_in_its_order_and_forgotten(peer: Peer, no
 
 
 @with_peer
-async def test_what_is_left_to_another_peer_is_its_own_affair(peer: Peer, notes: Path) -> None:
+async def test_leftovers_of_another_peer_are_ignored(peer: Peer, notes: Path) -> None:
     await peer.leave("/a", peer=OTHER)
     await peer.leave("/b")
     peer.undo_worker.start()
@@ -122,7 +120,7 @@ async def test_what_is_left_to_another_peer_is_its_own_affair(peer: Peer, notes:
 
 
 @with_peer
-async def test_an_undo_that_fails_stays_and_one_broken_disk_does_not_hold_up_another(
+async def test_a_failed_undo_is_kept_and_one_broken_disk_does_not_block_another(
     peer: Peer, notes: Path
 ) -> None:
     peer.broken = {"/a"}
@@ -147,7 +145,9 @@ async def test_a_leftover_of_a_step_that_this_daemon_lacks_stays(peer: Peer, not
 
 
 @with_peer
-async def test_a_done_undo_that_could_not_be_noted_is_noted_later(peer: Peer, notes: Path) -> None:
+async def test_a_finished_undo_that_could_not_be_recorded_is_recorded_later(
+    peer: Peer, notes: Path
+) -> None:
     await peer.leave("/a")
     commit, peer.store.commit = peer.store.commit, no_quorum  # type: ignore[method-assign]
     await peer.undo_worker.tidy()
@@ -162,7 +162,7 @@ async def no_quorum(commit: Commit, *, timeout_s: float) -> Any:
 
 
 @with_peer
-async def test_a_later_step_runs_after_what_was_left_is_undone(peer: Peer, notes: Path) -> None:
+async def test_a_later_step_runs_after_the_leftovers_are_undone(peer: Peer, notes: Path) -> None:
     await peer.leave("/a")
     record = Transaction(
         id="t2",
@@ -181,10 +181,10 @@ async def test_a_later_step_runs_after_what_was_left_is_undone(peer: Peer, notes
 
 
 @with_peer
-async def test_a_step_is_not_begun_while_what_was_left_of_the_same_thing_can_not_be_undone(
+async def test_a_step_does_not_start_while_a_leftover_of_the_same_object_cannot_be_undone(
     peer: Peer, notes: Path
 ) -> None:
-    """The undo would come after it and take back what is not its own."""
+    """The undo would run later and revert the new step's effect."""
     claim = model.brick_key(ME, "/a")
     plan = Plan(locks=("volume/v",), claims=(Change(claim, {}),))
     record = Transaction(
@@ -217,8 +217,8 @@ async def test_a_step_is_not_begun_while_what_was_left_of_the_same_thing_can_not
 
 
 @with_peer
-async def test_a_disk_that_is_away_is_told_of_an_undo_only(peer: Peer, notes: Path) -> None:
-    """A step that finds no disk has failed; an undo is for later."""
+async def test_only_an_undo_reports_a_missing_disk(peer: Peer, notes: Path) -> None:
+    """A step that finds no disk has failed, but an undo is retried later."""
     peer.broken, peer.away = {"/a"}, True
     for phase, undo in ((Phase.PREPARING, False), (Phase.UNDOING, True)):
         record = Transaction(
@@ -237,7 +237,7 @@ async def test_a_disk_that_is_away_is_told_of_an_undo_only(peer: Peer, notes: Pa
 
 
 @with_peer
-async def test_a_disk_that_is_away_holds_up_the_same_step_on_its_brick_and_nothing_else(
+async def test_a_missing_disk_blocks_only_the_same_step_on_its_brick(
     peer: Peer, notes: Path
 ) -> None:
     async def step_of_a_later_one(path: str) -> str:
@@ -263,10 +263,10 @@ async def test_a_disk_that_is_away_holds_up_the_same_step_on_its_brick_and_nothi
 
 
 @with_peer
-async def test_what_was_left_is_undone_after_the_step_that_still_runs_here(
+async def test_a_leftover_is_undone_after_the_step_that_is_still_running(
     peer: Peer, notes: Path
 ) -> None:
-    """The leader gave this peer up while it hung in the middle of the step."""
+    """The leader gave up on this peer while the peer hung in the step."""
     record = Transaction(
         id=ID,
         command="c",
@@ -296,7 +296,7 @@ async def test_what_was_left_is_undone_after_the_step_that_still_runs_here(
 
 
 @with_peer
-async def test_notes_are_kept_while_their_transaction_lives_or_has_left_something_and_then_thrown_away(
+async def test_notes_are_deleted_once_their_transaction_and_its_leftovers_are_gone(
     peer: Peer, notes: Path
 ) -> None:
     living, left, over = (ID.replace("1", digit) for digit in "678")
@@ -319,11 +319,11 @@ async def test_notes_are_kept_while_their_transaction_lives_or_has_left_somethin
 
 
 @with_peer
-async def test_by_an_old_state_nothing_is_undone_and_no_note_thrown_away(
+async def test_an_outdated_state_causes_no_undo_and_deletes_no_note(
     peer: Peer, notes: Path
 ) -> None:
-    """A peer that starts again may see a leftover that it has seen to long ago, and that a later
-    command was built upon.
+    """A restarted peer may see a leftover that it undid long ago, where a later command has since
+    built.
     """
     peer.known.current = False
     note = notes / f"{ID}-abc.json"
@@ -338,7 +338,7 @@ async def test_by_an_old_state_nothing_is_undone_and_no_note_thrown_away(
     assert peer.ran == [("/a", True)] and not peer.left()
 
 
-def test_a_step_whose_state_is_not_here_yet_asks_for_it_at_once(tmp_path: Path) -> None:
+def test_a_step_that_needs_a_newer_state_requests_it_at_once(tmp_path: Path) -> None:
     async def play() -> None:
         peer, expedited = Peer(tmp_path), asyncio.Event()
         runner = StepRunner(
@@ -376,7 +376,7 @@ def test_a_step_whose_state_is_not_here_yet_asks_for_it_at_once(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("limit", ["STATE_WAIT_S", "RUNNING_MAX"])
-def test_an_undo_that_a_lagging_or_busy_peer_did_not_try_is_left_to_it(
+def test_an_undo_that_a_lagging_or_busy_peer_did_not_try_becomes_its_leftover(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
     monkeypatch.setattr(f"gd2raft.transaction.step_runner.{limit}", 0)

@@ -1,10 +1,8 @@
-"""A pool in memory in which one transaction lives and everything that can go wrong does, chosen by
-numbers.
+"""An in-memory pool that runs one transaction, with faults chosen by number.
 
-A `World` runs a plan to its end. At every commit and every step it asks `choose(options)`; 0 is
-"all goes well". The explorer (test_interrupted.py) tries all choices, one or two at a time. Peers
-and leaders follow the real rules: TransactionMachine decides, core.phases.fence guards every
-step.
+A `World` runs a plan to its end. At every commit and step it calls `choose(options)`, where 0 means
+no fault. The explorer in test_interrupted.py tries all choices, one or two at a time. Peers and
+leaders follow the real rules: TransactionMachine decides, and core.phases.fence guards every step.
 """
 
 from __future__ import annotations
@@ -53,7 +51,7 @@ class LeaderDied(Exception):
 
 
 class World:
-    """`choose(options)` gives one of the options; the first is the good one."""
+    """`choose(options)` returns one of the options. The first option means no fault."""
 
     def __init__(
         self,
@@ -73,7 +71,7 @@ class World:
         self.committed = False  # the changes are in the state
         self.was_stuck = False
 
-    # from begin to the end, whoever leads
+    # the whole transaction, across leaders
 
     def live(self) -> None:
         with contextlib.suppress(LeaderDied):
@@ -116,7 +114,7 @@ class World:
         )
 
     def clear(self, record: Transaction) -> None:
-        """What an administrator does about a stuck one; then a leader has to go on."""
+        """Clear a stuck transaction as an administrator would. A leader must then continue it."""
         self.was_stuck = True
         assert record.problems, "stuck without a reason"
         assert not any(problem["kind"] == "unreachable" for problem in record.problems), (
@@ -149,9 +147,7 @@ class World:
         return instruction
 
     def propose(self, life: TransactionMachine, commit: Commit) -> Instruction:
-        """The leader can die before anybody has it, or when it is committed and the leader doesn't
-        know yet.
-        """
+        """Commit. The leader may die before the entry is stored, or before it learns of the commit."""
         how = self.choose(("done", "leader dies before", "leader dies after"))
         if how == "leader dies before":
             raise LeaderDied
@@ -215,12 +211,12 @@ class World:
             return trouble(step, "down", unreachable=True, begun=False)
         if how == "fails":
             if not run.undo:
-                self.execute(step, False, run.revision)  # half done: what an undo has to cope with
+                self.execute(step, False, run.revision)  # half done, which the undo must handle
             return trouble(step, "disk full")
         return self.execute(step, run.undo, run.revision)
 
     def execute(self, step: Step, undo: bool, revision: int) -> StepOutcome:
-        """What the peer does with a step that arrives."""
+        """Handle a step that arrives at a peer."""
         if step.peer_id in self.down:
             return trouble(step, "down", unreachable=True)
         refusal = fence(self.state.get(model.TRANSACTIONS + ID), ID, revision, undo=undo)
@@ -237,14 +233,14 @@ class World:
         return StepOutcome(facts={"fsid": 7})
 
     def arrivals(self) -> None:
-        """Steps that a dead leader had sent, and that were long on their way."""
+        """Deliver the delayed steps that a dead leader had sent."""
         arrived = [(step, revision) for left, step, revision in self.late if left <= 1]
         self.late = [(left - 1, step, revision) for left, step, revision in self.late if left > 1]
         for step, revision in arrived:
             self.execute(step, False, revision)
 
     def peers_return(self) -> None:
-        """Every peer is back, and does what was left for it (transaction/undo_worker.py)."""
+        """Bring every peer back and undo its leftovers, as transaction/undo_worker.py does."""
         self.down.clear()
         for peer in PEERS:
             for key, item in self.state.list(model.leftovers_prefix(peer) + ID):

@@ -1,6 +1,4 @@
-"""Bad descriptions are refused when decoded, with what is wrong, and good ones render into graphs
-that hold together.
-"""
+"""Invalid descriptions are refused with a reason, and valid ones render into consistent graphs."""
 
 from __future__ import annotations
 
@@ -96,7 +94,7 @@ def test_a_bad_description_is_refused(case: str) -> None:
 
 
 @pytest.mark.parametrize("text", [b"", b"{", b"[]", b"null", b"\xff\xfe", b"7"])
-def test_what_is_no_description_at_all_is_refused(text: bytes) -> None:
+def test_input_that_is_not_a_description_is_refused(text: bytes) -> None:
     with pytest.raises(DescriptionError):
         decode(text)
 
@@ -120,7 +118,7 @@ def test_the_same_description_gives_the_same_bytes_whatever_the_order_of_its_opt
     assert one == other
 
 
-def test_a_brick_is_found_by_its_index_or_itself_and_another_is_not() -> None:
+def test_a_brick_is_found_by_index_or_value_and_an_unknown_brick_is_not() -> None:
     description = volume()
     second = description.subvols[0].bricks[1]
     assert (
@@ -147,7 +145,7 @@ def test_an_arbiter_is_marked_on_the_brick_and_in_the_client() -> None:
     assert "option arbiter-count 1\n" in files["v.tcp-fuse.vol"]
 
 
-def test_a_thin_arbiter_is_a_client_of_its_own_with_the_port_that_an_option_gives() -> None:
+def test_a_thin_arbiter_gets_its_own_client_with_the_configured_port() -> None:
     description = raw(size=2, options={"client.ta-brick-port": "24010"})
     description["subvols"][0]["thin-arbiter"] = {"host": "node9", "path": "/bricks/ta"}
     blocks = {
@@ -159,9 +157,7 @@ def test_a_thin_arbiter_is_a_client_of_its_own_with_the_port_that_an_option_give
     assert blocks["v-replicate-0"].subvolumes == ("v-client-0", "v-client-1", "v-ta-2")
 
 
-def test_the_set_of_a_leaving_brick_is_decommissioned_under_the_name_that_distribute_knows() -> (
-    None
-):
+def test_the_set_of_a_leaving_brick_is_decommissioned_under_its_distribute_name() -> None:
     description = raw(sets=2)
     for leaving in description["subvols"][1]["bricks"]:
         leaving["decommissioned"] = True
@@ -174,7 +170,7 @@ def test_the_set_of_a_leaving_brick_is_decommissioned_under_the_name_that_distri
     )
 
 
-def test_an_xlator_of_a_user_goes_above_the_one_it_names() -> None:
+def test_a_user_xlator_is_placed_above_the_one_it_names() -> None:
     options = {
         "user.xlator.hoge": "posix",
         "user.xlator.hoge.opt1": "10",
@@ -190,7 +186,7 @@ def test_an_xlator_of_a_user_goes_above_the_one_it_names() -> None:
     assert "hoge" not in client_volfile(description, True)
 
 
-def test_a_trace_on_the_client_is_right_below_the_top() -> None:
+def test_a_client_trace_is_placed_directly_below_the_top() -> None:
     *_, trace, top = parsed(
         client_volfile(volume(options={"debug.trace": "client", "features.uss": "on"}), False)
     )
@@ -198,7 +194,7 @@ def test_a_trace_on_the_client_is_right_below_the_top() -> None:
     assert top.subvolumes == ("v-trace",)
 
 
-def test_daemons_of_several_volumes_join_them_and_leave_out_other_peers_bricks() -> None:
+def test_multi_volume_daemons_combine_the_volumes_and_omit_other_peers_bricks() -> None:
     on = {"features.quota": "on", "features.bitrot": "on"}
     first = decode(json.dumps(raw(options=on)))
     second = decode(json.dumps(raw(options=on, name="a") | {"peer": "node1"}))
@@ -230,7 +226,7 @@ def test_quotad_distributes_as_a_client_does() -> None:
     assert blocks["v-readdir-ahead-1"].subvolumes == ("v-replicate-1",)
 
 
-def test_a_file_is_there_only_where_it_is_needed() -> None:
+def test_a_volfile_is_generated_only_where_it_is_needed() -> None:
     plain = all_volfiles([volume("distribute", 1, 1)])
     assert plain.keys() == {"v.tcp-fuse.vol", "trusted-v.tcp-fuse.vol", "v.node1.bricks-v-b0.vol"}
     more = all_volfiles([volume("disperse", 2, 3, {"features.uss": "on", "features.quota": "on"})])
@@ -273,7 +269,7 @@ def descriptions(draw: st.DrawFn) -> dict[str, Any]:
     size = draw(st.integers(3, 5))
     options = draw(st.dictionaries(st.sampled_from(NAMES), st.sampled_from(VALUES), max_size=25))
     fine = {name: value for name, value in options.items() if _fits(name, value, kind)}
-    # Two debug xlators at one place are what glusterd itself can't make a graph of.
+    # glusterd itself cannot build a graph with two debug xlators in one place.
     fine = {
         name: value
         for name, value in fine.items()
@@ -298,7 +294,7 @@ def _fits(name: str, value: str, kind: str) -> bool:
 
 @sample_of(60)
 @given(descriptions())
-def test_any_valid_description_renders_into_graphs_that_hold_together(
+def test_any_valid_description_renders_into_consistent_graphs(
     description: dict[str, Any],
 ) -> None:
     files = all_volfiles([decode(json.dumps(description))])
@@ -346,13 +342,13 @@ def test_render_of_one_bad_description_among_good_ones_writes_nothing_and_exits_
         ("nope", 2, "not exist"),
     ],
 )
-def test_options_explains_one(key: str, code: int, told: str) -> None:
+def test_the_options_command_explains_one_option(key: str, code: int, told: str) -> None:
     run = gd2volgen("options", key)
     assert run.returncode == code
     assert told in run.stdout + run.stderr
 
 
-def test_options_lists_all(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_options_command_lists_all_options(capsys: pytest.CaptureFixture[str]) -> None:
     from gd2volgen.__main__ import main
 
     assert main(["options"]) == 0

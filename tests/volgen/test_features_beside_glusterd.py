@@ -1,5 +1,6 @@
-"""Quota and bitrot beside the real glusterd: the same words to both leave the same refusals,
-options, quota version and volfiles.
+"""Quota and bitrot compared with the real glusterd.
+
+The same commands must give the same refusals, options, quota version and volfiles.
 """
 
 from __future__ import annotations
@@ -31,7 +32,9 @@ ROOT_GFID = "00000000-0000-0000-0000-000000000001"
 
 
 class Same(NamedTuple):
-    """What is typed after `gluster volume`, with VOLUME for the name; our command and its fields."""
+    """The arguments after `gluster volume`, with VOLUME for the name, and our command with its
+    fields.
+    """
 
     words: str
     command: str
@@ -95,7 +98,7 @@ SEQUENCES: dict[str, tuple[Same, ...]] = {
 }
 
 
-def test_the_same_words_leave_the_same_volume() -> None:
+def test_the_same_commands_give_the_same_volume() -> None:
     with RealGlusterd(1) as side:
         (host,) = side.hosts
         for name, sequence in SEQUENCES.items():
@@ -177,7 +180,7 @@ def differing(host: Host, pool: Pool, name: str) -> Iterator[str]:
     ).items():
         service = file in ("quotad.vol", "bitd-server.vol", "scrub-server.vol")
         if service and volume.state is not model.VolumeState.STARTED:
-            continue  # nobody reads it then
+            continue  # it is not read in that case
         place = (
             library
             / (file.partition("-")[0].removesuffix(".vol") if service else f"vols/{name}")

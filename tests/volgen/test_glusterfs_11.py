@@ -1,4 +1,7 @@
-"""What glusterd 11.1 writes otherwise than 10.3 (`./dev bench volfiles --debian 13` compares all)."""
+"""Where glusterd 11.1's volfiles differ from 10.3's.
+
+`./dev bench volfiles --debian 13` makes the full comparison.
+"""
 
 from __future__ import annotations
 
@@ -38,9 +41,7 @@ def test_bricks_have_simple_quota_above_locks(case: str, one_subvolume: bool) ->
         ({"client.send-gids": "on", "server.manage-gids": "on"}, "false", "false"),
     ],
 )
-def test_send_gids_is_the_users_choice(
-    options: dict[str, str], of_10: str, of_11: str | None
-) -> None:
+def test_send_gids_is_configurable(options: dict[str, str], of_10: str, of_11: str | None) -> None:
     for op_version, wanted in ((100000, of_10), (110000, of_11)):
         client = graph.client_graph(described("dist1", op_version, options), trusted=False)[0]
         assert client.options.get("send-gids") == wanted

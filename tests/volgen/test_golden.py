@@ -24,7 +24,7 @@ EFFECTS: dict[str, dict[str, Any]] = json.loads((HERE / "measured_effects.json")
 KINDS = ("replicate", "disperse")
 
 
-def test_the_golden_cases_are_there() -> None:
+def test_the_golden_cases_exist() -> None:
     assert len(CASES) > 30
     assert len(EFFECTS) > 300
 
@@ -41,7 +41,9 @@ def test_every_volfile_of_a_volume_equals_the_one_that_glusterd_made(case: Path)
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_option_alone_changes_exactly_what_glusterd_was_seen_to_change(kind: str) -> None:
-    """An option that does the same to both kinds is tried on one; on both with GD2_LONG=1."""
+    """An option with the same effect on both volume types is tested on one, or on both with
+    GD2_LONG=1.
+    """
     start = defaults_on_create("replicate" if kind == "replicate" else "disperse")
     without = all_volfiles([volume(kind, 2, 3, start)])
     wrong: dict[str, Any] = {}
@@ -61,7 +63,7 @@ def test_each_option_alone_changes_exactly_what_glusterd_was_seen_to_change(kind
 
 
 def _filled(measured: list[list[Any]], kind: str) -> list[list[Any]]:
-    """The measured volumes were called r and d, and their credentials are left out."""
+    """Fill in the name and credentials. The measured volumes were r and d, without credentials."""
     text = json.dumps(measured).replace("snapd-r", "snapd-v").replace("snapd-d", "snapd-v")
     return json.loads(
         text.replace("{username}", "some-user").replace("{password}", "some-password")
@@ -69,7 +71,7 @@ def _filled(measured: list[list[Any]], kind: str) -> list[list[Any]]:
 
 
 def _effect(before: dict[str, str], after: dict[str, str], description: Description) -> set[str]:
-    """What changed, in the words of the measured effects."""
+    """Return the changes in the format of the measured effects."""
     assert before.keys() == after.keys()
     found: set[str] = set()
     for name, text in after.items():

@@ -1,8 +1,7 @@
-"""What the daemon gives clients, bricks and services after bricks were added or removed or a
-feature was enabled, held to what glusterd gave.
+"""Volfiles match glusterd's after bricks are added or removed or a feature is enabled.
 
-The volume comes about by our own commands, not from a description: so client numbers,
-decommissioned bricks and stored options are those that the commands make.
+The volume is built by our own commands and not from a description. That also tests the client
+numbers, decommissioned bricks and stored options that the commands produce.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ GOLDEN = Path(__file__).parent / "golden"
 
 
 class NoProcesses:
-    """As a ProcessManager that has started nothing yet."""
+    """A fake ProcessManager that has started nothing yet."""
 
     inherited = SimpleNamespace(elsewhere=())
     shared_directory = Path("/nonexistent")
@@ -66,7 +65,7 @@ class NoProcesses:
 
 
 def gluster_of(pool: Pool, number: int) -> Reconciler:
-    """Peer `number`'s, as far as volfiles go."""
+    """Return the volfile source of peer `number`."""
     processes: Any = NoProcesses()
     known = KnownPool(peer_id(number), pool, peers=frozenset(pool.online))
     context: Any = SimpleNamespace(
@@ -89,7 +88,7 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
 
 
 def given(pool: Pool, key: str, peer: int = 1, *, trusted: bool = False) -> str:
-    local = trusted or "." in key  # volfiles of bricks are given on their machine only
+    local = trusted or "." in key  # brick volfiles are served only locally
     connection = ConnectionInfo(id=1, peer_host="", peer_port=0, local_address="", is_local=local)
     request = GetspecRequest(key=key, flags=0, xdata={}, connection=connection)
     reply = asyncio.run(gluster_of(pool, peer).volfiles.getspec(request))
@@ -148,7 +147,7 @@ def rep3_bitrot(pool: Pool) -> None:
 
 
 def made(pool: Pool, name: str, texts: list[str], **fields: Any) -> None:
-    """Created and started, with the ids and secrets of the golden volume."""
+    """Create and start a volume with the ids and secrets of the golden volume."""
     volume = pool.volume(name, *texts, force=True, **fields)
     golden = json.loads((GOLDEN / name / "volume.json").read_text())
     known = {key: golden[key] for key in ("id", "username", "password")}
@@ -172,7 +171,7 @@ CASES: dict[str, Callable[[Pool], None]] = {
 
 
 def key_of(name: str, file: str) -> tuple[str, int, bool]:
-    """The key that gives a golden file, the peer to ask, and whether as a trusted client."""
+    """Return the key of a golden file, the peer to query, and whether the client is trusted."""
     stem = file.removesuffix(".vol")
     if stem in (f"{name}-rebalance", f"{name}-shd"):
         return f"{stem.rpartition('-')[2]}/{name}", 1, True
@@ -200,8 +199,9 @@ def test_volfiles_after_commands_equal_those_of_glusterd(name: str) -> None:
 
 
 def test_several_sets_are_emptied_at_once() -> None:
-    """As glusterd 10.3 writes it, seen: in the volume's order, with commas; a space would make a
-    volfile that no process can read.
+    """glusterd 10.3 lists the sets in volume order, separated by commas.
+
+    A space would make the volfile unreadable.
     """
     pool, name = Pool(4), "remove-brick-started"
     made(pool, name, bricks("rbs", 1, 2, 3, 4))
@@ -214,7 +214,7 @@ def test_several_sets_are_emptied_at_once() -> None:
         assert f"    option decommissioned-bricks {name}-client-1,{name}-client-3\n" in text
 
 
-def test_clients_are_given_the_old_volume_and_new_bricks_their_own_while_bricks_join() -> None:
+def test_while_bricks_join_clients_get_the_old_graph_and_new_bricks_get_their_own() -> None:
     pool = Pool(4)
     made(pool, "after-add-brick", bricks("ab", 1, 2))
     plan = pool.plan(
@@ -229,8 +229,8 @@ def test_clients_are_given_the_old_volume_and_new_bricks_their_own_while_bricks_
     assert "type storage/posix" in given(pool, "after-add-brick.node3.bricks-ab-b1", 3)
 
 
-def test_a_clone_goes_on_with_the_names_that_its_bricks_know_each_other_by() -> None:
-    """They are in its files; everything else has its own name."""
+def test_a_clone_keeps_the_client_names_of_its_bricks() -> None:
+    """These names are stored in its files. Everything else uses the clone's name."""
     pool = Pool(3)
     for number in (1, 2, 3):
         device = devices.Device(

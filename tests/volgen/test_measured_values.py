@@ -1,5 +1,6 @@
-"""Each option takes and refuses what glusterd 10.3 was seen to take and refuse
-(measured_values.json; set on a replicate volume, or on all).
+"""Each option accepts and refuses the same values as glusterd 10.3.
+
+measured_values.json records the results of setting them on a replicate volume or on `all`.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ REFUSED_HERE = {
 
 def taken(name: str, value: str) -> bool:
     kind = None if TABLE.options[name].scope == "pool" else "replicate"
-    mode = TABLE.options[name].type == "mode"  # octal, also without a 0 before it
+    mode = TABLE.options[name].type == "mode"  # octal, even without a leading 0
     meant = f"0{value}" if mode and len(value) == 3 else value
     try:
         return resolve(TABLE, name, value, kind, op_version=100000, replicas=3) == (name, meant)  # type: ignore[arg-type]
@@ -50,7 +51,7 @@ def test_nearly_every_option_was_measured() -> None:
 
 
 @pytest.mark.parametrize("name", VALUES)
-def test_an_option_takes_and_refuses_what_glusterd_does(name: str) -> None:
+def test_an_option_accepts_and_refuses_the_same_values_as_glusterd(name: str) -> None:
     refused = [value for value in VALUES[name]["accepted"] if not taken(name, value)]
     assert refused == REFUSED_HERE.get(name, [])
     assert [value for value in VALUES[name]["refused"] if taken(name, value)] == []
@@ -60,7 +61,7 @@ def test_an_option_takes_and_refuses_what_glusterd_does(name: str) -> None:
 @pytest.mark.parametrize(
     ("name", "read", "misread"),
     [
-        ("client.keepalive-interval", "-1", "-2"),  # -1: as the kernel is set
+        ("client.keepalive-interval", "-1", "-2"),  # -1 means the kernel's setting
         ("server.keepalive-time", "32767", "32768"),
         ("client.tcp-user-timeout", "-2", "2147484"),  # milliseconds in 32 bits
         ("delay-gen.delay-duration", str(2**32 - 1), str(2**32)),
@@ -68,5 +69,7 @@ def test_an_option_takes_and_refuses_what_glusterd_does(name: str) -> None:
         ("performance.rda-cache-limit", "9000PB", "16384PB"),
     ],
 )
-def test_a_range_ends_where_glusterfs_misreads(name: str, read: str, misread: str) -> None:
+def test_a_range_excludes_values_that_glusterfs_misreads(
+    name: str, read: str, misread: str
+) -> None:
     assert taken(name, read) and not taken(name, misread)

@@ -1,4 +1,4 @@
-"""Which options there are, which values they take, and how they say no."""
+"""The option table: names, accepted values and refusals."""
 
 from __future__ import annotations
 
@@ -47,9 +47,9 @@ def test_an_option_is_found_by_its_full_name() -> None:
     assert find(TABLE, "performance.read-ahead").name == "performance.read-ahead"
 
 
-def test_the_part_after_the_first_dot_is_enough_when_only_one_option_has_it() -> None:
+def test_an_unambiguous_short_name_is_accepted() -> None:
     assert find(TABLE, "read-ahead").name == "performance.read-ahead"
-    # glusterd takes short names without a dot only
+    # glusterd accepts only short names without a dot.
     with pytest.raises(OptionRefused, match="does not exist"):
         find(TABLE, "nfs.flush-behind")
 
@@ -74,7 +74,7 @@ def test_an_ambiguous_short_name_is_refused_with_the_candidates() -> None:
         "performance.",
     ],
 )
-def test_a_name_that_no_option_has_is_refused(name: str) -> None:
+def test_an_unknown_name_is_refused(name: str) -> None:
     with pytest.raises(OptionRefused, match="does not exist") as caught:
         find(TABLE, name)
     assert len(str(caught.value)) < 600
@@ -88,19 +88,19 @@ def test_a_name_that_no_option_has_is_refused(name: str) -> None:
         ("quick-raed", "performance.quick-read"),
     ],
 )
-def test_a_misspelt_name_is_refused_with_what_was_meant(typed: str, meant: str) -> None:
+def test_a_misspelled_name_is_refused_with_a_suggestion(typed: str, meant: str) -> None:
     with pytest.raises(OptionRefused, match="did you mean") as caught:
         find(TABLE, typed)
     assert meant in str(caught.value)
 
 
-def test_options_of_users_are_free() -> None:
+def test_user_options_may_have_any_name_and_value() -> None:
     assert resolve(TABLE, "user.cifs", "off", "replicate") == ("user.cifs", "off")
     assert resolve(TABLE, "user.xlator.hoge", "posix", "replicate") == ("user.xlator.hoge", "posix")
 
 
 @pytest.mark.parametrize("name", ["user.", "user.a b", "user.a\nb", "user." + "x" * 300])
-def test_an_option_of_a_user_still_needs_a_name_that_a_volfile_can_hold(name: str) -> None:
+def test_a_user_option_still_needs_a_name_that_is_valid_in_a_volfile(name: str) -> None:
     with pytest.raises(OptionRefused):
         resolve(TABLE, name, "on", "replicate")
 
@@ -131,11 +131,11 @@ def test_a_boolean_has_ten_spellings_in_any_case_and_is_stored_as_given(word: st
 
 
 @pytest.mark.parametrize("word", ["", " ", "maybe", "2", "onn", "-1", "on,off"])
-def test_anything_else_is_no_boolean(word: str) -> None:
+def test_other_values_are_not_booleans(word: str) -> None:
     assert not accepted("performance.quick-read", word)
 
 
-def test_a_refused_boolean_tells_the_spellings() -> None:
+def test_a_refused_boolean_lists_the_valid_spellings() -> None:
     assert "on, yes, true, enable, 1, off, no, false, disable, 0" in refusal(
         "performance.quick-read", "maybe"
     )
@@ -184,7 +184,7 @@ def test_min_free_disk_is_a_percentage_or_a_size(value: str) -> None:
         "1e999",
     ],
 )
-def test_min_free_disk_is_nothing_else(value: str) -> None:
+def test_min_free_disk_refuses_other_values(value: str) -> None:
     assert not accepted("cluster.min-free-disk", value)
 
 
@@ -196,7 +196,7 @@ def test_post_op_delay_is_a_number_of_seconds(value: str) -> None:
 @pytest.mark.parametrize(
     "value", ["", "-1", "0.5", "abc", "1s", "2147483648", "9" * 4000, "1e3", "0x"]
 )
-def test_post_op_delay_is_nothing_else(value: str) -> None:
+def test_post_op_delay_refuses_other_values(value: str) -> None:
     assert not accepted("cluster.post-op-delay-secs", value)
 
 
@@ -206,7 +206,7 @@ def test_the_server_quorum_ratio_is_a_percentage(value: str) -> None:
 
 
 @pytest.mark.parametrize("value", ["abc", "-1", "100.0000005", "101", "", "%"])
-def test_the_server_quorum_ratio_is_nothing_else(value: str) -> None:
+def test_the_server_quorum_ratio_refuses_other_values(value: str) -> None:
     assert not accepted("cluster.server-quorum-ratio", value, POOL)
 
 
@@ -224,7 +224,7 @@ def test_a_size_has_units(value: str) -> None:
 
 
 @pytest.mark.parametrize("value", ["64XB", "-1MB", "MB", "9" * 4000])
-def test_what_is_no_size_is_refused(value: str) -> None:
+def test_an_invalid_size_is_refused(value: str) -> None:
     assert not accepted("performance.cache-size", value)
 
 
@@ -245,12 +245,12 @@ def test_a_time_has_units(value: str, fine: bool) -> None:
     assert accepted("performance.nl-cache-timeout", value) is fine
 
 
-def test_a_path_is_absolute_and_goes_nowhere_up() -> None:
+def test_a_path_must_be_absolute_and_have_no_parent_references() -> None:
     assert accepted("changelog.changelog-dir", "/var/log/a..b")
     assert "../" in refusal("changelog.changelog-dir", "/var/../etc")
 
 
-def test_the_limits_of_quota_are_set_by_its_command() -> None:
+def test_quota_limits_are_set_only_by_the_quota_command() -> None:
     assert "volume quota VOLUME limit-usage" in refusal("features.limit-usage", "/:10GB")
 
 
@@ -259,7 +259,7 @@ def test_a_number_out_of_range_is_refused_with_the_range() -> None:
     assert accepted("performance.io-thread-count", "64")
 
 
-def test_a_word_that_is_not_on_the_list_is_refused_with_the_list() -> None:
+def test_an_invalid_choice_is_refused_with_the_valid_choices() -> None:
     assert "round-robin, gfid-hash" in refusal("disperse.read-policy", "first", "disperse")
 
 
@@ -271,7 +271,7 @@ def test_a_word_that_is_not_on_the_list_is_refused_with_the_list() -> None:
         ("diagnostics.client-log-level", "warning", "WARNING"),
     ],
 )
-def test_a_word_in_any_case_is_stored_as_glusterfs_spells_it(
+def test_a_choice_in_any_case_is_stored_in_the_glusterfs_spelling(
     name: str, typed: str, stored: str
 ) -> None:
     assert validate(TABLE.options[name], typed, "replicate") == stored
@@ -321,7 +321,7 @@ def test_addresses_may_be_patterns_networks_and_per_directory(value: str) -> Non
         "a..b",
     ],
 )
-def test_what_can_be_no_address_is_refused(value: str) -> None:
+def test_an_invalid_address_is_refused(value: str) -> None:
     assert not accepted("auth.allow", value)
 
 
@@ -353,22 +353,24 @@ def test_any_text_is_either_stored_as_it_is_or_refused(name: str, value: str) ->
         ("storage.create-mask", "0750", "0750"),
     ],
 )
-def test_a_value_is_kept_as_it_is_meant(name: str, typed: str, kept: str | None) -> None:
+def test_a_value_is_stored_with_its_intended_meaning(
+    name: str, typed: str, kept: str | None
+) -> None:
     if kept is None:
         assert "white space" in refusal(name, typed)
     else:
         assert resolve(TABLE, name, typed, "replicate") == (name, kept)
 
 
-# ---- where and when
+# ---- scope and preconditions
 
 
-def test_an_option_of_the_pool_is_refused_on_a_volume() -> None:
+def test_a_pool_option_is_refused_on_a_volume() -> None:
     assert "set it for all volumes" in refusal("cluster.server-quorum-ratio", "51")
     assert accepted("cluster.brick-multiplex", "on", POOL)
 
 
-def test_an_option_of_a_volume_is_refused_for_the_pool() -> None:
+def test_a_volume_option_is_refused_for_the_pool() -> None:
     assert "set it on each volume" in refusal("transport.listen-backlog", "100", POOL)
 
 
@@ -389,12 +391,12 @@ def test_an_option_of_a_newer_glusterfs_is_refused() -> None:
     assert accepted("cluster.lookup-optimize", "on", op_version=100000)
 
 
-def test_a_quorum_can_not_be_larger_than_the_replicas() -> None:
+def test_a_quorum_cannot_exceed_the_replica_count() -> None:
     assert accepted("cluster.quorum-count", "3", replicas=3)
     assert "1 to 3" in refusal("cluster.quorum-count", "4", replicas=3)
 
 
-def test_an_option_of_quota_needs_quota() -> None:
+def test_a_quota_option_needs_quota_to_be_enabled() -> None:
     with pytest.raises(OptionRefused, match=r"needs features\.quota"):
         check_together(TABLE, {"features.quota-deem-statfs": "on"}, ["features.quota-deem-statfs"])
     check_together(
@@ -420,7 +422,7 @@ def test_nufa_and_switch_exclude_each_other() -> None:
     check_together(TABLE, both | {"cluster.nufa": "off"}, list(both))
 
 
-def test_an_option_that_another_overrules_is_not_set_beside_it_whatever_its_value() -> None:
+def test_an_option_that_another_overrides_is_refused_with_any_value() -> None:
     both = {"server.root-squash": "on", "performance.read-after-open": "yes"}
     with pytest.raises(
         OptionRefused,
@@ -436,7 +438,7 @@ def test_an_option_that_another_overrules_is_not_set_beside_it_whatever_its_valu
     check_together(TABLE, both, ["performance.open-behind", "user.unrelated"])
 
 
-def test_the_bounds_of_brick_multiplexing_need_it() -> None:
+def test_the_multiplexing_limits_need_brick_multiplexing_to_be_enabled() -> None:
     with pytest.raises(OptionRefused, match=r"needs cluster\.brick-multiplex"):
         check_together(
             TABLE, {"cluster.max-bricks-per-process": "10"}, ["cluster.max-bricks-per-process"]
@@ -499,7 +501,7 @@ def test_a_new_volume_starts_with_the_options_that_glusterd_gives_it() -> None:
 # ---- the table itself
 
 
-def test_every_default_that_volfiles_carry_is_a_value_that_the_option_takes() -> None:
+def test_every_default_in_a_volfile_is_a_valid_value() -> None:
     for option in TABLE.options.values():
         if option.value is not None and not option.set_by:
             volume_type = option.only or "replicate"
@@ -508,14 +510,14 @@ def test_every_default_that_volfiles_carry_is_a_value_that_the_option_takes() ->
             ), option.name
 
 
-def test_options_that_others_name_are_there() -> None:
+def test_options_referenced_by_other_options_exist() -> None:
     for option in TABLE.options.values():
         for other in [option.needs, option.overruled_by, *option.excludes]:
             assert not other or other in TABLE.options, option.name
     assert targets()[("brick", "storage/posix")]
 
 
-def test_every_option_of_a_group_is_an_option_that_takes_the_value() -> None:
+def test_every_option_in_a_group_exists_and_accepts_its_value() -> None:
     groups = option_groups()
     assert {
         "virt",
@@ -535,13 +537,11 @@ def test_every_option_of_a_group_is_an_option_that_takes_the_value() -> None:
     "value", ["a`reboot`", "1 TB", 'a"b', "a\\b", "two words", "#comment", "tab\there"]
 )
 def test_a_value_that_a_volfile_cannot_carry_is_refused(value: str) -> None:
-    """GlusterFS runs what stands in backticks in a volfile, on every brick and client that reads
-    it.
-    """
+    """GlusterFS executes text in backticks on every brick and client that reads the volfile."""
     for name in ("auth.ssl-allow", "user.xlator.brick.hoge"):
         with pytest.raises(OptionRefused, match=r"volfile|white space|control"):
             resolve(TABLE, name, value, "replicate")
 
 
-def test_a_user_option_that_is_in_no_volfile_may_hold_what_it_likes() -> None:
+def test_a_user_option_that_is_in_no_volfile_may_hold_any_text() -> None:
     assert resolve(TABLE, "user.note", "`two` words", "replicate") == ("user.note", "`two` words")

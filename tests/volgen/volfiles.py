@@ -1,6 +1,4 @@
-"""For the tests of volfiles: descriptions to start from, a parser of volfiles, and a comparer that
-says what differs.
-"""
+"""Helpers for the volfile tests: base descriptions, a volfile parser and a comparison."""
 
 from __future__ import annotations
 
@@ -22,7 +20,7 @@ class Parsed(NamedTuple):
 
 
 def parsed(text: str) -> list[Parsed]:
-    """The blocks of a volfile. Anything that GlusterFS would not read fails the test."""
+    """Return the blocks of a volfile. Anything that GlusterFS would not read fails the test."""
     blocks: list[Parsed] = []
     for part in text.split("end-volume\n")[:-1]:
         lines = [line.strip() for line in part.strip().splitlines()]
@@ -50,8 +48,9 @@ def differences(
     got: list[Parsed],
     ignore: frozenset[str] = frozenset({"shared-brick-count"}),
 ) -> Iterator[str]:
-    """What is not as wanted: blocks and their order, subvolumes and their order, options without
-    order.
+    """Return the differences in blocks, subvolumes and options.
+
+    Only the order of options is ignored.
     """
     if [block[:2] for block in wanted] != [block[:2] for block in got]:
         yield f"blocks: wanted {[block.name for block in wanted]}, got {[block.name for block in got]}"
@@ -65,9 +64,7 @@ def differences(
 
 
 def check_graph(blocks: list[Parsed]) -> None:
-    """What every volfile must be: names unique, subvolumes defined before they are used, one top,
-    nothing left over.
-    """
+    """Check for unique names, subvolumes defined before use, a single top, and no unused blocks."""
     seen: set[str] = set()
     used: set[str] = set()
     for block in blocks:
@@ -87,7 +84,7 @@ def raw(
     options: Mapping[str, str] | None = None,
     **fields: Any,
 ) -> dict[str, Any]:
-    """VOLUME.json of volume `v`: that many sets of that many bricks, all on different peers."""
+    """Return the VOLUME.json of volume `v` with these sets and bricks, all on different peers."""
     bricks = [
         {
             "host": f"node{number + 1}",

@@ -1,4 +1,4 @@
-"""Nobody waits for long."""
+"""Shortens the leader's timeouts for these tests."""
 
 import pytest
 

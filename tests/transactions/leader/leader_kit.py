@@ -1,8 +1,7 @@
-"""A pool of peers in one process: one state, a leader's engine and an initiator on each, steps that
-obey the fence.
+"""A pool in one process: shared state, an engine and an initiator per peer, and fenced steps.
 
-What goes wrong is asked for: `store.fault` is called with every commit, `pool.fails` with every
-step.
+Tests inject faults through `store.fault`, which is called for every commit, and `pool.fails`, which
+is called for every step.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ DEADLINE_S = 20.0
 
 
 class Knobs(Request, frozen=True, kw_only=True):
-    """A command that does what the test says."""
+    """A command whose behaviour the test controls."""
 
     name: str = "x"
     plan: dict[str, Any] = {}
@@ -46,9 +45,10 @@ FOLLOW = StepKind("test.follow", Nothing)
 
 
 class SharedStore(MemoryStore):
-    """The state as one peer sees it: it leads or not, and commits fail as `fault` says.
+    """One peer's view of the shared state, as leader or follower, with injectable commit faults.
 
-    `fault(commit)` returns None, "lost" (the commit happens, its answer is lost) or raises.
+    `fault(commit)` returns None, returns "lost" (the commit applies but its response is lost), or
+    raises.
     """
 
     def __init__(self, shared: MemoryStore, pool: EnginePool, peer: str) -> None:
@@ -91,7 +91,7 @@ class SharedStore(MemoryStore):
         )
 
     async def wait_revision(self, revision: int, *, timeout_s: float) -> None:
-        """A peer with a full disk gets nothing new."""
+        """Wait for the revision. A peer with a full disk receives no new entries."""
         if self._peer in self._pool.full:
             await asyncio.sleep(timeout_s)
             raise TimeoutError
@@ -109,8 +109,8 @@ class EnginePool:
         shared._history.revision = shared._history._forgotten = self.records.state.revision
         self.leader = peer_id(1)
         self.quorum = True
-        self.full: set[str] = set()  # peers whose log's disk is full
-        self.behind: dict[str, asyncio.Event] = {}  # peers that have nothing new until then
+        self.full: set[str] = set()  # peers whose log disk is full
+        self.behind: dict[str, asyncio.Event] = {}  # peers that lag until the event is set
         self.world = World(self.records.state)
         self.fails: Callable[[Step, bool], StepProblem | None] = lambda step, undo: None
         self.before_step: Callable[[str, StepCall], Any] = self._nothing
@@ -174,8 +174,8 @@ class EnginePool:
         )
 
     async def lead(self, number: int) -> None:
-        """Another peer leads: the old leader's tasks end where they are, the new one takes up what
-        it finds.
+        """Change the leader. The old leader's tasks are cancelled, and the new one resumes their
+        work.
         """
         old = int(self.leader[:8]) if self.leader else 0
         self.leader = peer_id(number)
@@ -196,7 +196,7 @@ Scenario = Callable[[EnginePool], Coroutine[Any, Any, None]]
 
 
 def scenario(test: Scenario) -> Callable[[], None]:
-    """Runs a test with a pool in an event loop of its own."""
+    """Run a test with a pool in its own event loop."""
 
     @wraps(test)
     def run(**parameters: Any) -> None:

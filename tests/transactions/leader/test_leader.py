@@ -47,7 +47,7 @@ async def test_a_command_runs_from_any_peer_and_its_result_is_in_the_state(
 
 
 @scenario
-async def test_a_refusal_changes_nothing_and_can_be_asked_again(pool: EnginePool) -> None:
+async def test_a_refusal_changes_nothing_and_can_be_retried(pool: EnginePool) -> None:
     before = pool.records.state.revision
     for _ in range(2):
         with pytest.raises(Refused, match="does not exist"):
@@ -56,7 +56,7 @@ async def test_a_refusal_changes_nothing_and_can_be_asked_again(pool: EnginePool
 
 
 @scenario
-async def test_a_leader_whose_store_has_just_stopped_says_so_when_it_would_refuse(
+async def test_a_leader_whose_store_has_just_stopped_reports_that_instead_of_a_refusal(
     pool: EnginePool,
 ) -> None:
     async def stopped(*, timeout_s: float) -> int:
@@ -69,7 +69,9 @@ async def test_a_leader_whose_store_has_just_stopped_says_so_when_it_would_refus
 
 
 @scenario
-async def test_a_peer_with_a_full_disk_refuses_at_once_and_others_go_on(pool: EnginePool) -> None:
+async def test_a_peer_with_a_full_disk_refuses_at_once_and_other_peers_continue(
+    pool: EnginePool,
+) -> None:
     pool.full.add(peer_id(3))
     with pytest.raises(Unavailable, match="full on this peer: nothing was changed") as caught:
         await pool.run("volume-create", 3, **CREATE)
@@ -89,7 +91,7 @@ async def test_a_peer_whose_disk_fills_during_a_command_still_answers_soon(
 
 
 @scenario
-async def test_a_failed_step_is_told_with_peer_step_cause_and_hint(pool: EnginePool) -> None:
+async def test_a_failed_step_is_reported_with_peer_step_cause_and_hint(pool: EnginePool) -> None:
     pool.fails = lambda step, undo: (
         broken(step) if step.peer_id == peer_id(2) and not undo else None
     )
@@ -104,7 +106,7 @@ async def test_a_failed_step_is_told_with_peer_step_cause_and_hint(pool: EngineP
 
 
 @scenario
-async def test_the_advice_of_a_step_that_is_stuck_says_how_to_mend_its_peer(
+async def test_the_hint_for_a_stuck_step_explains_how_to_repair_its_peer(
     pool: EnginePool,
 ) -> None:
     pool.fails = lambda step, undo: msgspec.structs.replace(broken(step), hint="upgrade it")
@@ -114,7 +116,7 @@ async def test_the_advice_of_a_step_that_is_stuck_says_how_to_mend_its_peer(
 
 
 @scenario
-async def test_a_failed_undo_is_told_as_stuck_with_both_reasons_and_the_way_out(
+async def test_a_failed_undo_is_reported_as_stuck_with_both_causes_and_a_remedy(
     pool: EnginePool,
 ) -> None:
     pool.fails = lambda step, undo: broken(step) if undo or step.peer_id == peer_id(2) else None
@@ -134,16 +136,16 @@ async def test_a_failed_undo_is_told_as_stuck_with_both_reasons_and_the_way_out(
 
 @pytest.mark.parametrize("code", ["step-failed", "stuck"])
 @scenario
-async def test_a_peer_tells_of_a_failure_when_its_own_state_has_it(
+async def test_a_peer_reports_a_failure_only_after_its_own_state_has_it(
     pool: EnginePool, code: str
 ) -> None:
-    """Who asks it next would else be told that the command is still being undone."""
+    """Otherwise the next query to that peer would show that the command is still being undone."""
     pool.fails = lambda step, undo: broken(step) if not undo or code == "stuck" else None
     pool.behind[peer_id(3)], before = asyncio.Event(), pool.records.state.revision
     answer = asyncio.create_task(pool.run("volume-create", 3, **CREATE))
     await until(
         lambda: pool.records.state.revision > before and not pool.engines[0]._running,
-        "the leader has ended it",
+        "the leader has finished the transaction",
     )
     assert not answer.done()
     pool.behind.pop(peer_id(3)).set()
@@ -153,7 +155,7 @@ async def test_a_peer_tells_of_a_failure_when_its_own_state_has_it(
 
 
 @scenario
-async def test_a_request_of_the_wrong_form_is_refused_not_a_crash(pool: EnginePool) -> None:
+async def test_a_malformed_request_is_refused_without_a_crash(pool: EnginePool) -> None:
     from gd2raft.transaction.messages import CommandCall
 
     call = CommandCall("i", "volume-start", b'{"volume": 7}', peer_id(1), "r", "gd2", 5.0)
@@ -171,7 +173,7 @@ async def test_a_request_of_the_wrong_form_is_refused_not_a_crash(pool: EnginePo
     [KeyError("x"), AssertionError("no guard key"), SystemExit(3), ValueError(chr(0xDCE9) * 5000)],
 )
 @scenario
-async def test_a_plan_that_breaks_is_told_at_once_with_nothing_done_whoever_was_asked(
+async def test_a_crashing_plan_is_reported_at_once_on_any_peer_without_effect(
     pool: EnginePool, asked: int, error: BaseException
 ) -> None:
     def broken(view: View, request: Knobs, ids: Ids) -> Plan:
@@ -190,7 +192,7 @@ async def test_a_plan_that_breaks_is_told_at_once_with_nothing_done_whoever_was_
 
 
 @scenario
-async def test_a_plan_that_does_not_name_what_its_route_replies_with_is_broken_before_it_is_done(
+async def test_a_plan_that_omits_its_routes_reply_fails_before_it_runs(
     pool: EnginePool,
 ) -> None:
     engine = pool.engines[0]
@@ -207,7 +209,7 @@ async def test_a_plan_that_does_not_name_what_its_route_replies_with_is_broken_b
 
 
 @scenario
-async def test_a_plan_that_does_before_its_changes_what_can_not_be_undone_is_broken_before_it_is_done(
+async def test_a_plan_with_an_irreversible_step_before_its_commit_fails_before_it_runs(
     pool: EnginePool,
 ) -> None:
     pool.plan_of = lambda view, request, ids: Plan(before=((FOLLOW.at(peer_id(1), Nothing()),),))
@@ -247,7 +249,7 @@ async def test_a_held_lock_is_refused_after_the_wait_with_its_owner(pool: Engine
 
 
 @scenario
-async def test_a_command_that_waits_for_a_lock_goes_on_when_it_is_free(pool: EnginePool) -> None:
+async def test_a_command_that_waits_for_a_lock_continues_when_it_is_free(pool: EnginePool) -> None:
     leader.LOCK_WAIT_S = 15.0
     await pool.run("volume-create", **CREATE)
     gate = Gate(pool, "volume.follow")
@@ -276,7 +278,7 @@ async def test_commands_on_different_volumes_dont_wait_for_each_other(pool: Engi
 
 
 @scenario
-async def test_conflicting_commits_are_planned_again_until_all_are_done(pool: EnginePool) -> None:
+async def test_conflicting_commits_are_replanned_until_all_succeed(pool: EnginePool) -> None:
     names = [f"v{i}" for i in range(12)]
     await asyncio.gather(
         *(
@@ -289,11 +291,13 @@ async def test_conflicting_commits_are_planned_again_until_all_are_done(pool: En
 
 
 @scenario
-async def test_sixty_commands_that_need_one_lock_take_turns_and_all_are_done(
+async def test_sixty_commands_that_need_one_lock_take_turns_and_all_succeed(
     pool: EnginePool,
 ) -> None:
-    """Each takes 40 ms in its two barriers: the last one waits for longer than the 2 s that one
-    command may hold the others up (much, for a busy machine).
+    """Each command takes 40 ms in its two barriers.
+
+    The last one therefore waits longer than the 2 s for which one command may block the others.
+    That limit is generous, for busy machines.
     """
     leader.LOCK_WAIT_S = 2.0
     await pool.run("volume-create", **CREATE)
@@ -319,7 +323,7 @@ async def test_sixty_commands_that_need_one_lock_take_turns_and_all_are_done(
 
 
 @scenario
-async def test_of_two_creates_that_want_one_brick_one_wins(pool: EnginePool) -> None:
+async def test_one_of_two_creates_with_the_same_brick_wins(pool: EnginePool) -> None:
     answers = await asyncio.gather(
         *(pool.run("volume-create", name=n, bricks=["node1:/b/x"]) for n in ("v", "w")),
         return_exceptions=True,
@@ -338,7 +342,7 @@ async def test_a_state_that_never_stops_changing_ends_in_a_conflict(pool: Engine
         return Plan(changes=(Change("options/x", {}),))
 
     pool.plan_of = plan_of
-    leader.PLAN_SHARE = 0.02  # the caller waits for far longer, also on a busy machine
+    leader.PLAN_SHARE = 0.02  # the caller waits much longer, even on a busy machine
     with pytest.raises(Conflict, match="kept changing"):
         await pool.run("test")
 
@@ -347,7 +351,7 @@ async def test_a_state_that_never_stops_changing_ends_in_a_conflict(pool: Engine
 
 
 @scenario
-async def test_the_same_key_gives_the_same_answer_and_runs_once(pool: EnginePool) -> None:
+async def test_the_same_key_gives_the_same_response_and_runs_once(pool: EnginePool) -> None:
     pool.plan_of = lambda view, request, ids: Plan(
         changes=(Change("options/x", {}),), result={"n": pool.command_runs}
     )
@@ -359,9 +363,11 @@ async def test_the_same_key_gives_the_same_answer_and_runs_once(pool: EnginePool
 
 
 @scenario
-async def test_a_repetition_is_not_refused_for_what_it_did_the_first_time(pool: EnginePool) -> None:
-    """A leader that has just begun learns of the first try, and of another reason to refuse, while
-    it makes sure of the refusal.
+async def test_a_retry_is_not_refused_because_of_its_first_attempts_effect(
+    pool: EnginePool,
+) -> None:
+    """While a new leader confirms a refusal, it learns of the first attempt and of another reason
+    to refuse.
     """
 
     def plan_of(view: Any, request: Any, ids: Any) -> Plan:
@@ -413,13 +419,13 @@ async def test_keys_of_different_users_are_different_keys(pool: EnginePool) -> N
 
 
 @pytest.mark.parametrize("key", ["x" * 257, "a\nb", "\x00"])
-def test_a_key_that_no_header_should_hold_is_refused(key: str) -> None:
+def test_a_key_that_is_invalid_in_a_header_is_refused(key: str) -> None:
     with pytest.raises(Refused, match="Idempotency-Key"):
         initiator.transaction_id("gd2", key)
 
 
 @scenario
-async def test_a_failure_is_remembered_and_told_again(pool: EnginePool) -> None:
+async def test_a_failure_is_remembered_and_reported_again(pool: EnginePool) -> None:
     pool.fails = lambda step, undo: None if undo else broken(step)
     answers = []
     for peer in (1, 2):
@@ -430,7 +436,7 @@ async def test_a_failure_is_remembered_and_told_again(pool: EnginePool) -> None:
 
 
 @scenario
-async def test_a_change_whose_effect_is_not_complete_is_told_so_the_second_time_too(
+async def test_an_incomplete_effect_is_reported_on_a_retry_too(
     pool: EnginePool,
 ) -> None:
     await pool.run("volume-create", **CREATE)
@@ -451,7 +457,7 @@ async def test_a_change_whose_effect_is_not_complete_is_told_so_the_second_time_
 
 
 @scenario
-async def test_old_answers_are_forgotten_when_there_are_too_many(pool: EnginePool) -> None:
+async def test_old_responses_are_forgotten_when_there_are_too_many(pool: EnginePool) -> None:
     leader_kept, driver.RESULTS_KEPT = driver.RESULTS_KEPT, 10
     try:
         pool.plan_of = lambda view, request, ids: Plan(changes=(Change("options/x", {}),))
@@ -484,7 +490,7 @@ async def test_too_many_commands_at_once_are_refused_not_queued(pool: EnginePool
 
 
 @scenario
-async def test_a_command_past_the_limits_of_the_store_is_refused(pool: EnginePool) -> None:
+async def test_a_command_over_the_limits_of_the_store_is_refused(pool: EnginePool) -> None:
     pool.plan_of = lambda view, request, ids: Plan(
         changes=(Change("options/x", {"a": "x" * 300_000}),)
     )
@@ -494,7 +500,7 @@ async def test_a_command_past_the_limits_of_the_store_is_refused(pool: EnginePoo
 
 
 @scenario
-async def test_a_command_that_cannot_be_stored_any_more_after_it_was_begun_is_not_told_as_refused(
+async def test_a_started_command_that_cannot_be_stored_is_not_reported_as_refused(
     pool: EnginePool,
 ) -> None:
     pool.plan_of = lambda view, request, ids: Plan(
@@ -510,7 +516,7 @@ async def test_a_command_that_cannot_be_stored_any_more_after_it_was_begun_is_no
 
 
 @scenario
-async def test_steps_at_a_peer_that_goes_offline_are_not_waited_for(pool: EnginePool) -> None:
+async def test_steps_on_a_peer_that_goes_offline_are_not_awaited(pool: EnginePool) -> None:
     gate = Gate(pool, FOLLOW.name)
     steps = (FOLLOW.at(peer_id(2), Nothing(), must=False),)
     pool.plan_of = lambda view, request, ids: Plan(
@@ -524,7 +530,7 @@ async def test_steps_at_a_peer_that_goes_offline_are_not_waited_for(pool: Engine
 
 
 @scenario
-async def test_a_peer_that_is_offline_is_not_asked_for_what_need_not_be(
+async def test_optional_steps_skip_an_offline_peer(
     pool: EnginePool,
 ) -> None:
     pool.records.online.discard(peer_id(2))
@@ -537,7 +543,7 @@ async def test_a_peer_that_is_offline_is_not_asked_for_what_need_not_be(
 
 
 @scenario
-async def test_a_peer_that_hangs_in_a_step_before_fails_the_command_and_keeps_no_lock(
+async def test_a_peer_that_hangs_before_the_commit_fails_the_command_and_releases_the_lock(
     pool: EnginePool,
 ) -> None:
     gate = Gate(pool, "brick.prepare")
@@ -558,7 +564,7 @@ async def test_a_peer_that_hangs_in_a_step_before_fails_the_command_and_keeps_no
 
 
 @scenario
-async def test_a_peer_that_a_new_leader_has_not_seen_yet_is_asked_all_the_same(
+async def test_a_peer_that_a_new_leader_has_not_seen_yet_still_gets_its_steps(
     pool: EnginePool,
 ) -> None:
     steps = (DO.at(peer_id(2), Nothing()),)

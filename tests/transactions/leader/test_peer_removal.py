@@ -1,6 +1,4 @@
-"""Commands whose caller, leader or answer goes away in the middle: they end done or undone, and are
-told once.
-"""
+"""Commands that lose their caller, leader or response are completed or undone, and reported once."""
 
 from __future__ import annotations
 
@@ -20,11 +18,11 @@ from gd2raft.transaction.messages import NotLeader
 
 pytestmark = pytest.mark.fast
 
-# ---- callers and leaders that go away
+# ---- lost callers and leaders
 
 
 @scenario
-async def test_a_transaction_ends_although_its_caller_has_gone(pool: EnginePool) -> None:
+async def test_a_transaction_finishes_although_its_caller_has_gone(pool: EnginePool) -> None:
     gate = Gate(pool)
     caller = asyncio.create_task(pool.run("volume-create", **CREATE))
     await until(lambda: gate.waiting == 2)
@@ -35,7 +33,7 @@ async def test_a_transaction_ends_although_its_caller_has_gone(pool: EnginePool)
 
 
 @scenario
-async def test_a_caller_whose_time_is_up_is_told_that_the_outcome_is_unknown(
+async def test_a_caller_that_times_out_gets_an_unknown_outcome(
     pool: EnginePool,
 ) -> None:
     gate = Gate(pool)
@@ -47,7 +45,7 @@ async def test_a_caller_whose_time_is_up_is_told_that_the_outcome_is_unknown(
 
 
 @scenario
-async def test_a_leader_change_in_the_middle_undoes_and_the_initiator_is_told_once(
+async def test_a_leader_change_before_the_commit_undoes_the_command_and_reports_it_once(
     pool: EnginePool,
 ) -> None:
     gate = Gate(pool, "brick.prepare")
@@ -63,7 +61,7 @@ async def test_a_leader_change_in_the_middle_undoes_and_the_initiator_is_told_on
 
 
 @scenario
-async def test_a_leader_change_after_the_commit_completes_and_the_initiator_gets_the_answer(
+async def test_a_leader_change_after_the_commit_completes_the_command_and_returns_its_result(
     pool: EnginePool,
 ) -> None:
     await pool.run("volume-create", **CREATE)
@@ -90,7 +88,7 @@ async def test_a_command_waits_for_an_election(pool: EnginePool) -> None:
 
 
 @scenario
-async def test_without_a_leader_in_time_nothing_was_changed(pool: EnginePool) -> None:
+async def test_a_command_that_finds_no_leader_in_time_changes_nothing(pool: EnginePool) -> None:
     pool.leader = ""
     with pytest.raises(
         Unavailable, match="no leader was elected in time, nothing was changed"
@@ -130,9 +128,12 @@ async def test_a_store_that_refuses_the_first_commit_means_unavailable(
 
 
 @scenario
-async def test_what_may_have_begun_is_never_called_unchanged(pool: EnginePool) -> None:
-    """The leader dies with the request, then there is no quorum any more: 503 would say that
-    nothing was done.
+async def test_a_command_that_may_have_started_is_never_reported_as_unchanged(
+    pool: EnginePool,
+) -> None:
+    """The leader dies with the request and the quorum is lost.
+
+    A 503 would claim that nothing was done.
     """
 
     def forwarding(leader: str) -> None:
@@ -145,7 +146,7 @@ async def test_what_may_have_begun_is_never_called_unchanged(pool: EnginePool) -
 
 
 @scenario
-async def test_a_leader_that_cant_be_reached_is_asked_again_until_there_is_another(
+async def test_an_unreachable_leader_is_retried_until_there_is_a_new_one(
     pool: EnginePool,
 ) -> None:
     def forwarding(leader: str) -> None:
@@ -158,12 +159,12 @@ async def test_a_leader_that_cant_be_reached_is_asked_again_until_there_is_anoth
     assert volume_there(pool)
 
 
-# ---- lost answers of the store
+# ---- lost responses from the store
 
 
 @pytest.mark.parametrize("lost", [1, 2])
 @scenario
-async def test_a_commit_whose_answer_is_lost_ends_done_or_undone_and_is_told_once(
+async def test_a_commit_with_a_lost_response_is_completed_or_undone_and_reported_once(
     pool: EnginePool, lost: int
 ) -> None:
     commits: list[Commit] = []
@@ -189,7 +190,7 @@ async def test_a_commit_whose_answer_is_lost_ends_done_or_undone_and_is_told_onc
     "error", [NoQuorum("gone"), StoreError("fsync failed: the disk is broken")]
 )
 @scenario
-async def test_a_leader_that_loses_quorum_or_disk_in_the_middle_leaves_it_to_the_next(
+async def test_the_next_leader_resumes_the_command_of_one_that_lost_its_quorum_or_disk(
     pool: EnginePool, error: Exception
 ) -> None:
     def fault(commit: Commit) -> str | None:
@@ -207,7 +208,7 @@ async def test_a_leader_that_loses_quorum_or_disk_in_the_middle_leaves_it_to_the
 
 
 @scenario
-async def test_a_deposed_leader_that_goes_on_changes_nothing(pool: EnginePool) -> None:
+async def test_a_deposed_leader_that_keeps_running_changes_nothing(pool: EnginePool) -> None:
     gate = Gate(pool, "brick.prepare")
     caller = asyncio.create_task(pool.run("volume-create", **CREATE))
     await until(lambda: gate.waiting == 2)
