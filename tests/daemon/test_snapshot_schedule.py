@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from pool_kit import Pool
-from snapshot_kit import do, names, refusal, started, take, volume
+from snapshot_kit import do, names, refusal, started, take
 
 from gd2raft.core import schedules
 from gd2raft.core.kv import Commit
@@ -20,9 +20,9 @@ from gd2raft.core.plan import Ids, Request, make_commit
 from gd2raft.daemon.registry import commands
 from gd2raft.extension import scheduler
 from gd2raft.features.snapshot import admission, health, records
+from gd2raft.features.snapshot.commands.create import SnapshotSurvey
 from gd2raft.features.snapshot.records import Schedule
 from gd2raft.features.snapshot.scheduler import SNAPSHOTS
-from gd2raft.rest.backend import Answered
 
 pytestmark = pytest.mark.fast
 
@@ -44,6 +44,7 @@ class Leader:
         )
         monkeypatch.setattr(scheduler, "time", clock)
         monkeypatch.setattr(admission, "time", clock)
+        monkeypatch.setattr(admission, "_survey", self.survey)
         monkeypatch.setattr(scheduler, "SLEEP_MAX_S", 1e9)
         monkeypatch.setattr(pool, "ids", lambda: Ids(lambda: str(uuid.uuid4()), self.now))
 
@@ -54,8 +55,8 @@ class Leader:
         plan = commands()[command].plan(self.view(), request, self.pool.ids())
         self.pool.commit(make_commit(self.pool.state, (), plan.changes))
 
-    async def query_peers(self, *_: Any, **__: Any) -> dict[str, Answered]:
-        return {"": Answered(value={brick.id: True for brick in volume(self.pool).bricks()})}
+    async def survey(self, *_: Any) -> SnapshotSurvey:
+        return SnapshotSurvey()
 
     def lead_until(self, end: str) -> None:
         """Run a new scheduler, as after a change of leader, and sleep as long as it asks."""
@@ -130,6 +131,30 @@ def test_a_run_that_another_leader_has_done_is_refused() -> None:
     take(pool, "first", periods={"daily": 0.0})
     again = {"volname": "v", "snapname": "second", "periods": {"daily": 0.0}}
     assert refusal(pool, "snapshot-create", **again).code == "already-so"
+
+
+@pytest.mark.parametrize("wrong", ["2027-03-01 12:00", "2026-03-02 06:00", "2020-01-01 12:00"])
+def test_retention_follows_the_real_order_after_a_wrong_clock(monkeypatch: Any, wrong: str) -> None:
+    leader = Leader(pool := started(1), monkeypatch, wrong)
+    do(pool, "snapshot-schedule", volume="v", daily=2)
+    leader.lead_until(f"{wrong}:30")
+    leader.now = at("2026-03-01 12:00")
+    leader.lead_until("2026-03-01 12:01")
+    assert len(names(pool)) == 2 and names(pool)[-1].endswith("2026.03.01-12.00.00")
+    (schedule,) = records.all_schedules(pool.view())
+    assert schedules.next_run(schedule, leader.now) == at("2026-03-02 00:00")
+    leader.lead_until("2026-03-02 00:01")
+    assert len(names(pool)) == 2 and leader.times() == ["03.01-12.00", "03.02-00.00"]
+
+
+def test_auto_delete_removes_the_first_snapshot_whatever_its_date(monkeypatch: Any) -> None:
+    leader = Leader(pool := started(1), monkeypatch, "2027-03-01 00:00")
+    do(pool, "snapshot-config", snap_max_hard_limit=3, auto_delete=True)
+    take(pool, "first")
+    leader.now = at("2026-03-01 00:00")
+    take(pool, "second")
+    take(pool, "third")
+    assert names(pool) == ["second", "third"]
 
 
 def test_a_run_that_is_dated_in_the_future_does_not_stop_the_schedule() -> None:

@@ -34,7 +34,8 @@ class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     volume_id: The id of the read-only volume that serves the snapshot.
     source: The volume's record at that instant, with the bricks and options of that time.
-    created: In epoch seconds.
+    created: In epoch seconds, by a clock that may have been wrong.
+    number: It is higher than that of every earlier snapshot, or 0 if taken before 0.9.0.
     copies: The id of each brick's DiskCopy, by brick id. A brick that was down has none.
     stale: The ids of copied bricks that were waiting for self-heal.
     quota_limits: The volume's quota records by the last part of their key, or None if there were
@@ -49,6 +50,7 @@ class Snapshot(Record, frozen=True, kw_only=True, omit_defaults=True):
     source: model.Volume
     created: float
     copies: dict[str, str]
+    number: int = 0
     stale: tuple[str, ...] = ()
     description: str = ""
     active: bool = False
@@ -128,7 +130,8 @@ def all_snapshots(view: model.View) -> list[Snapshot]:
 
 def _oldest_first(view: model.View, prefix: str) -> list[Snapshot]:
     return sorted(
-        model.read_all(view.reader, prefix, Snapshot), key=lambda each: (each.created, each.name)
+        model.read_all(view.reader, prefix, Snapshot),
+        key=lambda each: (each.number, each.created, each.name),
     )
 
 

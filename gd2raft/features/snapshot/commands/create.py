@@ -108,6 +108,7 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
         volume_id=volume_id,
         source=volume,
         created=_after(existing, ids.now),
+        number=_next_number(view),
         copies={brick_id: copy.id for brick_id, copy in copies.items()},
         stale=tuple(sorted(stale - down)),
         description=request.description,
@@ -126,6 +127,13 @@ def plan_create(view: View, request: SnapshotCreate, ids: Ids) -> Plan:
     if active:
         planned = common.followed(planned, snapshot, list(copies.values()))
     return _with_auto_delete(view, planned, volume, existing)
+
+
+def _next_number(view: View) -> int:
+    """Return 0 while an older daemon could take a snapshot, which would then count as older."""
+    if not feature_levels.enabled(view, "drained-snapshots"):
+        return 0
+    return 1 + max((each.number for each in records.all_snapshots(view.glance)), default=0)
 
 
 def _after(existing: list[Snapshot], now: float) -> float:
