@@ -39,6 +39,13 @@ def flush(directory: str) -> Words:
     return ("sync", "-f", directory)
 
 
+def grow(fstype: str, device: str, mount: str) -> Words:
+    """Return the command that makes a mounted file system fill its device, or () if unknown."""
+    if fstype == "xfs":
+        return ("xfs_growfs", "-d", mount)
+    return ("resize2fs", device) if fstype in ("ext3", "ext4") else ()
+
+
 def umount(mount: str) -> Words:
     return ("umount", mount)
 
@@ -93,7 +100,6 @@ def lvm_set_up(device: str, disk: str) -> tuple[Words, ...]:
             "vgcreate",
             "-qq",
             f"--physicalextentsize={LVM_EXTENT}",
-            "--autobackup=n",
             group(device),
             disk,
         ),
@@ -124,7 +130,7 @@ def lvm_report(program: str, columns: Iterable[str], devices: Iterable[str] | No
 
 def lvm_make(part: MakeStorage) -> tuple[Words, ...]:
     create = (
-        "lvm", "lvcreate", "-qq", "--autobackup=n", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",
+        "lvm", "lvcreate", "-qq", "--poolmetadatasize", f"{part.metadata // KIB}K", "--poolmetadataspare", "n",
         "--chunksize", THIN_CHUNK, "--size", f"{part.pool // KIB}K", "--thin", f"{group(part.device)}/{thin_pool(part)}",
         "--virtualsize", f"{part.size // KIB}K", "--name", thin_volume(part),
     )  # fmt: skip
@@ -140,14 +146,13 @@ def lvm_activate(part: MakeStorage) -> Words:
         "lvm",
         "lvchange",
         "-qq",
-        "--autobackup=n",
         "-ay",
         f"{group(part.device)}/{thin_volume(part)}",
     )
 
 
 def lvm_remove(device: str, volume: str) -> Words:
-    return ("lvm", "lvremove", "-qq", "--autobackup=n", "-f", f"{group(device)}/{volume}")
+    return ("lvm", "lvremove", "-qq", "-f", f"{group(device)}/{volume}")
 
 
 def trim(mount: str) -> Words:

@@ -13,7 +13,14 @@ import signal
 from collections.abc import Iterable, Sequence
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-PACKAGES = {"mkfs.xfs": "xfsprogs", "mount": "mount", "umount": "mount", "lvm": "lvm2"}
+PACKAGES = {
+    "mkfs.xfs": "xfsprogs",
+    "xfs_growfs": "xfsprogs",
+    "resize2fs": "e2fsprogs",
+    "mount": "mount",
+    "umount": "mount",
+    "lvm": "lvm2",
+}
 """The Debian package that provides each program."""
 COMMAND_S = 25.0
 OUTPUT_CHARS_MAX = 16 << 20

@@ -7,6 +7,7 @@ where the copy will be in an undo note, so its undo can remove the copy after an
 from __future__ import annotations
 
 import contextlib
+from pathlib import Path
 
 import msgspec
 
@@ -23,6 +24,7 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 FLUSH_S = 60.0
+PREVIEW_S = 6.0
 LITTLE_KIB = 1024
 
 
@@ -38,6 +40,8 @@ async def prepare(context: StepContext, wanted: MakeCopy) -> Facts:
     copy = wanted.copy
     try:
         source, mount = await _source_of(wanted)
+        if mount:
+            await backends.check_in_one_piece(copy.source, source)
         if wanted.as_image:
             target = backends.IMAGES.image_of(source, copy.id)
         else:
@@ -149,6 +153,15 @@ async def restore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:
     ):
         await restore.apply(exchange, wanted.parent)
     return {"location": msgspec.to_builtins(exchange.old)}
+
+
+async def preview_restore(wanted: RestoreBrick) -> Facts:
+    """Make the checks of a restore. It may mount the copy for a moment."""
+    name, scratch = f"gd2_preview_{wanted.replaced}", Path(kinds.MOUNTS).parent
+    is_clone = wanted.path.startswith(f"{kinds.MOUNTS}/")
+    exchange = await restore.prepare(wanted.path, wanted.parent, name, scratch, is_clone)
+    await restore.check_room(exchange, PREVIEW_S)
+    return {}
 
 
 async def unrestore_brick(context: StepContext, wanted: RestoreBrick) -> Facts:

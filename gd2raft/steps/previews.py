@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import os
 import uuid
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import msgspec
 
+from gd2raft.commands.disk_copies import RESTORE_BRICK
 from gd2raft.commands.step_kinds import PREPARE_BRICK, SET_UP_DEVICE, PrepareBrick, SetUpDevice
 from gd2raft.core.plan import StepKind
 from gd2raft.devices import lvm
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.gluster.diagnostics.query import DiskQuery
-from gd2raft.steps import brick_contents, brick_paths
+from gd2raft.steps import brick_contents, brick_paths, copy_steps
 from gd2raft.steps.step import Facts, StepFailed
 from gd2raft.steps.threads import in_thread
 
@@ -59,9 +60,10 @@ def _device(device: SetUpDevice) -> Facts:
     return {"size": device.size or found.f_bavail * found.f_frsize}
 
 
-CHECKS: dict[str, tuple[StepKind[Any], Callable[[Any], Facts]]] = {
-    PREPARE_BRICK.name: (PREPARE_BRICK, _brick),
-    SET_UP_DEVICE.name: (SET_UP_DEVICE, _device),
+CHECKS: dict[str, tuple[StepKind[Any], Callable[[Any], Awaitable[Facts]]]] = {
+    PREPARE_BRICK.name: (PREPARE_BRICK, lambda brick: in_thread(_brick, brick)),
+    SET_UP_DEVICE.name: (SET_UP_DEVICE, lambda device: in_thread(_device, device)),
+    RESTORE_BRICK.name: (RESTORE_BRICK, copy_steps.preview_restore),
 }
 
 
@@ -71,7 +73,7 @@ async def _answer(question: Question) -> Verdict:
     kind, check = CHECKS[question.step]
     try:
         arguments = msgspec.convert(question.arguments, kind.arguments)
-        return Verdict(facts=await in_thread(check, arguments))
+        return Verdict(facts=await check(arguments))
     except (StepFailed, ProvisionFailed) as error:
         return Verdict(str(error), error.hint)
     except OSError as error:

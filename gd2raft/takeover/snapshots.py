@@ -217,7 +217,7 @@ def activate_own(view: model.View, peer_id: str) -> None:
     names = [f"{each.group}/{each.name}" for each in locations]
     try:
         for change in ("--setactivationskip=n", "--activate=y") if names else ():
-            _lvm("lvchange", "--autobackup=n", change, *names)
+            _lvm("lvchange", change, *names)
     except ProvisionFailed as error:
         raise TakeoverRefused(
             f"the logical volumes of this peer's snapshots cannot be activated: {error}. Check "

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from typing import Protocol
 
@@ -29,6 +30,14 @@ class Usage(msgspec.Struct, frozen=True):
     data_percent: float
 
 
+class Room(msgspec.Struct, frozen=True):
+    """The size and the free space, in bytes, of the storage that `what` describes."""
+
+    what: str
+    size: int
+    free: int
+
+
 class Unsuitable(ProvisionFailed):
     """The brick's file system cannot be copied. The message is the reason, without the brick."""
 
@@ -45,6 +54,10 @@ class Backend(Protocol):
 
     async def check(self, source: Location) -> None:
         """Raise Unsuitable if the disk cannot hold one more copy."""
+        ...
+
+    async def room_below(self, location: Location) -> Room | None:
+        """Return the storage that can fill up while the file system on it still has free space."""
         ...
 
     async def duplicate(
@@ -110,10 +123,16 @@ def id_in(name: str, peer_id: str) -> str:
     return found[1] if found else ""
 
 
-def check_room(what: str, size: int, free: int) -> None:
-    if size and (percent := 100 * (size - free) / size) >= FULL_PERCENT:
+def room_in(what: str, directory: str | os.PathLike[str]) -> Room:
+    """Measure the file system of a directory. This blocks."""
+    found = os.statvfs(directory)
+    return Room(what, found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize)
+
+
+def check_room(room: Room) -> None:
+    if room.size and (percent := 100 * (room.size - room.free) / room.size) >= FULL_PERCENT:
         raise Unsuitable(
-            f"{what} is {percent:.0f} % full ({shown(free)} are free), and a copy would keep "
-            "deleted data from being freed",
+            f"{room.what} is {percent:.0f} % full ({shown(room.free)} are free), and a copy would "
+            "keep deleted data from being freed",
             hint="delete old snapshots or enlarge the file system",
         )

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from gd2raft import mount_table
 from gd2raft.core.paths import upwards
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
+from gd2raft.core.wording import some
 from gd2raft.devices.copies import directories
 from gd2raft.devices.copies.backend import Backend, Site, Unsuitable, Usage
 from gd2raft.devices.copies.btrfs import STORE, Btrfs
@@ -74,6 +75,22 @@ async def detect(path: str) -> Site:
         whole = real.removesuffix(location.subdir)
     alone = whole is not None and await asyncio.to_thread(_holds_only, whole, location.subdir)
     return Site(location, mounts, alone)
+
+
+async def check_in_one_piece(path: str, location: Location | None) -> None:
+    """Raise Unsuitable if the brick contains a subvolume or a mount, which no copy would include."""
+    real = await asyncio.to_thread(os.path.realpath, path)
+    found = [
+        f"a mount at {m.point}" for m in mount_table.mounts() if m.point.startswith(f"{real}/")
+    ]
+    if location is not None and location.backend == "btrfs":
+        found += [f"the btrfs subvolume {real}/{name}" for name in await BTRFS.nested(location)]
+    if found:
+        raise Unsuitable(
+            f"it contains {some(found)}, which a snapshot does not include",
+            hint="stop the volume, and replace that with an ordinary directory that has the same "
+            "files and extended attributes",
+        )
 
 
 def can_exchange(site: Site, copy: Location) -> bool:

@@ -21,7 +21,8 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
-from gd2raft.devices.copies.backend import Unsuitable, Usage, check_room
+from gd2raft.devices.copies import btrfs_children
+from gd2raft.devices.copies.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, Words, run
 from gd2raft.mount_table import Mount
 
@@ -56,9 +57,16 @@ class Btrfs:
         return replace(source, name=f"{STORE}/{name}")
 
     async def check(self, source: Location) -> None:
-        found = await _at_top(source, os.statvfs)
-        size, free = found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
-        check_room("its btrfs file system", size, free)
+        check_room(await _at_top(source, lambda top: room_in("its btrfs file system", top)))
+
+    async def room_below(self, location: Location) -> Room | None:
+        return None
+
+    async def nested(self, location: Location) -> list[str]:
+        """Return the subvolumes in the brick's directory, as paths relative to it."""
+        paths = await _at_top(location, lambda top: btrfs_children.of(top / location.name))
+        prefix = f"{location.subdir}/".lstrip("/")
+        return [path.removeprefix(prefix) for path in paths if path.startswith(prefix)]
 
     async def duplicate(
         self, source: Location, target: Location, mount: str, *, live: bool = False

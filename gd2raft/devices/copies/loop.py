@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import command_lines, loop_device
-from gd2raft.devices.copies.backend import Unsuitable, Usage, check_room
+from gd2raft.devices.copies.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.devices.freeze import freeze
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, Words, run
 from gd2raft.durable_files import sync_folder
@@ -48,9 +48,12 @@ class Images:
                 f"the file system of its loop device {directory} has no reflinks",
                 hint="use a device whose directory is on XFS or btrfs",
             )
-        found = await asyncio.to_thread(os.statvfs, directory)
-        size, free = found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
-        check_room(f"the file system of its loop device {directory}", size, free)
+        check_room(await self.room_below(source))
+
+    async def room_below(self, location: Location) -> Room:
+        directory = await _directory(location)
+        what = f"the file system of its loop device {directory}"
+        return await asyncio.to_thread(room_in, what, directory)
 
     async def duplicate(
         self, source: Location, target: Location, mount: str, *, live: bool = False

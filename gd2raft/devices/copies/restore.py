@@ -6,24 +6,31 @@ of interruption, because the names that exist show how far the exchange got.
 
 A brick that has its subvolume, image or logical volume to itself is exchanged as a whole, which
 takes no time. Otherwise only its directory is, and its files are copied, so that everything else in
-its file system stays as it is.
+its file system stays as it is. A logical volume that was enlarged since the copy keeps its size.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+from collections.abc import AsyncIterator
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 import msgspec
 
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.copies import backends, directories, mounting
-from gd2raft.devices.copies.backend import Unsuitable
+from gd2raft.devices.copies import backends, directories, mounting, room
+from gd2raft.devices.copies.backend import Unsuitable, room_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
 from gd2raft.durable_files import sync_folder
 from gd2raft.mount_table import Mount, is_mounted
+
+GROW_S = 1800.0
+_ONE_COPY: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+"""The bricks of a disk are copied in turn, so that each check of the space sees the earlier ones."""
 
 
 class Exchange(msgspec.Struct, frozen=True):
@@ -52,6 +59,11 @@ async def prepare(
         site = msgspec.structs.replace(site, is_alone=site.is_alone or is_clone)
     except Unsuitable:
         site = None  # The brick has been moved to another kind of disk since it was copied.
+    try:
+        await backends.check_in_one_piece(path, site.location if site else None)
+    except Unsuitable as error:
+        message = f"brick {path} cannot be restored, because {error}"
+        raise ProvisionFailed(message, hint=error.hint) from error
     if site is not None and backends.can_exchange(site, backends.location_of(parent)):
         live, backend = site.location, backends.of(site.location)
         fresh, old = backend.beside(live, f"{name}_new"), backend.beside(live, name)
@@ -73,19 +85,50 @@ async def prepare(
     return Exchange(live, fresh, old, reader=reader)
 
 
+async def check_room(exchange: Exchange, timeout_s: float) -> None:
+    """Raise ProvisionFailed if `apply` would lack space. It measures for `timeout_s` at most."""
+    if (reader := exchange.reader) is not None:
+        async with _mounted(reader):
+            await room.check(reader.path, exchange.live.name, timeout_s)
+
+
 async def apply(exchange: Exchange, parent: DiskCopy) -> None:
-    source = backends.location_of(parent)
-    if exchange.reader is not None:
-        await mounting.mount(exchange.reader, source)
-        await directories.copy(exchange.reader.path, exchange.fresh.name)
-        await mounting.unmount(exchange.reader, source, detach=not parent.mounted)
+    source, sizes = backends.location_of(parent), await _sizes(exchange)
+    if (reader := exchange.reader) is not None:
+        async with _ONE_COPY.setdefault(source.disk, asyncio.Lock()), _mounted(reader):
+            await room.check(reader.path, exchange.live.name)
+            await directories.copy(reader.path, exchange.fresh.name)
     else:
         await backends.of(source).duplicate(source, exchange.fresh, "", live=True)
         await backends.of(source).settle(exchange.fresh)
+    if exchange.live.backend == "lvm":
+        await backends.THIN.extend(exchange.fresh, like=exchange.live)
     await _unmount(exchange)
     await _rename(exchange.live, exchange.old)
     await _rename(exchange.fresh, exchange.live)
     await _mount(exchange)
+    for mount, size in (await _sizes(exchange)).items():
+        words = command_lines.grow(mount.fstype, mount.source, mount.point)
+        if words and size < sizes[mount]:
+            await run(words, GROW_S)
+
+
+@contextlib.asynccontextmanager
+async def _mounted(reader: DiskCopy) -> AsyncIterator[None]:
+    location = backends.location_of(reader)
+    try:
+        await mounting.mount(reader, location)
+        yield
+    finally:
+        await mounting.unmount(reader, location, detach=not reader.mounted)
+
+
+async def _sizes(exchange: Exchange) -> dict[Mount, int]:
+    """Return the size of a logical volume's file system, with a mount that shows all of it."""
+    whole = next((each for each in exchange.mounts if not each.root), None)
+    if whole is None or exchange.live.backend != "lvm":
+        return {}
+    return {whole: (await asyncio.to_thread(room_in, "", whole.point)).size}
 
 
 async def undo(exchange: Exchange) -> None:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import lvm_report
 from gd2raft.devices.copies import thin_kernel
-from gd2raft.devices.copies.backend import Unsuitable, Usage
+from gd2raft.devices.copies.backend import Room, Unsuitable, Usage
 from gd2raft.devices.copies.thin_kernel import ActiveThin
 from gd2raft.devices.lvm_report import Volume
 from gd2raft.devices.lvm_watch import FULL_PERCENT, describe_pool
@@ -82,6 +82,25 @@ class Thin:
                 hint=f"delete old snapshots, or enlarge the pool with `lvextend {pool.vg_name}/"
                 f"{pool.lv_name}`. If files were deleted, run `fstrim` on the brick",
             )
+
+    async def room_below(self, location: Location) -> Room:
+        pool = pool_of(await self._group(location), location)
+        free = int(pool.lv_size * (100 - pool.data_percent) / 100)
+        return Room(f"its thin pool {pool.vg_name}/{pool.lv_name}", pool.lv_size, free)
+
+    async def has_reserve(self, location: Location) -> bool:
+        """Return whether the pool is larger than its volumes together, not counting snapshots."""
+        group = await self._group(location)
+        pool = pool_of(group, location)
+        volumes = (each for each in group if each.pool_lv == pool.lv_name)
+        own = (each for each in volumes if each.lv_name == location.name or not _is_copy(each))
+        return pool.lv_size > sum(each.lv_size for each in own)
+
+    async def extend(self, location: Location, like: Location) -> None:
+        """Make a volume as large as another one of its group, if it is smaller."""
+        group = await self._group(location)
+        if (size := _present(group, like).lv_size) > _present(group, location).lv_size:
+            await _change("lvextend", "--size", f"{size}b", self._full_name(location))
 
     async def duplicate(
         self, source: Location, target: Location, mount: str, *, live: bool = False
@@ -162,6 +181,10 @@ def pool_of(group: Sequence[Volume], location: Location) -> Volume:
     return _present(group, replace(location, name=_present(group, location).pool_lv))
 
 
+def _is_copy(volume: Volume) -> bool:
+    return bool(volume.origin) or volume.lv_name.startswith("gd2_")
+
+
 def _group_among(volumes: Sequence[Volume], location: Location) -> list[Volume]:
     if members := _members(volumes, location):
         return members
@@ -191,4 +214,4 @@ def _present(group: Sequence[Volume], location: Location) -> Volume:
 
 
 async def _change(program: str, *arguments: str) -> None:
-    await run(("lvm", program, "-qq", "--autobackup=n", *arguments), CHANGE_S, kill=False)
+    await run(("lvm", program, "-qq", *arguments), CHANGE_S, kill=False)

@@ -50,6 +50,7 @@ async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) 
     for brick in context.bricks(volume):
         try:
             location = (await backends.detect(brick.path)).location
+            await backends.check_in_one_piece(brick.path, location)
             await backends.of(location).check(location)
         except ProvisionFailed as error:
             reasons[brick.id] = f"{error}; {error.hint}" if error.hint else str(error)
