@@ -63,7 +63,8 @@ class DaemonSimulation:
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
         self.state.carry_out(plan, facts)
-        return preview
+        cautions = [f"warning: {text}" for text in await self._admission.cautions(view, request)]
+        return msgspec.structs.replace(preview, effects=[*preview.effects, *cautions])
 
     async def _check_on_peers(self, plan: Plan) -> list[Facts]:
         """Check the steps before the commit, and return the facts that each would supply."""

@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.core import model
 from gd2raft.core.plan import Failed, Request
 from gd2raft.feature_context import FeatureContext
 
@@ -29,9 +30,10 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     the facts that it looked up, or None to leave the request unchanged.
     """
     preview: Callable[[FeatureContext, Any], Awaitable[Request | None]] | None = None
-    """Replaces `prepare` in a dry run, in which no other hook but `host_names` runs. Set it if
-    `prepare` changes anything. In a plan of `gd2 apply`, `context.view()` includes the simulated
-    results of earlier actions, which `context.store` and the other peers do not have.
+    """Replaces `prepare` in a dry run, in which no other hook but `host_names` and
+    `cautions` runs. Set it if `prepare` changes anything. In a plan of `gd2 apply`,
+    `context.view()` includes the simulated results of earlier actions, which `context.store` and
+    the other peers do not have.
     """
     wait: Callable[[FeatureContext, Any, float], Awaitable[Iterable[str]]] | None = None
     """Delays the command until it is safe, and returns warnings if it gave up. The third argument
@@ -50,6 +52,10 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True):
     warnings: Callable[[FeatureContext, Any], Awaitable[Iterable[str]]] | None = None
     """Returns warnings about a command that has succeeded. Empty strings are dropped. The hook is
     skipped for clients that cannot show warnings, such as `gluster`.
+    """
+    cautions: Callable[[model.View, Any], Iterable[str]] | None = None
+    """Returns warnings that follow from the state after the command alone. Dry runs and the plans
+    of `gd2 apply` show them too.
     """
 
     def applies_to(self, request: Request) -> bool:

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 import pytest
 from kit.disks import ThinVolumes
 from kit.machine import Loopback
-from kit.peer import Peer
+from kit.peer import Answer, Peer
 from kit.snapshots import Scenario, checksums, fill
 from kit.traps import WITH_TRAPS, Points
 from kit.waiting import until
@@ -122,6 +122,37 @@ def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> Non
     scenario.post("volumes/own/stop")
     peer.must("DELETE", "/v1/volumes/own")
     eventually(lambda: "THIN_POOL_FULL" not in findings(peer), "the pool holds no copies")
+
+
+@long_only
+def test_a_restore_keeps_an_enlarged_volume_and_spares_its_thin_pool(peer: Peer) -> None:
+    ThinVolumes(peer, new_disk(10, 2 * GIB), "grown", pool_size="300M").create("grown")
+    alone, shared = (peer.folder / "grown" / name for name in ("grown", "grown-shared"))
+
+    def post(path: str, **body: object) -> Answer:
+        return peer.call("POST", f"/v1/{path}", body or None, timeout_s=3 * WAIT_S)
+
+    assert post("volumes/grown/start").status == 200
+    written = fill(alone / "brick")
+    sh(f"fallocate -l 200M {shared}/deeper/brick/big")
+    assert post("snapshots", volname="grown", snapname="small").status == 201
+    assert "gd2_" in Path("/etc/lvm/backup/grown").read_text()
+    said = peer.gd2_done("snapshot", "schedule", "grown", "--monthly", "1").err
+    assert "no room reserved for snapshots" in said
+    eventually(lambda: "grown-auto" in str(peer.get("/v1/snapshots")), "the schedule has run")
+    eventually(lambda: post("volumes/grown/stop").status == 200, "the volume stops")
+    sh(f"lvextend -L 2G grown/grown; xfs_growfs {alone}")
+    size = os.statvfs(alone).f_blocks
+    fill(alone / "brick")
+
+    assert "its thin pool grown/pool has" in post("snapshots/small/restore").message
+    sh("lvextend -L 1G grown/pool")
+    assert (answer := post("snapshots/small/restore")).status == 200, answer.message
+    assert checksums(alone / "brick") == written and os.statvfs(alone).f_blocks == size
+    version = sh("vgs --noheadings -o vg_seqno grown")
+    assert f"seqno = {version}\n" in Path("/etc/lvm/backup/grown").read_text()
+    peer.gd2_done("snapshot", "delete", "volume", "grown")
+    peer.must("DELETE", "/v1/volumes/grown")
 
 
 @long_only

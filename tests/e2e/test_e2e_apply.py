@@ -39,6 +39,7 @@ def file_of_the_install_page(pool: Pool) -> str:
     write, apply, mount = (step.command for step in block.steps)
     assert (apply, mount) == ("gd2 -y apply -f pool.yaml", "mount -t glusterfs node1:/data /mnt")
     text = "\n".join(write.splitlines()[1:-1]).replace("100GiB", "1GiB")
+    text = text.replace(" snapshot-factor: 1.5,", "")  # Only LVM can reserve room for snapshots.
     for number, peer in enumerate(pool.peers, 1):
         peer.machine.seen(disk := peer.folder / "disk").mkdir()
         device = f"{{{disk}: {{provisioner: loop, size: 2GiB}}}}"

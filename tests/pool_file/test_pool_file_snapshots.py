@@ -5,21 +5,30 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from devices_kit import GIB, device
 from plans_kit import MINIMAL, Planner
 
 from gd2cli.tree import WordsCommand
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.storage import devices
+from gd2raft.features.snapshot import reserve
+from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
 
 pytestmark = pytest.mark.fast
 
 
-def test_settings_and_schedules_are_applied_and_lower_retention_is_destructive(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def planner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Planner:
     monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
     planner = Planner(tmp_path)
     planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    return planner
+
+
+def test_settings_and_schedules_are_applied_and_lower_retention_is_destructive(
+    planner: Planner,
+) -> None:
     planner.apply(MINIMAL)
 
     def schedule(value: str) -> list[str]:
@@ -44,3 +53,15 @@ def test_settings_and_schedules_are_applied_and_lower_retention_is_destructive(
         "! snapshot config snap-max-soft-limit 50",
         "snapshot config auto-delete enable",
     ]
+
+
+@pytest.mark.parametrize(("factor", "warned"), [("", True), ("snapshot-factor: 1.5, ", False)])
+def test_a_schedule_on_thin_pools_without_a_reserve_causes_a_warning(
+    planner: Planner, factor: str, warned: bool
+) -> None:
+    disk = device(1, provisioner="lvm", size=100 * GIB)
+    planner.pool.store(devices.device_key(disk.id), disk)
+    planner.apply(f"volumes: {{v: {{size: 10GiB, {factor}snapshot-schedule: {{daily: 7}}}}}}")
+    assert reserve.WARNINGS.cautions is not None
+    said = list(reserve.WARNINGS.cautions(planner.view, SnapshotSchedule(volume="v")))
+    assert ["snapshot-factor 1.5" in text for text in said] == [True] * warned

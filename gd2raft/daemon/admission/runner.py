@@ -65,7 +65,13 @@ class AdmissionRunner:
             warnings += await _after_command(finish(context, request))
         for warn in (entry.warnings for entry in entries if entry.warnings and shows_warnings):
             warnings += await _after_command(warn(context, request))
+        warnings += await _after_command(self.cautions(context.view(), request))
         return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
+
+    async def cautions(self, view: model.View, request: Request) -> list[str]:
+        """Return the warnings that follow from `view`, which shows the state after the command."""
+        hooks = (entry.cautions for entry in self._entries if entry.applies_to(request))
+        return [text for hook in filter(None, hooks) for text in hook(view, request) if text]
 
     async def preview(self, context: FeatureContext, request: Request) -> tuple[Request, Resolved]:
         """Prepare the request for a dry run on the state that `context` shows."""

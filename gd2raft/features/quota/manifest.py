@@ -17,6 +17,7 @@ from gd2raft.features.quota import (
     queries,
     rest,
     root_step,
+    sharding,
 )
 from gd2raft.features.quota.commands import (
     amendments,
@@ -40,9 +41,9 @@ FEATURE = Feature(
         "volume-expand": amendments.limit_new_bricks,
         "volume-reset": amendments.keep_deem_statfs,
     },
-    health=(exceeded.CHECK,),
+    health=(exceeded.CHECK, sharding.CHECK),
     pool_file=(pool_file.SECTION,),
-    admission=(admission.RESOLVE_PATH,),
+    admission=(admission.RESOLVE_PATH, *sharding.WARNINGS),
     routes=rest.ROUTES,
     gluster_cli={gluster_cli.NUMBER: gluster_cli.PROCEDURE},
     steps=(limit_step.STEP, root_step.STEP),
