@@ -317,8 +317,8 @@ CODES = (
         "SPLIT_BRAIN",
         Severity.WARNING,
         "The copies of a file contradict each other. Clients cannot read the file, and self-heal "
-        "cannot repair it. The finding appears when a self-heal daemon or a client reports the "
-        "file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
+        "cannot repair it. The finding appears when the copies blame each other or GlusterFS reports "
+        "the file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
         "Choose the correct copy of each file with `gd2 volume heal VOLUME split-brain "
         "source-brick PEER:/path FILE`, or with `latest-mtime FILE` or `bigger-file FILE`. The "
         "other copy is overwritten.",

@@ -64,6 +64,7 @@ from gd2raft.gluster.volfile_watch import VolfileWatch
 from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
+from gd2raft.observe import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
 from gd2raft.peers.duplicate_identity import RUNS_TWICE, DuplicateIdentity
@@ -397,6 +398,15 @@ class Parts:
             notices=self.machine.notices,
             ask=self.queries.answer,
             ask_clients=self.network.reports,
+            context=self.context,
+        )
+        self.queries.add(
+            Query(
+                split_brain_search.ASK,
+                split_brain_search.answer,
+                split_brain_search.Wanted,
+                members_only=True,
+            )
         )
         self.queries.add(Query(throughput.ASK, self.observer.history.answer))
 

@@ -17,11 +17,13 @@ from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.volumes import suspect_copies
+from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
+from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
 from gd2raft.process import ProcessManager, heal_index
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
@@ -44,8 +46,10 @@ class LocalWatch:
         notebook: Notebook,
         certificate_ends: CertificateEnds,
         notices: Notices,
+        context: FeatureContext,
     ) -> None:
         self._files = DiskWatch(certificate_ends, notices, self.changed)
+        self._search = SplitBrainSearch(context, self.changed)
         self._membership = membership
         self._processes = processes
         self._notebook = notebook
@@ -62,6 +66,7 @@ class LocalWatch:
         self._tasks = [
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
+            start_supervised("split-brain search", lambda: self._search.run(self._pending)),
         ]
 
     async def close(self) -> None:
@@ -100,6 +105,7 @@ class LocalWatch:
                 self._membership.view(), self._heals_since(bricks)
             ).items()
         }
+        self._search.watch(frozenset(brick.path for _, brick, _ in self._pending()))
         self._files.watch(
             [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
         )
@@ -111,6 +117,13 @@ class LocalWatch:
                 well.add(condition.key)
         found += self._unchecked.values()
         self._notebook.conditions(self._membership.peer_id, found, well)
+
+    def _pending(self) -> list[Pending]:
+        disks = {path: disk for path, disk in self._files.disks.items() if disk.heals}
+        bricks = self._bricks() if disks else ()
+        return [
+            (v, brick, list(disks[brick.path].due)) for v, brick in bricks if brick.path in disks
+        ]
 
     def _heals_since(self, bricks: list[tuple[model.Volume, model.Brick]]) -> dict[str, float]:
         """Return when each volume's pending heals began. Earlier split-brains are resolved."""
@@ -212,6 +225,7 @@ class LocalWatch:
             if brick in subvol.bricks
         )
         online = self._processes.status(brick.path).online
+        reported |= self._search.found.get(brick.path, frozenset())
         members = heal_index.members_of(volume, brick)
         return WatchedBrick(
             brick.path, volume.name, volume.options, online, lists_writes, members, reported

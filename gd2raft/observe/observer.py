@@ -8,6 +8,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event as Change
 from gd2raft.core.monitoring import webhooks
 from gd2raft.core.volumes import jobs
+from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_history import AskHere, BrickHistory
 from gd2raft.observe.delivery import Delivery
@@ -45,11 +46,14 @@ class Observer:
         notices: Notices,
         ask: AskHere,
         ask_clients: AskClients,
+        context: FeatureContext,
     ) -> None:
         self._membership = membership
         self._has_bricks: bool | None = None
         notebook = Notebook(membership)
-        self._local = LocalWatch(membership, processes, notebook, certificate_ends, notices)
+        self._local = LocalWatch(
+            membership, processes, notebook, certificate_ends, notices, context
+        )
         self.history = BrickHistory(membership, ask)
         self._delivery = Delivery(membership)
         self._pool = PoolWatch(membership, notebook, self._delivery.wake)

@@ -9,7 +9,7 @@ from kit.waiting import until
 pytestmark = pytest.mark.real
 
 
-def test_health_tells_it_until_latest_mtime_keeps_the_copy_that_was_written_last(
+def test_health_reports_a_split_brain_until_latest_mtime_keeps_the_copy_that_was_written_last(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
@@ -39,15 +39,8 @@ def test_health_tells_it_until_latest_mtime_keeps_the_copy_that_was_written_last
         found = peer.get("/v1/health")["findings"]
         return [f["command"] for f in found if f["code"] == "SPLIT_BRAIN"]
 
-    def told_after_a_crawl() -> list[str]:
-        # If the crawls of the two bricks each get one of the file's two locks, both skip the file
-        # without an event, and GlusterFS crawls again only after ten minutes.
-        if not (commands := told()):
-            peer.gd2("volume", "heal", "v")
-        return commands
-
-    peer.gd2_done("volume", "heal", "v", "enable")
-    commands = until(told_after_a_crawl, "health reports the split-brain", every=0.5)
+    # No self-heal daemon runs and nothing is mounted, so GlusterFS itself reports nothing.
+    commands = until(told, "health reports the split-brain", 90, every=0.5)
     assert commands == ["gd2 volume heal v info split-brain"]
     assert not peer.get("/v1/health")["healthy"]
     peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
