@@ -89,23 +89,21 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
     pool.remove("v")
 
 
-def test_a_directory_at_its_hard_quota_is_reported_until_the_limit_is_raised(pool: Pool) -> None:
-    peer, root = pool[0], filled(pool, "q", replica=3)
+def test_a_directory_at_its_hard_quota_is_reported_until_the_limit_is_raised(
+    make_pool: MakePool,
+) -> None:
+    # On loopback, the bricks could reach the quotad of another test, which answers with EINVAL.
+    pool = make_pool(1, "namespaces").start()
+    peer, root = pool[0], filled(pool, "q", peers=(0, 0, 0), replica=3)
     for words in ("enable", "limit-usage /dir 1MB", "limit-usage / 1GB"):
         peer.gd2_done("volume", "quota", "q", *words.split())
-
-    def written() -> bool:
-        # Just after `quota enable`, the bricks have been seen to refuse a create with EINVAL.
-        with contextlib.suppress(OSError):
-            (root / "dir/large").write_bytes(b"x" * (2 << 20))
-        return (root / "dir/large").exists()
-
-    until(written, "the bricks create the file", every=0.3)
+    try:
+        (root / "dir/large").write_bytes(b"x" * (2 << 20))
+    except OSError as error:
+        assert error.errno == errno.EDQUOT
     assert "directory /dir has reached" in reported(peer, "QUOTA_EXCEEDED")["what"]
     peer.gd2_done("volume", "quota", "q", "limit-usage", "/dir", "100MB")
     assert "QUOTA_EXCEEDED" not in findings(peer)
-    pool.mounts[-1].detach()
-    pool.remove("q")
 
 
 def test_replica_3_cannot_be_read_with_two_bricks_down(pool: Pool) -> None:
