@@ -15,7 +15,8 @@ pytestmark = [
 ]
 
 
-def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating() -> None:
+@pytest.mark.parametrize("link", ["up", "down"])
+def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating(link: str) -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         primary.volume("v")
         secondary.volume("w")
@@ -31,10 +32,17 @@ def test_a_cancelled_failover_leaves_the_primary_writable_and_replicating() -> N
         (here / "unsent").write_text("written while the worker hangs")
         primary.gd2("georep", "failover", "v", "no-wait")
         assert_read_only(here)
+        if link == "down":
+            machine.stop_sshd(secondary.hosts[0])
         primary.gd2("georep", "failover", "v", "cancel")
         (here / "later").write_text("written after the failover was cancelled")
 
-        primary.run("kill", "-CONT", *map(str, workers))
+        primary.run("kill", "-CONT", *map(str, workers), check=False)
+        if link == "down":
+            refused = primary.gd2("georep", "failover", "v", "no-wait", check=False)
+            assert refused.returncode == 1 and "no ssh server listens" in refused.stderr
+            (here / "refused").write_text("written after another failover was refused")
+            machine.start_sshd(secondary.hosts[0], 2222)
         trees.until_equal(here, there)
         assert (there / "later").exists()
         assert_read_only(there)
