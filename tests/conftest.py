@@ -1,8 +1,8 @@
 """Configures every test run: the process, the order of the tests, and the tests marked `real`.
 
 A `real` test is skipped on a machine that cannot run it. In CI (CI=true) it fails instead, because
-a skip would hide that the main job was never tested. The tiers are defined in tiers.py. Fixtures
-belong beside the tests that use them.
+a skip would hide that the main job was never tested. The tiers are defined in tiers.py. Other
+fixtures belong beside the tests that use them.
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import gc
+import logging
 import os
 import random
 import shutil
 import signal
 import sys
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import hypothesis
@@ -163,6 +164,17 @@ def _deadline_s(group: list[pytest.Item]) -> float:
     """The longest that one of its tests has of its own, else 0."""
     markers = (item.get_closest_marker("timeout") for item in group)
     return max((float(marker.args[0]) for marker in markers if marker and marker.args), default=0.0)
+
+
+@pytest.fixture(autouse=True)
+def restore_logging() -> Iterator[None]:
+    """Undo a test's changes to logging, which the main functions of our programs configure."""
+    root, config = logging.getLogger(), structlog.get_config()
+    level, handlers = root.level, list(root.handlers)
+    yield
+    structlog.configure(**config)
+    root.setLevel(level)
+    root.handlers[:] = handlers
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -9,7 +9,6 @@ import ipaddress
 import socket
 import ssl
 import threading
-import time
 from pathlib import Path
 
 import pytest
@@ -76,10 +75,10 @@ def test_a_read_goes_to_the_next_peer_when_the_first_takes_connections_and_answe
 ):
     first, second = make_peer(), make_peer()
     first.frozen, second.answers["GET /v1/volumes"] = True, (200, [volume_info()])
-    began = time.monotonic()
     assert gd2("volume", "list", peers=[first, second]).out == "v1\n"
-    assert gd2("volume", "list", peers=first).code == 1
-    assert time.monotonic() - began < 15, "its share of the time would be 19 s, and all of it 38 s"
+    assert first.ignored >= 2, "the read was followed by a liveness check"
+    alone = gd2("volume", "list", peers=first)
+    assert alone.code == 1 and "not even a liveness check" in alone.err
 
 
 @pytest.mark.usefixtures("impatient")
@@ -211,11 +210,11 @@ def test_a_read_whose_answer_is_lost_failed_and_no_more(gd2, peer):
 
 
 def test_a_write_that_times_out_after_it_was_sent_has_an_unknown_outcome(gd2, peer):
-    peer.answers[START] = peer.hang
-    began = time.monotonic()
+    replies = []
+    peer.answers[START] = lambda seen: replies.append(peer.hang(seen)) or replies[0]
     result = start(gd2, peer, "--timeout", "1")
     assert result.code == 7
-    assert time.monotonic() - began < 30, "the answer would come after 60 s"
+    assert not replies, "gd2 gave up while the peer was still silent"
     assert len(peer.seen) == 1
 
 
@@ -234,7 +233,6 @@ def test_a_peer_that_drips_can_not_hold_us(gd2, peer):
 
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
-        began = time.monotonic()
         result = gd2(
             "--timeout",
             "0.5",
@@ -245,7 +243,6 @@ def test_a_peer_that_drips_can_not_hold_us(gd2, peer):
         stop.set()
         thread.join(10)
     assert result.code == 1
-    assert time.monotonic() - began < 30
 
 
 def test_a_read_leaves_time_for_the_next_peer_when_the_first_hangs(gd2, make_peer):

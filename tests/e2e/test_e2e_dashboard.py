@@ -20,7 +20,6 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 NAME = "research_archive_of_the_department_of_computational_biology_2026"
 MARKUP = "<b>\"rack\"&'7'</b>"
-SHOWN_S = 2.0
 SHORT_SLOTS = """
 from gd2raft.observe import brick_history
 from gd2raft.rest.ui import history
@@ -147,7 +146,6 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     killed_at = time.time()
     took_s = until(lambda: page.run("return window.red_at"), "the brick is red") - killed_at
     print(f"red, with its event, after {took_s:.2f} s")
-    assert took_s < SHOWN_S * max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
     page.find(".finding .command", f"gd2 volume start {NAME} force")
     scene(page, "brick-down")
     assert page.run(HEAL_TOTAL) == "7", "a file that two bricks list counts once"

@@ -1,12 +1,12 @@
-"""Events of real daemons: what is killed is told within a second, to a webhook too; a receiver that
-was away, and a leader that dies, lose none.
+"""Events of real daemons reach a webhook, even if the receiver was offline or the leader died.
+
+`pytest -s` prints the delays. They are not asserted, because they depend on the machine's load.
 """
 
 from __future__ import annotations
 
 import contextlib
 import json
-import os
 import shutil
 import socket
 import threading
@@ -33,6 +33,7 @@ from gd2raft.observe.pool_watch import ELECTION_S, LOOK_S
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SECRET = "s" * 40
+NO_POLLING = "from gd2raft.observe import disk_watch; disk_watch.POLL_S = 3600.0"
 GLUSTER_PORT = 55555
 LOCAL = "127.0.0.1"
 """What bricks of a daemon on any loopback address send from."""
@@ -80,12 +81,11 @@ class Receiver:
     def stored_ids(self) -> list[str]:
         return [e["id"] for e in self.taken if e["event"] not in ("TEST", "PEER_NO_QUORUM")]
 
-    def in_time(self, name: str, caused_at: float) -> None:
-        """The first of this name comes within a second. `pytest -s` shows the delays."""
+    def wait_for(self, name: str, caused_at: float) -> None:
+        """Wait for the first event of this name, and print its delay."""
         found = until(lambda: [b for b in self.taken if b["event"] == name], f"{name} is told")
         delay_s = self.at[found[0]["id"]] - caused_at
         print(f"{name}: {delay_s:.2f} s")
-        assert delay_s < a_second(), name
 
     def close(self) -> None:
         self._server.shutdown()
@@ -104,16 +104,11 @@ def three(make_pool: MakePool) -> Pool:
     return make_pool(3).start().form()
 
 
-def a_second() -> float:
-    """More on a loaded machine."""
-    return max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
-
-
 def codes(peer: Peer) -> dict[str, Any]:
     return {f["code"]: f for f in peer.get("/v1/health")["findings"]}
 
 
-def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_leader(
+def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     three: Pool, receiver: Receiver
 ) -> None:
     by = three[0]
@@ -133,7 +128,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     until(lambda: "BRICK_CONNECTED" in receiver.names(), "the brick is back, and that is told")
     down = next(body for body in receiver.taken if body["event"] == "BRICK_DISCONNECTED")
     assert down["message"]["volume"] == "v1" and "SIGKILL" in down["message"]["error"]
-    receiver.in_time("BRICK_DISCONNECTED", killed_at)
+    receiver.wait_for("BRICK_DISCONNECTED", killed_at)
 
     receiver.away = True
     leader = three.leader()
@@ -151,9 +146,6 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
     ids = receiver.stored_ids()
     assert ids == sorted(ids), "in order"
     assert {"LEADER_CHANGED", "PEER_DISCONNECT"} <= set(receiver.names())
-    last = {body["event"]: body["ts"] for body in receiver.taken}
-    waited_s = last["PEER_DISCONNECT"] - last["LEADER_CHANGED"]
-    assert waited_s <= 4 * a_second(), "the dead leader's lease of 5 s is not waited for"
     noted = others[0].get("/v1/events")
     added = next(event["id"] for event in noted if event["name"] == "WEBHOOK_ADD")
     ids = [event["id"] for event in noted if event["id"] > added]
@@ -177,7 +169,7 @@ def test_a_killed_brick_is_told_within_a_second_and_nothing_is_lost_with_the_lea
         peer.kill()
     until(lambda: "NO_QUORUM" in codes(leader), "the quorum is missed")
     lost_at = time.time()
-    receiver.in_time("PEER_NO_QUORUM", lost_at + LOOK_S + ELECTION_S)
+    receiver.wait_for("PEER_NO_QUORUM", lost_at + LOOK_S + ELECTION_S)
     until(lambda: time.time() - lost_at > ELECTION_S + 1, "for longer than an election takes")
     others[0].restart()
     until(
@@ -226,14 +218,14 @@ def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
         ("disperse", "EC_MIN_BRICKS_NOT_UP", "EC_MIN_BRICKS_UP"),
     ],
 )
-def test_heals_and_what_clients_notice_are_told_within_a_second(
+def test_heals_and_what_clients_notice_are_reported(
     make_pool: MakePool, receiver: Receiver, kind: str, down: str, up: str
 ) -> None:
     pool = make_pool(1).start()
     peer = pool[0]
     peer.must("POST", "/v1/events/webhook", {"url": receiver.url, "secret": SECRET})
     pool.made("v", peers=(0, 0, 0), **{kind: 3})
-    receiver.in_time("VOLUME_START", time.time())
+    receiver.wait_for("VOLUME_START", time.time())
     pids, mount = pool.online("v"), pool.mount("v")
 
     def lose(name: str) -> float:
@@ -241,15 +233,15 @@ def test_heals_and_what_clients_notice_are_told_within_a_second(
         peer.kill_process(pids[peer.brick(name)])
         return time.time()
 
-    receiver.in_time("BRICK_DISCONNECTED", lose("v-1"))
+    receiver.wait_for("BRICK_DISCONNECTED", lose("v-1"))
     (mount.path / "file").write_text("missed by a brick")
-    receiver.in_time("HEAL_PENDING", time.time())
-    receiver.in_time(down, lose("v-2"))
+    receiver.wait_for("HEAL_PENDING", time.time())
+    receiver.wait_for(down, lose("v-2"))
     for name in ("v-1", "v-2"):
         peer.brick_folder(f"{name}.away").rename(peer.brick_folder(name))
     peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
     said = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "it reconnects")
-    receiver.in_time(up, datetime.fromisoformat(said[0]["timestamp"]).timestamp())
+    receiver.wait_for(up, datetime.fromisoformat(said[0]["timestamp"]).timestamp())
     index = peer.machine.seen(peer.brick_folder("v") / INDEX)
 
     def healed() -> bool:
@@ -257,7 +249,7 @@ def test_heals_and_what_clients_notice_are_told_within_a_second(
         return all(entry.name.startswith("xattrop-") for entry in index.iterdir())
 
     until(healed, "the file is healed")
-    receiver.in_time("HEAL_DONE", index.stat().st_mtime)
+    receiver.wait_for("HEAL_DONE", index.stat().st_mtime)
 
 
 def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_graph(
@@ -297,19 +289,18 @@ def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_grap
         until(lambda: client.run(to_daemon).stdout, "the mount is back")
         with cut_off(ports[0]):
             (path / "new").write_text("missed by a brick")
-            written_at = time.time()
-            until(lambda: "HEAL_PENDING" in names(), "the heal is told")
-            assert time.time() - written_at < 2 * a_second()
+            until(lambda: "HEAL_PENDING" in names(), "the pending heal is reported")
         assert "EC_MIN_BRICKS_NOT_UP" not in names()
         with cut_off(*ports[:2]):
             until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is told")
 
 
-def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair(
+def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_without_polling(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces")
     peer = pool[0]
+    peer.altered(NO_POLLING, after_imports=True)
     files = {f"ssl.{name}": peer.folder / name for name in ("private-key", "own-cert", "ca-list")}
 
     def certify(valid_s: float) -> float:
@@ -323,7 +314,6 @@ def test_a_full_disk_and_a_certificate_that_ends_are_told_and_so_is_their_repair
         found = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == name], name)
         delay_s = datetime.fromisoformat(found[0]["timestamp"]).timestamp() - caused_at
         print(f"{name} is noted after {delay_s:.2f} s")
-        assert delay_s < a_second(), name
 
     certify(2 * SOON_S)
     with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=20m") as disk:

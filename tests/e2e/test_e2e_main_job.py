@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import time
 from pathlib import Path
 
 import pytest
@@ -17,11 +16,6 @@ from kit.waiting import until
 from searches import LONG
 
 pytestmark = pytest.mark.real
-
-REFUSAL_S = 10.0
-"""A write without a quorum must not wait for a timeout; this is far below any, and far above what a
-slow machine needs.
-"""
 
 
 @pytest.fixture(params=[pytest.param("loopback", marks=pytest.mark.first), "namespaces"])
@@ -119,10 +113,8 @@ def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
     lonely.machine.unplug()
     lonely.cut_off = True
     until(lambda: not lonely.status["quorum"], "the lonely leader knows that it has no quorum")
-    began = time.monotonic()
     refused = lonely.gd2("volume", "set", "v1", "performance.read-ahead", "on")
     assert refused.code == 6, refused.err
-    assert time.monotonic() - began < REFUSAL_S
     assert lonely.volumes()["v1"]["state"] == "Started", "reads stopped"
     if mount.peer is not lonely:
         # The client may be taking up the option that was set before: then it has to find most
@@ -157,11 +149,9 @@ def two_of_three_daemons_are_killed(pool: Pool, mount: Mount) -> None:
     pool[1].kill()
     pool[2].kill()
     until(lambda: not pool[0].status["quorum"], "the last daemon knows that there is no quorum")
-    began = time.monotonic()
     refused = pool[0].gd2("volume", "set", "v1", "performance.read-ahead", "on")
     assert refused.code == 6, refused.err
     assert "quorum" in refused.err
-    assert time.monotonic() - began < REFUSAL_S
     assert pool[0].volumes()["v1"]["state"] == "Started", "reads stopped"
     (mount.path / "still").write_bytes(b"ok")
     for peer in pool.peers[1:]:

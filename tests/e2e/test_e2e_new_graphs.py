@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.traffic import Writer, writing
 from kit.waiting import pause, until
-
-from gd2raft.daemon.admission.graph_switch import WAIT_S
 
 pytestmark = pytest.mark.real
 
@@ -58,10 +55,11 @@ def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_i
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
-    short = (
-        "from gd2raft.daemon.admission import graph_switch as new_graphs; new_graphs.WAIT_S = 0.5"
-    )
-    pool[2].altered(short, after_imports=True)
+    wait = "from gd2raft.daemon.admission import graph_switch; graph_switch.WAIT_S = {}"
+    pool[0].altered(
+        wait.format(3600.0), after_imports=True
+    )  # A refusal that waited would time out.
+    pool[2].altered(wait.format(0.5), after_imports=True)
     pool.start().form().made("v", peers=[0, 1])
     pool[1].kill()
     assert not pool[2].gd2_done("volume", "set", "v", "performance.cache-size", "8MB").err
@@ -70,9 +68,7 @@ def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_i
 
     pool[2].kill()
     until(lambda: not pool[0].status["quorum"], "the quorum is lost")
-    began = time.monotonic()
     assert pool[0].gd2(*NEW_GRAPH).code == 6
-    assert time.monotonic() - began < WAIT_S, "a refusal waits for daemons"
 
 
 def test_a_copy_that_missed_writes_for_it_is_healed_when_its_daemon_is_back(

@@ -321,9 +321,9 @@ SELDOM_TOLD = """
 from functools import partial
 from gd2raft.store.raft import raft_core as guard, raft_store as node, settings
 guard.BUSY_S = 3600.0
-node.Settings = partial(settings.Settings, heartbeat_s=1.0, election_min_s=5.0, election_max_s=6.0, commit_notice_s=60.0)
+node.Settings = partial(settings.Settings, heartbeat_s=600.0, election_min_s=3000.0, election_max_s=3600.0, commit_notice_s=600.0)
 """
-"""Voters learn what is committed with the next entries or heartbeat."""
+"""Makes heartbeats and commit notices so rare that a request that waited for one would fail."""
 
 
 def test_a_change_asked_of_a_voter_does_not_wait_for_the_next_one(make_pool: MakePool) -> None:
@@ -333,11 +333,10 @@ def test_a_change_asked_of_a_voter_does_not_wait_for_the_next_one(make_pool: Mak
     pool.start().form()
     leader = pool.leader()
     asked = next(p for p in pool.peers if p is not leader)
-    began = time.monotonic()
     for percent in range(51, 81):
         asked.must(
             "POST",
             "/v1/cluster/options",
             {"options": {"cluster.server-quorum-ratio": f"{percent}%"}},
         )
-    assert time.monotonic() - began < 10, "each waited for a heartbeat: 0.5 s on average"
+    assert "80%" in asked.gd2_done("volume", "get", "all", "cluster.server-quorum-ratio").out

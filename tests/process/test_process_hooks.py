@@ -7,7 +7,6 @@ import contextlib
 import os
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -148,9 +147,7 @@ def test_a_hanging_script_is_killed_with_all_its_children(scripts: Scripts, log:
         f"trap '' TERM\nsleep 300 & echo $! > {scripts.directory}/child\nwait\nwhile :; do sleep 1; done",
     )
     put(scripts, "S20next")
-    began = time.monotonic()
     assert [line.split()[0] for line in run(scripts, script_s=0.5)] == ["S10hangs", "S20next"]
-    assert time.monotonic() - began < 20
     assert "took too long" in log.of("S10hangs")["outcome"]
     assert not alive(int((scripts.directory / "child").read_text())), (
         "what the script had started still runs"
@@ -174,9 +171,8 @@ def test_long_script_output_is_truncated(scripts: Scripts, log: Lines) -> None:
 
 def test_a_background_process_left_by_a_script_blocks_nothing(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10leaves", f"sleep 300 & echo $! > {scripts.directory}/child")
-    began = time.monotonic()
-    run(scripts)
-    assert time.monotonic() - began < 10
+    run(scripts, script_s=3600, all_s=3600)
+    assert log.of("S10leaves")["outcome"] == "exit 0"
     child = int((scripts.directory / "child").read_text())
     assert alive(child), "a script that ended well may leave something running"
     os.kill(child, 9)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import os
 import subprocess
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -120,10 +119,9 @@ def test_a_command_that_is_missing_fails_or_hangs_is_told() -> None:
         asyncio.run(run(("sh", "-c", "echo ouch >&2; exit 3")))
     with pytest.raises(ProvisionFailed, match="is not installed"):
         asyncio.run(run(("gd2-no-such-program",)))
-    began = time.monotonic()
     with pytest.raises(ProvisionFailed, match=r"did not finish within 0\.1 s"):
-        asyncio.run(run(("sh", "-c", "sleep 60 & sleep 60"), 0.1))
-    assert time.monotonic() - began < 30, "what hangs is killed, and what it started"
+        # If either process survived, the call would outlast the test's own timeout.
+        asyncio.run(run(("sh", "-c", "sleep 600 & sleep 600"), 0.1))
 
 
 # loop
