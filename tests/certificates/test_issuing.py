@@ -1,4 +1,4 @@
-"""The child process that makes certificates."""
+"""The child process that issues certificates."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from gd2raft.certificates.orders import Order
 ORDER = Order("pool", "peers", ("key",), "peer")
 
 
-def test_one_process_fills_several_orders_and_says_why_it_fails() -> None:
+def test_one_process_handles_several_orders_and_reports_why_one_fails() -> None:
     issuer = Issuer(stays_s=600)
     first, process = issuer.fill(ORDER), issuer.process
     assert issuer.fill(ORDER).key != first.key and issuer.process is process
@@ -19,7 +19,7 @@ def test_one_process_fills_several_orders_and_says_why_it_fails() -> None:
     assert issuer.process is None
 
 
-def test_the_process_ends_when_no_order_follows() -> None:
+def test_the_process_exits_when_no_order_follows() -> None:
     issuer = Issuer(stays_s=0.1)
     issuer.fill(ORDER)
     process = issuer.process

@@ -1,4 +1,4 @@
-"""A peer's certificate follows from its key, so only the key has to be restored."""
+"""A peer's certificate is derived from its key, so only the key has to be restored."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.certificates.peer_tls import open_tls
 
 
-def test_a_certificate_is_made_anew_for_the_key_that_is_there(tmp_path: Path) -> None:
+def test_a_certificate_is_regenerated_for_the_existing_key(tmp_path: Path) -> None:
     def shown() -> str:
         return asyncio.run(open_tls(tmp_path, "peer", "pool", "key of the pool")).key
 

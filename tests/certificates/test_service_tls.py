@@ -1,4 +1,4 @@
-"""Certificates for clients are made and renewed by themselves."""
+"""Certificates for clients are issued and renewed automatically."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
     own = tmp_path / FOLDER / "own.pem"
 
     def certificate() -> x509.Certificate:
-        """What a daemon that starts now, by this clock, shows."""
+        """Return the certificate that a daemon would present if it started now, by this clock."""
         tls = ServiceTls(tmp_path, lambda: shown[-1], lambda: now[0])
         asyncio.run(tls.renew())
         assert tls.context is not None
@@ -34,7 +34,7 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
     at = datetime.datetime.fromtimestamp(now[0], datetime.UTC)
     assert second != first
     assert second.not_valid_before_utc < at < second.not_valid_after_utc
-    now[0] -= 2 * VALID_S  # and was wrong: what it made then is not valid yet
+    now[0] -= 2 * VALID_S  # the clock is corrected, so that certificate is not valid yet
     assert certificate().not_valid_before_utc < second.not_valid_before_utc
     shown.append(shown[0]._replace(secrets=("key", "another secret")))
     certificate()
@@ -42,7 +42,7 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
     assert changed.public_key() != authority.public_key(), "another secret, another authority"
 
 
-def test_every_user_of_a_peer_has_the_present_authority(tmp_path: Path) -> None:
+def test_every_user_of_a_peer_has_the_current_authority(tmp_path: Path) -> None:
     shown = [Shown("pool", ("key", "secret"), "peer", ("node1",))]
     own, copy = tmp_path / FOLDER / "ca.pem", tmp_path / "run" / "ca.pem"
     tls = ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent)
@@ -51,6 +51,6 @@ def test_every_user_of_a_peer_has_the_present_authority(tmp_path: Path) -> None:
     shown.append(shown[0]._replace(secrets=("key", "another secret")))
     asyncio.run(tls.renew())
     assert first != copy.read_text() == own.read_text()
-    copy.unlink()  # the machine starts again
+    copy.unlink()  # simulates a reboot
     asyncio.run(ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent).renew())
     assert copy.read_text() == own.read_text() and copy.stat().st_mode & 0o777 == 0o644

@@ -1,4 +1,4 @@
-"""Who accepts whom while the authority of volumes changes: handshakes with the files themselves."""
+"""TLS handshakes with the real files while the volume authority changes."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def accepts(one: Path, other: Path) -> bool:
     return True
 
 
-def test_clients_of_an_earlier_release_go_on_until_they_are_renewed(tmp_path: Path) -> None:
+def test_clients_of_an_earlier_release_keep_working_until_they_are_renewed(tmp_path: Path) -> None:
     order = Order("pool", "services", ("key", "volumes ab"), "made by 0.2.0")
     old, brick = saved(tmp_path / "old", fill(order)), saved(folder(tmp_path, "ab"), fill(order))
     authority = Authority(name="ab")
@@ -67,19 +67,19 @@ def test_clients_of_an_earlier_release_go_on_until_they_are_renewed(tmp_path: Pa
     assert not accepts(brick, old) and not accepts(new, old)
 
 
-def test_a_peer_that_leaves_during_a_renewal_is_shut_out_at_its_end(tmp_path: Path) -> None:
+def test_a_peer_that_leaves_during_a_renewal_is_rejected_afterwards(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="2", renewing=True)
     leaver = of_peer(tmp_path / "leaver", authority)
     assert not accepts(of_peer(tmp_path, authority.after_detach("3").renewed("4")), leaver)
 
 
-def test_the_authority_outlasts_a_recovery_of_the_pool(tmp_path: Path) -> None:
+def test_the_authority_survives_a_recovery_of_the_pool(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
     later = of_peer(tmp_path / "later", authority, "recovered", "another key")
     assert accepts(of_peer(tmp_path, authority), later)
 
 
-def test_a_restore_shuts_out_peers_of_the_export_and_on_request_its_clients(tmp_path: Path) -> None:
+def test_a_restore_rejects_the_exported_peers_and_optionally_their_clients(tmp_path: Path) -> None:
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
     leaver, tls = of_peer(tmp_path / "leaver", authority), VolumeTls(tmp_path, member())
     files, issuer = asyncio.run(tls.for_client("app", authority))

@@ -1,5 +1,7 @@
-"""Bricks leave failed devices: who moves them, what stands in the note, and when a new brick counts
-as filled. No daemon: a state and functions.
+"""Evacuation of failed devices: which peer moves bricks, what it records, and when a brick is
+filled.
+
+The tests use a state and functions, without a daemon.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ DEADLINE_S = 20.0
 
 
 class World:
-    """`waiting`: entries by brick; `refuse`: why nothing can be moved."""
+    """`waiting` holds the pending heal entries by brick. `refuse` is the reason to refuse moves."""
 
     def __init__(self) -> None:
         self.store = MemoryStore()
@@ -122,7 +124,7 @@ def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.Mon
 
 
 @with_world
-async def test_the_bricks_of_a_failed_device_are_moved_and_those_of_others_are_not(
+async def test_only_the_bricks_of_a_failed_device_are_moved(
     world: World,
 ) -> None:
     await world.device(State.ONLINE, "/a", "/b")
@@ -137,7 +139,7 @@ async def test_the_bricks_of_a_failed_device_are_moved_and_those_of_others_are_n
 
 
 @with_world
-async def test_only_the_peer_that_leads_moves_bricks_and_it_begins_when_it_leads(
+async def test_only_the_leader_moves_bricks_and_it_starts_when_elected(
     world: World,
 ) -> None:
     world.known.leader = False
@@ -150,7 +152,7 @@ async def test_only_the_peer_that_leads_moves_bricks_and_it_begins_when_it_leads
 
 
 @with_world
-async def test_what_can_not_be_moved_is_noted_and_tried_again(world: World) -> None:
+async def test_a_failed_move_is_recorded_and_retried(world: World) -> None:
     world.refuse = "no room"
     await world.device(State.FAILED, "/a")
     await until(lambda: world.note() == "brick a of v: no room")
@@ -159,7 +161,7 @@ async def test_what_can_not_be_moved_is_noted_and_tried_again(world: World) -> N
 
 
 @with_world
-async def test_a_device_that_is_well_again_keeps_what_it_has(world: World) -> None:
+async def test_a_recovered_device_keeps_its_bricks(world: World) -> None:
     world.refuse = "not yet"
     await world.device(State.FAILED, "/a")
     await until(world.note)
@@ -175,7 +177,7 @@ def replicated(*bricks: str) -> Subvolume:
 
 
 @with_world
-async def test_a_new_brick_is_filled_once_nothing_waits_and_self_heal_is_told_until_then(
+async def test_self_heal_is_triggered_until_a_new_brick_has_no_pending_entries(
     world: World,
 ) -> None:
     volume = Volume(
@@ -204,7 +206,7 @@ async def test_a_new_brick_is_filled_once_nothing_waits_and_self_heal_is_told_un
     await until(lambda: not model.load(key, world.store.get(key).value, Space).filling)  # type: ignore[union-attr]
 
 
-def test_a_brick_of_a_disperse_set_is_whole_when_enough_others_say_so() -> None:
+def test_a_dispersed_brick_is_complete_when_enough_other_bricks_confirm_it() -> None:
     made = msgspec.structs.replace(
         replicated("a", "b", "c", "d", "e", "f"),
         type=SubvolumeType.DISPERSE,

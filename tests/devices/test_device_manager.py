@@ -1,6 +1,6 @@
-"""Bricks on devices follow the state: mounted before bricks start, taken apart when they are gone.
+"""Bricks on devices follow the state. They are mounted before they start and removed when deleted.
 
-No disk: a state and a provisioner that remembers.
+The tests use a state and a recording provisioner, without a disk.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ DEADLINE_S = 20.0
 
 
 class Disk:
-    """Stands for a provisioner.
+    """A fake provisioner.
 
-    `busy`: bricks that somebody uses; `broken`: those that can't be mounted.
+    `busy` holds the bricks that are in use, and `broken` those that cannot be mounted.
     """
 
     def __init__(self) -> None:
@@ -147,7 +147,7 @@ def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.Mon
 
 
 @with_world
-async def test_a_start_mounts_this_peers_bricks_and_no_others_before_it_returns(
+async def test_startup_mounts_only_this_peers_bricks_before_it_returns(
     world: World,
 ) -> None:
     await world.device("d1")
@@ -161,7 +161,7 @@ async def test_a_start_mounts_this_peers_bricks_and_no_others_before_it_returns(
 
 
 @with_world
-async def test_a_brick_that_can_not_be_mounted_holds_nothing_up_and_is_tried_again(
+async def test_a_brick_that_cannot_be_mounted_blocks_nothing_and_is_retried(
     world: World,
 ) -> None:
     await world.device("d1")
@@ -196,7 +196,7 @@ async def test_a_hanging_disk_delays_only_its_own_bricks_and_they_are_reported(
 
 
 @with_world
-async def test_what_has_left_is_taken_apart_and_then_forgotten(world: World) -> None:
+async def test_a_deleted_brick_is_torn_down_and_then_forgotten(world: World) -> None:
     await world.device("d1")
     await world.brick("d1", "a")
     await world.brick("d1", "b")
@@ -207,7 +207,7 @@ async def test_what_has_left_is_taken_apart_and_then_forgotten(world: World) -> 
 
 
 @with_world
-async def test_what_is_in_use_stays_in_the_records_until_it_is_free(world: World) -> None:
+async def test_a_busy_brick_stays_in_the_records_until_it_is_free(world: World) -> None:
     await world.device("d1")
     await world.brick("d1", "a", leaving=True, claimed=False)
     world.disk.busy = {"a"}
@@ -223,7 +223,7 @@ async def test_what_is_in_use_stays_in_the_records_until_it_is_free(world: World
 
 
 @with_world
-async def test_nothing_is_taken_apart_on_the_word_of_an_old_state_or_while_its_brick_is_claimed(
+async def test_nothing_is_torn_down_on_an_outdated_state_or_while_its_brick_is_claimed(
     world: World,
 ) -> None:
     world.known.current = False
@@ -239,7 +239,7 @@ async def test_nothing_is_taken_apart_on_the_word_of_an_old_state_or_while_its_b
 
 
 @with_world
-async def test_what_a_device_lacks_of_its_size_is_told_once_it_is_more_than_a_little(
+async def test_a_significant_shortfall_in_the_size_of_a_device_is_reported(
     world: World,
 ) -> None:
     def short() -> int:
@@ -254,7 +254,7 @@ async def test_what_a_device_lacks_of_its_size_is_told_once_it_is_more_than_a_li
     world.disk.there = 10 * GIB - manager.SHORT_BYTES_MIN
     await world.storage.start()
     revision = world.store.revision
-    await asyncio.sleep(0.05)  # several looks
+    await asyncio.sleep(0.05)  # several checks
     assert world.store.revision == revision, "a little less is not worth a word"
     world.disk.there = 7 * GIB
     await until(lambda: short() == 3 * GIB)
@@ -269,7 +269,7 @@ async def test_what_a_device_lacks_of_its_size_is_told_once_it_is_more_than_a_li
 
 
 @with_world
-async def test_an_undo_waits_for_a_disk_that_is_away_as_long_as_its_device_is_in_the_pool(
+async def test_an_undo_waits_for_a_missing_disk_while_its_device_is_in_the_pool(
     world: World,
 ) -> None:
     part = MakeStorage(
@@ -284,7 +284,7 @@ async def test_an_undo_waits_for_a_disk_that_is_away_as_long_as_its_device_is_in
 
 
 @with_world
-async def test_a_command_frees_what_it_names_and_twice_does_nothing(world: World) -> None:
+async def test_a_command_frees_the_named_bricks_and_is_idempotent(world: World) -> None:
     await world.device("d1")
     await world.brick("d1", "a", leaving=True, claimed=False)
     await world.brick("d1", "b")

@@ -56,7 +56,7 @@ def part(folder: Path, brick: str) -> MakeStorage:
 
 
 def is_frozen(mount: str) -> bool:
-    """Freezing again says so."""
+    """Return whether the file system is frozen, by trying to freeze it again."""
     done = subprocess.run(["fsfreeze", "-f", mount], capture_output=True, text=True, check=False)
     if done.returncode == 0:
         subprocess.run(["fsfreeze", "-u", mount], check=True)
@@ -65,7 +65,7 @@ def is_frozen(mount: str) -> bool:
 
 @pytest.mark.real
 @pytest.mark.usefixtures("storage")
-def test_a_freeze_ends_by_itself(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_freeze_expires_automatically(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(freeze, "HOLD_S", 2)
     mount = part(folder, SOURCE).mount
 
@@ -98,12 +98,12 @@ def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
         assert daemon.stdout is not None and daemon.stdout.readline() == "frozen\n"
         assert is_frozen(mount)
         daemon.send_signal(signal.SIGKILL)
-    until(lambda: not is_frozen(mount), "it is let go")
+    until(lambda: not is_frozen(mount), "the file system is thawed")
 
 
 @pytest.mark.real
 def test_nothing_is_frozen_where_no_brick_is_mounted(folder: Path, storage: None) -> None:
-    """The file system around the folder belongs to others."""
+    """The file system that contains the directory is not ours to freeze."""
     asyncio.run(Loop("p1", (), []).unmake(part(folder, SOURCE)))
     with pytest.raises(ProvisionFailed, match="can't be opened"):
         asyncio.run(freeze.freeze(part(folder, SOURCE).mount))
@@ -114,7 +114,7 @@ def test_nothing_is_frozen_where_no_brick_is_mounted(folder: Path, storage: None
 
 @pytest.mark.real
 @pytest.mark.usefixtures("storage")
-def test_what_somebody_else_has_frozen_is_told(folder: Path) -> None:
+def test_a_file_system_frozen_by_another_program_is_reported(folder: Path) -> None:
     mount = part(folder, SOURCE).mount
     subprocess.run(["fsfreeze", "-f", mount], check=True)
 

@@ -1,4 +1,4 @@
-"""Pausing real processes: whoever dies or hangs, they continue."""
+"""Paused processes always resume, even if the process that paused them dies or hangs."""
 
 from __future__ import annotations
 
@@ -39,7 +39,9 @@ def brick() -> Iterator[int]:
 
 
 @pytest.mark.parametrize("fault", ["daemon dies", "timer dies", "both die", "daemon hangs"])
-def test_a_brick_continues_whatever_happens_to_those_that_paused_it(brick: int, fault: str) -> None:
+def test_a_brick_resumes_whatever_happens_to_the_processes_that_paused_it(
+    brick: int, fault: str
+) -> None:
     longest_s = "2" if fault == "daemon hangs" else "600"
     words = [sys.executable, "-c", DAEMON, str(brick), longest_s]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as daemon:
@@ -73,7 +75,7 @@ def test_bricks_in_one_process_continue_when_the_last_is_released(brick: int) ->
     asyncio.run(both())
 
 
-def test_a_pause_that_was_broken_is_noticed(brick: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupted_pause_is_detected(brick: int, monkeypatch: pytest.MonkeyPatch) -> None:
     pids = {"/running": brick, "/down": 0}
 
     async def broken() -> None:

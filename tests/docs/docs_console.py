@@ -1,8 +1,7 @@
-"""What a ```console block of a Markdown file says: commands, typed by people, and what they print.
-Knows nothing of what they mean.
+"""Parses the ```console blocks of a Markdown file into commands and their expected output.
 
-`$ COMMAND` or `# COMMAND` (root's prompt), continued by `> LINE`; other lines are the output of the
-command above them.
+A command is `$ COMMAND`, or `# COMMAND` for root, and `> LINE` continues it. Other lines are the
+output of the preceding command.
 """
 
 from __future__ import annotations
@@ -20,21 +19,21 @@ BLOCK = re.compile(
 
 
 class Step(NamedTuple):
-    """A command as bash gets it, and the lines that it should print."""
+    """A command for bash, and the lines that it should print."""
 
     command: str
     output: tuple[str, ...]
 
 
 class Block(NamedTuple):
-    """`mark`: first word of the HTML comment right above it; "" for none."""
+    """`mark` is the first word of the HTML comment directly above the block, or empty."""
 
     mark: str
     steps: tuple[Step, ...]
 
 
 def blocks(path: Path, after: str = "", before: str = "") -> list[Block]:
-    """The blocks of a file, or of its part between two marks; those in lists, too."""
+    """Return the blocks of a file, or of its part between two marks, including blocks in lists."""
     text = path.read_text()
     start = text.index(after) if after else 0
     end = text.index(before, start + 1) if before else len(text)

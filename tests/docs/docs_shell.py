@@ -1,6 +1,4 @@
-"""A bash that a test types into, command by command, as a user does into a terminal; and the
-comparison of what is printed.
-"""
+"""A bash session in which a test runs commands one by one, and the comparison of their output."""
 
 from __future__ import annotations
 
@@ -24,17 +22,16 @@ JOB = re.compile(r"line \d+: +\d+ (Killed|Terminated) ")
 
 
 class Said(NamedTuple):
-    """`lines`: stdout and stderr together, spaces at the end and the shell's own news of jobs taken
-    off.
-    """
+    """`lines` combines stdout and stderr, without trailing spaces and the shell's job messages."""
 
     code: int
     lines: tuple[str, ...]
 
 
 class Shell:
-    """Ended with everything it started in its own session (daemons leave that on purpose: end them
-    by their folder).
+    """Closing the shell kills its whole session.
+
+    Daemons leave the session on purpose, so stop them by their directory.
     """
 
     def __init__(self, folder: Path, **env: str) -> None:
@@ -54,7 +51,7 @@ class Shell:
         )
 
     def run(self, command: str) -> Said:
-        """Type it, wait for its end. AssertionError when it doesn't end."""
+        """Run the command and wait for it. Raises AssertionError if it does not finish."""
         assert self.process.stdin is not None
         end = f"end-{uuid.uuid4()}"
         self.process.stdin.write(f"{command}\nprintf '%s %s\\n' {end} $?\n".encode())
@@ -89,8 +86,9 @@ class Shell:
 
 
 def alike(lines: tuple[str, ...], masks: Mapping[str, str]) -> list[str]:
-    """What must be equal of two outputs: ids, and by `masks` (pattern -> placeholder) other things,
-    don't count; nor does the width of columns.
+    """Normalise an output for comparison.
+
+    Ids, column widths and the patterns in `masks` (pattern -> placeholder) are ignored.
     """
     text = UUID.sub("ID", "\n".join(lines))
     for pattern, placeholder in masks.items():

@@ -1,4 +1,4 @@
-"""Every `gd2 ...` that an error, a hint or a finding advises is a command of today's gd2."""
+"""Every `gd2 ...` that an error, a hint or a finding advises is a valid command."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ SAMPLES = {
 
 
 class Understood(Exception):
-    """The command has got as far as its first request."""
+    """Raised when the command reaches its first request."""
 
 
 def texts(node: ast.AST) -> Iterator[str]:
-    """Without docstrings; `{}` stands for what an f-string fills in."""
+    """Yield the string literals except docstrings. `{}` stands for an f-string field."""
     if isinstance(node, ast.JoinedStr):
         yield "".join(str(p.value) if isinstance(p, ast.Constant) else "{}" for p in node.values)
     elif isinstance(node, ast.Constant):
@@ -47,7 +47,7 @@ def texts(node: ast.AST) -> Iterator[str]:
 
 
 def advised() -> dict[str, str]:
-    """The words after `gd2` -> a file that has them."""
+    """Map the arguments of each advised `gd2` command to a file that contains them."""
     return {
         words: path.name
         for package in ("gd2raft", "cli")
@@ -65,7 +65,7 @@ def is_understood(words: list[str]) -> bool:
     if words[0] in TREE and words[1:2] == ["{}"]:  # The advice fills in the command's name.
         leaves = TREE[words[0]].leaves
         return any(is_understood([words[0], leaf, *words[2:]]) for leaf in leaves)
-    if len(words) <= 1 + (words[0] in TREE):  # only named
+    if len(words) <= 1 + (words[0] in TREE):  # the command is only mentioned
         return main.main([*words, "--help"]) == 0
     for line in itertools.product(*(SAMPLES.get(word, word.split("|")) for word in words)):
         try:
@@ -76,7 +76,7 @@ def is_understood(words: list[str]) -> bool:
     return False
 
 
-def test_every_advised_command_is_understood(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_advised_command_parses(monkeypatch: pytest.MonkeyPatch) -> None:
     def stop(*arguments: object, **named: object) -> None:
         raise Understood
 

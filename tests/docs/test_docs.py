@@ -1,5 +1,7 @@
-"""The manual says what is so: its reference is what the program gives, its links lead somewhere, its
-commands are understood, and those marked so are run.
+"""The manual is accurate.
+
+Its reference matches the program, its links resolve, its commands parse, and the marked commands
+run.
 """
 
 from __future__ import annotations
@@ -52,14 +54,14 @@ INLINE = re.compile(r"`(gd2 [^`]*)`")
 
 
 @pytest.mark.fast
-def test_the_reference_is_what_the_program_gives() -> None:
+def test_the_reference_matches_the_generated_one() -> None:
     generate = DOCS / "reference" / "generate.py"
     said = subprocess.run([sys.executable, generate, "--check"], capture_output=True, text=True)
     assert said.returncode == 0, said.stdout + said.stderr
 
 
 def gd2_lines(path: Path) -> list[str]:
-    """Every `gd2 ...` that a reader may type: in the blocks, behind `do`, and in the text."""
+    """Find every `gd2 ...` that a reader may type: in blocks, after `do`, and in the text."""
     typed = [
         line
         for block in blocks(path)
@@ -73,9 +75,7 @@ def gd2_lines(path: Path) -> list[str]:
 
 @pytest.mark.fast
 @pytest.mark.parametrize("line", sorted({line for page in PAGES for line in gd2_lines(page)}))
-def test_every_command_of_the_docs_is_understood(
-    line: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_every_command_in_the_docs_parses(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
     ran = []
     monkeypatch.setattr(
         WordsCommand, "run", lambda command, context, words: ran.append(command.what)
@@ -88,13 +88,13 @@ def test_every_command_of_the_docs_is_understood(
 @pytest.mark.parametrize(
     "path", [ROOT / "README.md", *DOCS.rglob("*.md")], ids=lambda path: path.name
 )
-def test_every_link_between_our_docs_leads_somewhere(path: Path) -> None:
+def test_every_link_between_our_docs_resolves(path: Path) -> None:
     targets = re.findall(r"\]\((?!https?:)([^)#]+)", path.read_text())
     assert [target for target in targets if not (path.parent / target).exists()] == []
 
 
 @pytest.mark.fast
-def test_every_link_to_a_heading_finds_it() -> None:
+def test_every_link_to_a_heading_resolves() -> None:
     def anchors(page: Path) -> set[str]:
         headings = re.findall(r"^#+ (.*)", page.read_text(), re.M)
         return {re.sub(r"[^\w\- ]", "", text.lower()).replace(" ", "-") for text in headings}
@@ -113,7 +113,7 @@ def test_every_link_to_a_heading_finds_it() -> None:
 
 @pytest.fixture
 def pool() -> Iterator[Pool]:
-    """Three fresh daemons. Their folder is short, because sockets are made below it."""
+    """Three fresh daemons. Their directory has a short path, because it contains sockets."""
     with (
         tempfile.TemporaryDirectory(prefix="gd2-guide-") as folder,
         open_pool(PEERS, Path(folder), "loopback") as made,
@@ -124,8 +124,9 @@ def pool() -> Iterator[Pool]:
 
 
 def on_this_machine(command: str, pool: Pool) -> str:
-    """nodeN is an address, its /bricks a folder; the bricks of the test may lie on the root file
-    system.
+    """Replace nodeN with an address and its /bricks with a directory.
+
+    The test's bricks may be on the root file system.
     """
     for number, peer in enumerate(pool.peers, 1):
         command = re.sub(rf"(?<=node{number}[: ])/bricks/", f"{peer.bricks}/", command)
@@ -144,10 +145,11 @@ def runnable() -> list[Block]:
 
 
 @pytest.mark.real
-def test_the_commands_that_are_marked_so_work_in_their_order(
-    pool: Pool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A `gd2` that needs no shell is a fork (kit/forked.py); the quickstart executes each."""
+def test_the_marked_commands_work_in_order(pool: Pool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A `gd2` command that needs no shell is forked (kit/forked.py).
+
+    The quickstart test executes each.
+    """
     first = pool[0]
     monkeypatch.chdir(first.folder)
     monkeypatch.setenv("GD2_ENDPOINTS", f"http://{first.address}:{REST_PORT}")
@@ -166,16 +168,14 @@ def test_the_commands_that_are_marked_so_work_in_their_order(
 
 
 @pytest.mark.fast
-def test_there_are_commands_that_are_run() -> None:
+def test_some_commands_are_marked_to_be_run() -> None:
     commands = [step.command for block in runnable() for step in block.steps]
     assert sum("volume create" in c for c in commands) >= 6
     assert steps("# a\nb\n# c <<E\n> d\n> E\n") == (("a", ("b",)), ("c <<E\nd\nE", ()))
 
 
 def literals(line: str) -> frozenset[str]:
-    """Words of a command that stand as they are, the leaf's name among them; names of volumes and
-    peers are none.
-    """
+    """Return the literal arguments of a command, including its name but not volume or peer names."""
     tree, words, name = main.command(), shlex.split(GLOBAL.sub("", line)), ""
     command: click.Command | None = tree
     while isinstance(command, click.Group):
@@ -192,8 +192,8 @@ def literals(line: str) -> frozenset[str]:
 
 @pytest.mark.fast
 def test_every_command_of_the_docs_is_run_here_or_end_to_end() -> None:
-    """By its words: those that are not in a block that is run are in one file of tests/e2e
-    together.
+    """A command that no executed block contains must have all its literals in one file of
+    tests/e2e.
     """
     here = {
         literals(step.command)

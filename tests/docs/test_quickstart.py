@@ -1,4 +1,4 @@
-"""The quickstart, typed by hand: its commands, in order, on this machine, print what the page shows."""
+"""The quickstart's commands, run in order on this machine, print what the page shows."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ STATUS = "gd2 volume status tour"
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """Instead of /tmp/gd2-tour, so that a tour of the user's own is left alone.
+    """A replacement for /tmp/gd2-tour, so that the user's own tour is left alone.
 
-    Short: sockets are made below it.
+    The path is short because it contains sockets.
     """
     made = Path(tempfile.mkdtemp(prefix="gd2-tour-"))
     yield made
@@ -49,9 +49,9 @@ def shell(folder: Path) -> Iterator[Shell]:
 
 
 def masks(command: str) -> dict[str, str]:
-    """What may differ.
+    """Return the patterns that may differ.
 
-    Who leads is decided by chance after the leader was killed, so there addresses don't count.
+    After the leader is killed the new leader is random, so addresses are ignored there.
     """
     if "cluster status" in command:
         return {
@@ -66,11 +66,11 @@ def masks(command: str) -> dict[str, str]:
         r" +\d+ +Y +\d+$": " PORT Y PID",
         r" +N/A +Y +\d+$": " N/A Y PID",
         r"^(Gluster process) +": r"\1 ",
-    }  # widths follow the folder's name
+    }  # widths depend on the directory name
 
 
 def same(step: Step, said: Said) -> bool:
-    """Rows of peers are in the order of their ids, so theirs doesn't count."""
+    """Compare two outputs. Peer rows are sorted by random ids, so their order is ignored."""
     wanted, got = alike(step.output, masks(step.command)), alike(said.lines, masks(step.command))
     return sorted(wanted) == sorted(got) if "peer list" in step.command else wanted == got
 
@@ -81,7 +81,7 @@ def look(shell: Shell, step: Step) -> Said:
         said = shell.run(step.command)
         if same(step, said) or time.monotonic() > deadline or not ONLY_LOOKS.match(step.command):
             return said
-        time.sleep(1.0)  # a person's pause between two looks
+        time.sleep(1.0)  # a user's pause before trying again
 
 
 def test_every_command_of_the_tour_prints_what_the_page_shows(shell: Shell, folder: Path) -> None:
@@ -115,7 +115,7 @@ def sockets_of(folder: Path) -> list[str]:
 
 
 def moved(text: str, folder: Path, net: str) -> str:
-    """The page's folder and addresses, made the test's own."""
+    """Replace the page's directory and addresses with those of the test."""
     return text.replace(FOLDER, str(folder)).replace(NET, net)
 
 

@@ -1,4 +1,4 @@
-"""When a job may begin: all bricks of its volume are found, or have been waited for."""
+"""A job starts when all bricks of its volume are reachable, or after a timeout."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ BRICKS = [("one", "/b"), ("two", "/b")]
 
 @pytest.fixture
 def ports(monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:
-    """Of the bricks, by host."""
+    """The ports of the bricks, by host."""
     found = {"one": 49152}
 
     async def port_of_brick(host: str, path: str, timeout_s: float) -> int:
@@ -28,7 +28,7 @@ def ports(monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:
     return found
 
 
-def test_a_job_begins_when_the_last_brick_is_found(ports: dict[str, int]) -> None:
+def test_a_job_starts_when_the_last_brick_is_found(ports: dict[str, int]) -> None:
     async def main() -> None:
         begun: list[str] = []
         made = BrickReadiness(begun.append)
@@ -45,7 +45,7 @@ def test_a_job_begins_when_the_last_brick_is_found(ports: dict[str, int]) -> Non
     asyncio.run(main())
 
 
-def test_a_brick_that_stays_away_is_waited_for_only_so_long(
+def test_the_wait_for_an_offline_brick_times_out(
     ports: dict[str, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(brick_readiness, "WAIT_S", 0.05)
@@ -64,5 +64,5 @@ def test_a_brick_that_stays_away_is_waited_for_only_so_long(
     asyncio.run(main())
 
 
-def test_a_volume_without_bricks_waits_for_none() -> None:
+def test_a_volume_without_bricks_does_not_wait() -> None:
     assert BrickReadiness(lambda volume: None).complete("v", "job", [])

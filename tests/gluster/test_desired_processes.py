@@ -1,4 +1,4 @@
-"""What is remembered of a volume is what would be found out anew, whatever has changed."""
+"""The cached desired processes always equal a fresh computation, whatever has changed."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Processes:
 
 
 class Jobs:
-    """Rebalances that only note which volumes they are told of."""
+    """A fake Rebalances that only records the volumes it is given."""
 
     def __init__(self) -> None:
         self.known: set[str] = set()
@@ -61,7 +61,7 @@ def known_to(pool: Pool) -> KnownPool:
 
 
 def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
-    """Peer 1's."""
+    """Return the desired processes of peer 1."""
     processes: Any = Processes()
     quorum = ServerQuorum(
         membership=known, running=lambda path: False, ping=AsyncMock(), on_change=lambda: None
@@ -73,7 +73,7 @@ def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
 
 
 class Life:
-    """Things that happen to a pool's volumes, in any order."""
+    """Events that happen to a pool's volumes, in any order."""
 
     def __init__(self, seed: int) -> None:
         self.chance = random.Random(seed)
@@ -130,7 +130,7 @@ class Life:
         self.pool.do("volume-delete", None, volume=volume.name)
 
     def leave(self, volume: model.Volume) -> None:
-        """A brick that it had here still runs for clients that don't know."""
+        """Keep a removed local brick running for clients that still use it."""
         path = f"/left/{self.pool.state.revision}"
         self.pool.store(
             model.brick_key(peer_id(ME), path),
@@ -138,7 +138,7 @@ class Life:
         )
 
     def left(self) -> None:
-        """Those bricks are gone for good. (Commands find none outside of a transaction.)"""
+        """Drop the removed bricks for good. Commands never see them outside a transaction."""
         for path in self.pool.view().bricks_of(peer_id(ME)).leaving:
             self.pool.commit(
                 make_commit(self.pool.state, (), (delete(model.brick_key(peer_id(ME), path)),))
@@ -150,12 +150,12 @@ class Life:
 
 @pytest.mark.parametrize("remembered", [10_000, 20])
 @pytest.mark.parametrize("seed", range(5) if LONG else [1])
-def test_what_should_run_is_as_found_out_anew_however_many_changes_came_since(
+def test_the_cached_result_equals_a_fresh_one_after_any_number_of_changes(
     seed: int, remembered: int
 ) -> None:
-    """`remembered`: so many events the store can tell of.
+    """`remembered` is the number of events that the store keeps.
 
-    When more have come, all volumes are looked at.
+    If more have happened, all volumes are examined.
     """
     life, jobs = Life(seed), Jobs()
     life.pool.history = History(life.pool.state.revision, remembered)
@@ -172,7 +172,7 @@ def test_what_should_run_is_as_found_out_anew_however_many_changes_came_since(
     assert ran > 10
 
 
-def test_what_broke_off_is_looked_at_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupted_update_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
     life = Life(0)
     for number in range(2):
         life.pool.volume(f"v{number}", f"node{ME}:/b/{number}", force=True)
@@ -191,10 +191,9 @@ def fail(*_: object) -> None:
     raise OSError
 
 
-def test_another_store_is_looked_at_anew() -> None:
-    """As when this peer joins another pool.
-
-    There the same revision may be a quite different state.
+def test_a_replaced_store_is_read_again_in_full() -> None:
+    """This happens when the peer joins another pool, where the same revision may be a different
+    state.
     """
     life = Life(0)
     life.pool.volume("v", f"node{ME}:/b/1", force=True)

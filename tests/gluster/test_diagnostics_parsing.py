@@ -1,6 +1,4 @@
-"""What GlusterFS's processes and tools say, as data: samples as they came from 10.3, and things
-that should never come.
-"""
+"""Parsing the output of GlusterFS's processes and tools: real 10.3 samples and invalid input."""
 
 from __future__ import annotations
 
@@ -37,7 +35,7 @@ Number of entries possibly healing: 1
 """
 
 
-def test_entries_that_wait_are_read_with_their_state() -> None:
+def test_pending_heal_entries_are_parsed_with_their_state() -> None:
     first, second = report_of(INFO)
     assert first["connected"]
     assert first["total-entries"] == 3
@@ -57,7 +55,7 @@ def test_a_summary_has_all_four_counts() -> None:
     ] == [7, 4, 2, 1]
 
 
-def test_a_file_that_is_named_like_a_brick_does_not_become_one() -> None:
+def test_a_file_named_like_a_brick_is_not_parsed_as_a_brick() -> None:
     [brick] = report_of("Brick n1:/b\nBrick n2:/c\nStatus: Connected\nNumber of entries: 1\n")
     assert [e["path"] for e in brick["entries"]] == ["Brick n2:/c"]
 
@@ -104,7 +102,7 @@ def test_a_top_list_has_its_files_in_order() -> None:
 @given(
     st.dictionaries(st.text(CHARACTERS, max_size=30), st.text(CHARACTERS, max_size=20), max_size=20)
 )
-def test_no_dictionary_breaks_the_readers(output: dict[str, str]) -> None:
+def test_no_dictionary_crashes_the_parsers(output: dict[str, str]) -> None:
     assert isinstance(nested(output), dict)
     assert isinstance(profile_of(output), dict)
     assert isinstance(top_of(output)["files"], list)
@@ -112,5 +110,5 @@ def test_no_dictionary_breaks_the_readers(output: dict[str, str]) -> None:
 
 @sample_of(100)
 @given(st.text(CHARACTERS, max_size=300))
-def test_no_text_breaks_the_report(text: str) -> None:
+def test_no_text_crashes_the_report(text: str) -> None:
     assert all(b["brick"] is not None for b in report_of(text))

@@ -1,4 +1,4 @@
-"""After a commit by force, bricks are told once which names of clients may stay."""
+"""After a forced commit, bricks are notified once of the client names that may stay connected."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ pytestmark = pytest.mark.fast
     ("allowed", "expected"),
     [("*", "app1,db1"), ("app*,web1", "app1"), ("web1", PEER_NAMES)],
 )
-def test_no_name_is_let_in_that_the_volume_leaves_out(allowed: str, expected: str) -> None:
+def test_no_name_is_allowed_that_the_volume_excludes(allowed: str, expected: str) -> None:
     assert staying({"db1", "app1"}, allowed) == expected
 
 
-def test_a_peer_that_sleeps_through_a_later_commit_still_hears_of_the_forced_one() -> None:
+def test_a_peer_that_misses_a_later_commit_still_learns_of_the_forced_one() -> None:
     gentle = Authority(name="ab").renewed("1")
     assert gentle.forced == 0
     assert gentle.renewed("2", force=True).renewed("3").forced == 2

@@ -1,4 +1,4 @@
-"""glfsheal that takes too long: what it had said by then counts."""
+"""When glfsheal times out, its partial output is used."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def slow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     return SimpleNamespace(rundir=tmp_path, volfile=lambda volume: "")
 
 
-def test_what_was_found_before_the_time_was_over_is_told(slow: Any) -> None:
+def test_entries_found_before_the_timeout_are_reported(slow: Any) -> None:
     found = asyncio.run(glfsheal.info(slow, SimpleNamespace(name="v"), {"of": "info-summary"}))  # type: ignore[arg-type]
     assert found["late"]
     first, second = found["bricks"]
@@ -39,7 +39,7 @@ def test_what_was_found_before_the_time_was_over_is_told(slow: Any) -> None:
     assert (second["brick"], second["status"], second["entries"]) == ("n2:/b", "", [])
 
 
-def test_a_split_brain_that_is_not_settled_in_time_is_a_failure(slow: Any) -> None:
+def test_a_split_brain_that_is_not_resolved_in_time_is_a_failure(slow: Any) -> None:
     with pytest.raises(QueryFailed, match="did not finish within"):
         asyncio.run(
             glfsheal.settle(slow, SimpleNamespace(name="v"), {"words": ["bigger-file", "/f"]})

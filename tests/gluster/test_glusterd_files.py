@@ -44,7 +44,7 @@ def test_the_files_of_a_removed_brick_are_removed(tmp_path: Path) -> None:
     assert {str(file.relative_to(own)) for file in own.rglob("*")} == {"info", "bricks", "bricks/b"}
 
 
-def test_a_glusterds_log_is_kept_and_gives_way_once_ours_is_newer(tmp_path: Path) -> None:
+def test_a_glusterds_log_is_kept_until_ours_is_newer(tmp_path: Path) -> None:
     own, theirs = tmp_path / "gd2raft", tmp_path / "glusterfs"
     for directory in (own, theirs):
         directory.mkdir()

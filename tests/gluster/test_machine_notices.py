@@ -1,4 +1,4 @@
-"""What a peer says of its own machine: certificates that GlusterFS can't use, disks that are full."""
+"""A peer's notices about its own machine: unusable certificates and full disks."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ NOW = datetime.datetime.now(datetime.UTC)
 
 
 def files(folder: Path, days: int = 1) -> dict[str, str]:
-    """A certificate that signs itself, its key, and the options that name them."""
+    """Create a self-signed certificate and its key, and return the options that name them."""
     folder.mkdir(exist_ok=True)
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "node1")])
@@ -44,12 +44,12 @@ def files(folder: Path, days: int = 1) -> dict[str, str]:
     return options
 
 
-def test_certificates_that_can_be_used_are_no_trouble(tmp_path: Path) -> None:
+def test_usable_certificates_cause_no_notice(tmp_path: Path) -> None:
     assert tls_files.trouble(files(tmp_path)) == ""
     assert tls_files.trouble({"client.ssl": "off"}) == ""
 
 
-def test_what_is_wrong_with_the_certificates_is_named(tmp_path: Path) -> None:
+def test_a_certificate_problem_is_named(tmp_path: Path) -> None:
     options = files(tmp_path)
     other = files(tmp_path / "other", days=-1)
     assert "expired on" in tls_files.trouble(other)
@@ -62,10 +62,10 @@ def test_what_is_wrong_with_the_certificates_is_named(tmp_path: Path) -> None:
 
 
 @pytest.mark.real
-def test_a_certificate_in_the_usual_folder_is_pointed_at(
+def test_the_notice_points_to_a_certificate_in_the_usual_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """GlusterFS has been compiled with another one."""
+    """GlusterFS was compiled with a different default directory."""
     files(tmp_path)
     monkeypatch.setattr(tls_files, "USUAL_DIRECTORY", str(tmp_path))
     looked_for = tls_files._default("pem")
@@ -73,7 +73,7 @@ def test_a_certificate_in_the_usual_folder_is_pointed_at(
     assert f"ln -s {tmp_path}/glusterfs.pem {looked_for}" in tls_files.trouble({"client.ssl": "on"})
 
 
-def test_a_folder_that_is_not_there_yet_is_judged_by_its_disk(tmp_path: Path) -> None:
+def test_a_directory_that_does_not_exist_yet_is_judged_by_its_disk(tmp_path: Path) -> None:
     assert machine_notices.unwritable(str(tmp_path / "a" / "b")) == ""
     assert machine_notices.unwritable("/proc/self") == ""
 

@@ -63,5 +63,5 @@ def test_the_limit_applies_only_while_multiplexing_is_on() -> None:
     assert [bricks_per_process(each) for each in ({}, limit, on, on | limit)] == [1, 1, 250, 0]
 
 
-def test_a_brick_whose_id_is_no_file_name_is_not_attached() -> None:
+def test_a_brick_whose_id_is_not_a_valid_file_name_is_not_attached() -> None:
     assert can_attach("v" * 251) and not can_attach("v" * 252) and not can_attach("snaps/s/v")

@@ -1,6 +1,4 @@
-"""Services that a peer has once for all volumes: which are wanted, and when a running one must be
-replaced.
-"""
+"""Peer-wide services: which should run, and when a running one must be replaced."""
 
 from __future__ import annotations
 
@@ -38,7 +36,7 @@ def do(pool: Pool, command: str, volume: str, **fields: object) -> None:
 
 
 def digests(pool: Pool) -> dict[str, str]:
-    """Service -> the option of its command line that tells its graph."""
+    """Map each service to the command-line option that identifies its graph."""
     view = pool.view()
     context: Any = SimpleNamespace(
         view=pool.view,
@@ -64,7 +62,7 @@ def test_quotad_is_wanted_while_a_started_volume_has_quota() -> None:
     assert digests(pool) == {}
 
 
-def test_another_graph_replaces_the_process_and_other_options_do_not() -> None:
+def test_a_changed_graph_replaces_the_process_and_changed_options_do_not() -> None:
     pool = pool_of("a", "b")
     before = digests(pool)
     do(pool, "volume-set", "a", options={"network.ping-timeout": "20"})
@@ -74,7 +72,7 @@ def test_another_graph_replaces_the_process_and_other_options_do_not() -> None:
     assert digests(pool) != before
 
 
-def test_a_brick_that_takes_the_place_of_another_replaces_the_process() -> None:
+def test_replacing_a_brick_replaces_the_process() -> None:
     pool = Pool(3)
     pool.volume("a", "node1:/b/a", "node2:/b/a", force=True, replica=2)
     do(pool, "volume-start", "a")

@@ -1,4 +1,4 @@
-"""Groups of options that are files in glusterd's folder, as administrators write and save them."""
+"""Option groups that administrators save as files in glusterd's directory."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ WEBFARM = "# of our site\nperformance.cache-size=256MB\n\nnetwork.ping-timeout =
 
 
 def written(folder: Path, data: bytes) -> str:
-    """The hooks' folder, beside which the group `webfarm` is."""
+    """Write the group `webfarm` and return the hooks directory next to it."""
     (folder / "groups").mkdir(exist_ok=True)
     (folder / "groups" / "webfarm").write_bytes(data)
     return str(folder / "hooks")
@@ -35,15 +35,15 @@ def test_a_group_is_read_however_it_was_saved(tmp_path: Path, data: bytes) -> No
 
 
 @pytest.mark.parametrize("name", ["other", "../hooks", "", ".", "/etc/passwd"])
-def test_other_names_are_no_files(tmp_path: Path, name: str) -> None:
+def test_other_group_names_match_no_file(tmp_path: Path, name: str) -> None:
     assert option_groups.read(written(tmp_path, b"a=b"), name) is None
 
 
-def test_a_line_that_is_no_option_is_refused_with_its_number(tmp_path: Path) -> None:
+def test_a_line_that_is_not_an_option_is_refused_with_its_number(tmp_path: Path) -> None:
     with pytest.raises(Refused, match=r"groups/webfarm line 2, 'performance\.x 1', is not KEY"):
         option_groups.read(written(tmp_path, b"a=b\nperformance.x 1\n"), "webfarm")
 
 
-def test_comments_and_quotes_are_no_part_of_a_value(tmp_path: Path) -> None:
+def test_comments_and_quotes_are_not_part_of_a_value(tmp_path: Path) -> None:
     hooks = written(tmp_path, b'a=1MB  # checked\nb = "on"\nc=x#y\n')
     assert option_groups.read(hooks, "webfarm") == {"a": "1MB", "b": "on", "c": "x#y"}

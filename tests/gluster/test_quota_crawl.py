@@ -1,5 +1,6 @@
-"""Crawls of quota: which bricks are due, what is kept when the daemon dies meanwhile, and what is
-visited. A folder is the mounted brick.
+"""Quota crawls: which bricks are due, what survives a daemon crash, and which entries are visited.
+
+A directory stands in for the mounted brick.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ def volume(*, on: bool = True, version: int = 1) -> model.Volume:
 
 
 class Mounts:
-    """As a MountPlace whose mount is a folder. `fails`: so many times it can't be mounted."""
+    """A fake MountPlace that mounts a directory. The first `fails` mounts fail."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -62,7 +63,7 @@ class Peer:
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.folder = folder / "quota"
         self.mounts = Mounts(folder / "root")
-        self.visited: list[bool] = []  # clean or not
+        self.visited: list[bool] = []  # whether each crawl was a cleanup
         self.hold = threading.Event()
         self.hold.set()
         monkeypatch.setattr(quota_crawl, "RETRY_FIRST_S", 0.01)
@@ -127,7 +128,7 @@ def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer)
     run(test)
 
 
-def test_quota_that_is_enabled_anew_counts_anew(peer: Peer) -> None:
+def test_enabling_quota_again_starts_a_new_count(peer: Peer) -> None:
     async def test() -> None:
         daemon = peer.daemon()
         for version in (1, 2):
@@ -138,7 +139,7 @@ def test_quota_that_is_enabled_anew_counts_anew(peer: Peer) -> None:
     run(test)
 
 
-def test_a_crawl_that_a_dying_daemon_cut_short_is_done_again_by_the_next_one_and_a_finished_one_is_not(
+def test_the_next_daemon_repeats_an_interrupted_crawl_but_not_a_finished_one(
     peer: Peer,
 ) -> None:
     async def test() -> None:
@@ -159,7 +160,7 @@ def test_a_crawl_that_a_dying_daemon_cut_short_is_done_again_by_the_next_one_and
     run(test)
 
 
-def test_disabling_quota_in_the_middle_of_a_count_ends_it_and_cleans_up(peer: Peer) -> None:
+def test_disabling_quota_during_a_count_stops_it_and_cleans_up(peer: Peer) -> None:
     async def test() -> None:
         peer.hold.clear()
         daemon = peer.daemon()
@@ -174,7 +175,7 @@ def test_disabling_quota_in_the_middle_of_a_count_ends_it_and_cleans_up(peer: Pe
     run(test)
 
 
-def test_a_brick_that_is_down_is_tried_again(peer: Peer) -> None:
+def test_an_offline_brick_is_retried(peer: Peer) -> None:
     async def test() -> None:
         peer.mounts.fails = 2
         daemon = peer.daemon()
@@ -186,7 +187,7 @@ def test_a_brick_that_is_down_is_tried_again(peer: Peer) -> None:
     run(test)
 
 
-def test_what_is_known_of_a_deleted_volume_is_forgotten_unless_the_state_may_be_old(
+def test_the_records_of_a_deleted_volume_are_dropped_unless_the_state_may_be_stale(
     peer: Peer,
 ) -> None:
     async def test() -> None:

@@ -1,6 +1,4 @@
-"""This peer's part of jobs: which process is wanted, whose end an event tells, what is kept when
-processes and daemons die.
-"""
+"""This peer's part of a job: the desired process, its result, and what survives crashes."""
 
 from __future__ import annotations
 
@@ -43,7 +41,7 @@ DONE = {
 
 
 class Processes:
-    """As a ProcessManager with one process, which runs when `pid` isn't 0."""
+    """A fake ProcessManager with one process, which runs if `pid` is not 0."""
 
     def __init__(self) -> None:
         self.pid = 0
@@ -60,7 +58,7 @@ class Processes:
 
 
 class Peer:
-    """A peer with a volume v, its job, and everything that Rebalances is handed."""
+    """A peer with volume v, its job, and all dependencies of Rebalances."""
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.state = KeyValueState()
@@ -99,7 +97,7 @@ class Peer:
         monkeypatch.setattr(rebalance, "STOP_AGAIN_S", 0.05)
 
     async def call(self, op: BrickOp, name: str, values: dict[str, str]) -> Any:
-        """The process's socket."""
+        """Answer a call on the process's socket."""
         assert (op, name) == (BrickOp.XLATOR_DEFRAG, "v-dht")
         self.asked.append(values["rebalance-command"])
         if self.replies is None or not self.processes.pid:
@@ -116,7 +114,7 @@ class Peer:
         )
 
     def has(self, subvols: tuple[model.Subvolume, ...], **job: Any) -> None:
-        """The volume has these sets, and its job is another one."""
+        """Give the volume these sets and a new job."""
         self.volume = msgspec.structs.replace(self.volume, subvols=subvols)
         self.put(model.volume_key("v"), self.volume)
         self.put(jobs.job_key("job-1"), msgspec.structs.replace(self.job, **job))
@@ -126,7 +124,7 @@ class Peer:
         self.words[pid] = ("glusterfs", "--xlator-option", f"*dht.commit-hash={commit_hash}")
 
     async def commit(self, commit: Commit, *, timeout_s: float) -> None:
-        """The store's: here a result is reported."""
+        """Stand in for the store's commit, through which a result is reported."""
         if self.report_fails:
             self.report_fails -= 1
             raise NoLeader("no leader")
@@ -140,7 +138,7 @@ class Peer:
         return self.state.list(prefix)
 
     def made(self) -> Rebalances:
-        """As a daemon that has just started has it."""
+        """Return a Rebalances as a newly started daemon has it."""
         return Rebalances(
             membership=KnownPool(ME, self), processes=self.processes,  # type: ignore[arg-type]
             directory=self.folder, host="h", port=24007, changed=lambda volume: None,
@@ -164,7 +162,7 @@ def during(peer: Peer, work: Callable[[Rebalances], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-def test_a_wanted_job_wants_a_process_that_is_told_all_it_needs(peer: Peer) -> None:
+def test_an_active_job_wants_a_process_with_all_necessary_arguments(peer: Peer) -> None:
     spec = peer.made().spec(peer.volume)
     assert spec is not None and spec.once and spec.name == KEY
     assert {"*dht.rebalance-cmd=1", f"*dht.node-uuid={ME}", "*dht.commit-hash=77"} <= set(
@@ -175,7 +173,7 @@ def test_a_wanted_job_wants_a_process_that_is_told_all_it_needs(peer: Peer) -> N
     )
 
 
-def test_the_process_waits_for_clients_only_when_they_have_something_to_learn(
+def test_the_process_waits_for_clients_only_when_their_graph_changes(
     peer: Peer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rebalance, "CLIENTS_LEARN_S", 0.2)
@@ -193,12 +191,12 @@ def test_the_process_waits_for_clients_only_when_they_have_something_to_learn(
     during(peer, work)
 
 
-def test_a_job_of_other_peers_wants_nothing_here(peer: Peer) -> None:
+def test_a_job_on_other_peers_starts_no_local_process(peer: Peer) -> None:
     peer.put(jobs.job_key("job-1"), msgspec.structs.replace(peer.job, peers=("other",)))
     assert peer.made().spec(peer.volume) is None
 
 
-def test_the_end_that_a_process_tells_is_reported_until_the_store_has_it(peer: Peer) -> None:
+def test_a_result_is_reported_until_the_store_has_it(peer: Peer) -> None:
     peer.report_fails = 2
 
     async def work(made: Rebalances) -> None:
@@ -213,7 +211,7 @@ def test_the_end_that_a_process_tells_is_reported_until_the_store_has_it(peer: P
     assert (told.status, told.files, told.size, told.run_time_s) == (Status.COMPLETED, 4, 400, 2)
 
 
-def test_the_end_is_known_though_the_process_was_gone_before_its_word_came(peer: Peer) -> None:
+def test_a_result_is_accepted_after_its_process_has_exited(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
@@ -225,7 +223,7 @@ def test_the_end_is_known_though_the_process_was_gone_before_its_word_came(peer:
     during(peer, work)
 
 
-def test_the_end_of_a_process_of_an_earlier_job_is_not_that_of_this_one(peer: Peer) -> None:
+def test_the_result_of_an_earlier_job_is_not_applied_to_this_one(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5, commit_hash=76)
         made.process_changed(KEY)
@@ -241,7 +239,7 @@ def test_the_end_of_a_process_of_an_earlier_job_is_not_that_of_this_one(peer: Pe
     [{}, {"volname": "rebalance/nobody", "status": "3"}, {**DONE, "status": "1"}, {**DONE, "status": "99"}, {**DONE, "files": "many"},
      {**DONE, "size": "nan"}, {**DONE, "size": "inf"}, {**DONE, "status": ""}],
 )  # fmt: skip
-def test_what_no_process_would_say_changes_nothing(peer: Peer, info: dict[str, str]) -> None:
+def test_an_invalid_event_changes_nothing(peer: Peer, info: dict[str, str]) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
@@ -276,13 +274,15 @@ def test_a_result_that_the_store_did_not_get_is_reported_by_the_next_daemon(peer
 @pytest.mark.parametrize(
     "text", [b"", b"{", b'{"job": "another", "result": {"status": "completed"}}', b"\xff" * 100]
 )
-def test_a_note_that_is_broken_or_of_another_job_is_no_result(peer: Peer, text: bytes) -> None:
+def test_a_note_that_is_corrupt_or_from_another_job_is_not_a_result(
+    peer: Peer, text: bytes
+) -> None:
     peer.folder.mkdir()
     (peer.folder / "v.json").write_bytes(text)
     assert peer.made().spec(peer.volume) is not None
 
 
-def test_what_a_killed_process_had_moved_is_counted(peer: Peer) -> None:
+def test_files_moved_by_a_killed_process_are_counted(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         peer.replies = {**DONE, "status": "1", "files": "3", "size": "300"}
@@ -299,7 +299,7 @@ def test_what_a_killed_process_had_moved_is_counted(peer: Peer) -> None:
     assert (peer.reported[0].files, peer.reported[0].size) == (5, 500)
 
 
-def test_a_process_that_does_not_run_is_said_to_wait_and_why(peer: Peer) -> None:
+def test_a_process_that_is_not_running_is_reported_as_waiting_with_the_reason(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         waiting = await made.progress(peer.job)
         assert waiting.status is Status.WAITING and "killed by SIGKILL" in waiting.note
@@ -308,7 +308,7 @@ def test_a_process_that_does_not_run_is_said_to_wait_and_why(peer: Peer) -> None
     during(peer, work)
 
 
-def test_a_stopped_job_lets_its_process_end_by_itself(peer: Peer) -> None:
+def test_a_stopped_job_lets_its_process_exit_on_its_own(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
@@ -335,7 +335,7 @@ def test_a_stopped_job_whose_process_is_gone_has_ended(peer: Peer) -> None:
     assert peer.reported[0].status is Status.STOPPED
 
 
-def test_waiting_for_the_end_of_a_process_has_a_deadline(peer: Peer) -> None:
+def test_waiting_for_a_process_to_exit_has_a_deadline(peer: Peer) -> None:
     async def work(made: Rebalances) -> None:
         peer.runs(5)
         assert not await made.ended("job-1", 0.05)
@@ -352,7 +352,7 @@ def test_counts_are_read_as_glusterfs_writes_them() -> None:
     )
 
 
-def test_a_process_that_fails_is_tried_again_and_the_job_fails_when_that_does_not_help(
+def test_a_failing_process_is_retried_before_the_job_fails(
     peer: Peer,
 ) -> None:
     async def work(made: Rebalances) -> None:
@@ -381,7 +381,7 @@ LINE = "[2026-11-29 06:59:{} +0000] I [MSGID: 114046] [client-handshake.c:856:cl
 
 
 def log_of(pid: int, old: str, new: str) -> str:
-    """Of a process that found the old brick, and the new one, at these times."""
+    """Return the log of a process that found the old and the new brick at these times."""
     lines = sorted([LINE.format(old, 0), LINE.format(new, 4)])
     crawls = "[2026-11-29 06:59:39.000000 +0000] I [dht-rebalance.c:4304:gf_defrag_start_crawl] 0-v-dht: gf_defrag_start_crawl using commit hash 7\n"
     return (
@@ -395,15 +395,15 @@ def log_of(pid: int, old: str, new: str) -> str:
     ("old", "new", "well"),
     [
         ("37.011420", "37.104046", True),
-        ("37.500000", "37.300000", True),  # in one second the first in the volume is asked
+        ("37.500000", "37.300000", True),  # within one second, the volume's first brick is used
         ("36.900000", "37.300000", True),
         ("38.100000", "37.900000", False),
-        # seen: the kernel's clock had not ticked, and took the new one for a second older
+        # Observed: the kernel's clock had not ticked, so the new brick seemed a second older.
         ("37.011420", "37.004046", False),
-        ("37.990000", "37.980000", False),  # in doubt
+        ("37.990000", "37.980000", False),  # ambiguous
     ],
 )
-def test_a_process_lists_directories_on_the_brick_that_it_found_first_by_the_second(
+def test_a_process_lists_directories_on_the_brick_found_in_the_earliest_second(
     old: str, new: str, well: bool
 ) -> None:
     text = log_of(4, "37.1", "37.2") + log_of(5, old, new)
@@ -415,7 +415,7 @@ def test_a_process_lists_directories_on_the_brick_that_it_found_first_by_the_sec
     )
 
 
-def test_copies_count_from_when_all_of_them_were_found() -> None:
+def test_a_replica_set_counts_from_when_all_its_bricks_were_found() -> None:
     times = [("37.1", 0), ("37.2", 1), ("38.3", 2), ("38.4", 3)]
     crawls = (
         "[2026-11-29 06:59:39.0 +0000] I [x] 0-v-dht: gf_defrag_start_crawl using commit hash 7\n"
@@ -434,7 +434,7 @@ def test_copies_count_from_when_all_of_them_were_found() -> None:
     )
 
 
-def test_a_process_that_looked_for_directories_on_a_new_brick_is_run_again_and_the_job_fails_when_that_does_not_help(
+def test_a_process_that_listed_directories_on_a_new_brick_is_rerun_before_the_job_fails(
     peer: Peer, tmp_path: Path
 ) -> None:
     peer.has(TWO, peers=(ME,))
@@ -455,7 +455,7 @@ def test_a_process_that_looked_for_directories_on_a_new_brick_is_run_again_and_t
     assert peer.reported[0].files == 4 * (1 + rebalance.FAILED_RUNS_MAX)
 
 
-def test_a_process_that_looks_for_directories_on_a_new_brick_is_not_let_run_to_its_end(
+def test_a_process_that_lists_directories_on_a_new_brick_is_stopped_early(
     peer: Peer, tmp_path: Path
 ) -> None:
     peer.has(TWO, peers=(ME,))
@@ -470,7 +470,7 @@ def test_a_process_that_looks_for_directories_on_a_new_brick_is_not_let_run_to_i
         another = f"*dht.commit-hash={jobs.commit_hash_again(77, 1)}"
         await until(lambda: rebalance.STOP in peer.asked)
         assert another not in made.spec(peer.volume).xlator_options, "it would be killed for that"
-        made.event(0, {**DONE, "status": "2"})  # as it ends
+        made.event(0, {**DONE, "status": "2"})  # sent as the process exits
         Path(peer.processes.log).write_text(log_of(6, "37.1", "37.2"))
         peer.runs(6, jobs.commit_hash_again(77, 1))
         made.process_changed(KEY)

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.fast
 PEERS = [str(number) for number in range(1000)]
 
 
-def test_pings_end_when_enough_peers_have_answered() -> None:
+def test_pings_stop_when_enough_peers_have_answered() -> None:
     pinged = []
 
     async def ping(peer_id: str) -> bool:

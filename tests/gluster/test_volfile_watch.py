@@ -1,6 +1,4 @@
-"""A volfile is given, or waited for until it is another one; what can't be given is refused with
-the reason.
-"""
+"""A volfile request returns at once, waits for a change, or is refused with a reason."""
 
 from __future__ import annotations
 
@@ -15,7 +13,7 @@ import msgspec
 import pytest
 from memberships import KnownPool
 
-sys.path.append(str(Path(__file__).parents[1] / "commands"))  # the pool that is only a state
+sys.path.append(str(Path(__file__).parents[1] / "commands"))  # for the in-memory pool
 from pool_kit import Pool
 
 from gd2raft.core import model
@@ -32,7 +30,7 @@ WAIT_MS = 20_000
 
 
 class World:
-    """A volume `v` that is started; `text` stands for its volfile."""
+    """A started volume `v`. `text` stands for its volfile."""
 
     def __init__(self) -> None:
         self.pool = Pool()
@@ -61,7 +59,7 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def test_a_volfile_is_given_with_its_digest_and_made_once_for_many() -> None:
+def test_a_volfile_is_returned_with_its_digest_and_generated_once_for_many_clients() -> None:
     async def main() -> None:
         world = World()
         found = [await world.ask() for _ in range(3)]
@@ -71,7 +69,7 @@ def test_a_volfile_is_given_with_its_digest_and_made_once_for_many() -> None:
     asyncio.run(main())
 
 
-def test_one_that_is_known_comes_without_its_text_when_the_wait_is_over() -> None:
+def test_an_unchanged_volfile_is_returned_without_its_text_after_the_wait() -> None:
     async def main() -> None:
         world = World()
         assert (await world.ask(digest("one"))).volfile == b""
@@ -81,7 +79,7 @@ def test_one_that_is_known_comes_without_its_text_when_the_wait_is_over() -> Non
     asyncio.run(main())
 
 
-def test_who_waits_is_given_the_next_one_and_not_woken_by_other_volumes() -> None:
+def test_a_waiting_client_gets_the_next_volfile_and_is_not_woken_by_other_volumes() -> None:
     async def main() -> None:
         world = World()
         waiting = asyncio.create_task(world.ask(digest("one"), WAIT_MS))
@@ -97,7 +95,7 @@ def test_who_waits_is_given_the_next_one_and_not_woken_by_other_volumes() -> Non
     asyncio.run(main())
 
 
-def test_who_waits_for_a_volume_that_is_deleted_is_told_so() -> None:
+def test_a_waiting_client_is_notified_when_its_volume_is_deleted() -> None:
     async def main() -> None:
         world = World()
         waiting = asyncio.create_task(world.ask(digest("one"), WAIT_MS))
@@ -123,14 +121,14 @@ def test_a_volume_without_a_volfile_is_refused(volume: str, state: str, code: st
     assert error.value.code == code
 
 
-def test_one_that_no_message_can_hold_is_refused() -> None:
+def test_a_volfile_too_large_for_a_message_is_refused() -> None:
     world = World()
     world.text = "x" * (PAYLOAD_BYTES_MAX + 1)
     with pytest.raises(RpcRefusal, match="too-large"):
         asyncio.run(world.ask())
 
 
-def test_no_more_wait_than_there_is_room_for_and_who_goes_makes_room(
+def test_waiting_clients_are_limited_and_a_departing_one_frees_its_slot(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(volfile_watch, "WAITING_MAX", 2)

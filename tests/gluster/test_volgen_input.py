@@ -1,6 +1,4 @@
-"""A volume described for gd2volgen: hosts are the present names of peers, and the description can
-be read back and rendered.
-"""
+"""The description for gd2volgen uses the peers' current names, and can be decoded and rendered."""
 
 from __future__ import annotations
 
@@ -34,14 +32,14 @@ def described(pool: Pool, number: int = 1):  # type: ignore[no-untyped-def]
     return Describer(pool.view(), peer_id(number), "/var/lib/glusterd").describe(volume)
 
 
-def test_a_description_is_read_back_as_it_was_and_renders_the_same_volfiles() -> None:
+def test_a_description_round_trips_and_renders_the_same_volfiles() -> None:
     made = described(pool_of("node1:/b/1", "node2:/b/2", "node3:/b/3", replica=3))
     again = decode(msgspec.json.encode(made))
     assert again == made
     assert gd2volgen.all_volfiles([again]) == gd2volgen.all_volfiles([made])
 
 
-def test_bricks_and_the_thin_arbiter_have_the_present_names_of_their_peers() -> None:
+def test_bricks_and_the_thin_arbiter_have_the_current_names_of_their_peers() -> None:
     pool = pool_of("node1:/b/1", "node2:/b/2", "node3:/ta", replica=2, thin_arbiter=1)
     rename(pool, 2, "moved2", "node2")
     rename(pool, 3, "moved3", "node3")
@@ -52,12 +50,12 @@ def test_bricks_and_the_thin_arbiter_have_the_present_names_of_their_peers() -> 
     assert "remote-host moved2" in client and "remote-host node2" not in client
 
 
-def test_a_thin_arbiter_outside_of_the_pool_keeps_the_host_that_was_given() -> None:
+def test_a_thin_arbiter_outside_the_pool_keeps_its_given_host() -> None:
     pool = pool_of("node1:/b/1", "node2:/b/2", "far.example.net:/ta", replica=2, thin_arbiter=1)
     assert described(pool).subvols[0].thin_arbiter.host == "far.example.net"
 
 
-def test_a_brick_has_an_id_of_the_present_name_first_and_those_of_former_names_after_it() -> None:
+def test_a_bricks_ids_list_the_current_peer_name_before_former_names() -> None:
     pool = pool_of("node1:/b/1")
     rename(pool, 1, "new", "node1", "older")
     ids = Describer(pool.view(), peer_id(1), "/w").brick_ids("v", "/b/1")
@@ -70,7 +68,7 @@ def test_only_bricks_of_the_peer_itself_share_its_file_systems() -> None:
     assert counts == [0, 1, 0]
 
 
-def test_a_brick_that_was_named_by_another_name_of_its_peer_is_signed_there() -> None:
+def test_a_brick_given_by_an_alias_of_its_peer_is_signed_under_that_alias() -> None:
     pool = pool_of("node1:/b/1", "node2:/b/2", replica=2)
     peer, volume = pool.view().peer(peer_id(1)), pool.view().volume("v")
     assert peer is not None and volume is not None
@@ -93,7 +91,9 @@ def test_bricks_of_other_volumes_on_the_same_disk_do_not_make_a_volume_smaller()
     assert [b.shared_brick_count for b in described(pool).subvols[0].bricks] == [2, 2]
 
 
-def test_a_removed_brick_stops_counting_when_the_volume_changes_not_when_its_claim_goes() -> None:
+def test_a_removed_brick_stops_counting_when_the_volume_changes_not_when_its_claim_is_released() -> (
+    None
+):
     pool = pool_of("node1:/b/1")
     leaving = model.BrickClaim(volume="v", brick="gone", fsid=7, leaving=True)
     pool.store(model.brick_key(peer_id(1), "/b/2"), leaving)

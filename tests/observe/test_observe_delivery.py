@@ -1,5 +1,7 @@
-"""A receiver that is away for long gets what it missed, in order, or is told exactly how much is
-gone; also when the leader changes meanwhile.
+"""After a long outage, a receiver gets the missed events in order or the exact number that were
+lost.
+
+This also holds across leader changes.
 """
 
 from __future__ import annotations
@@ -86,7 +88,7 @@ def test_every_event_is_delivered_or_counted_once(
                 scene.leader.start()
                 await until(lambda: scene.asked)
             await scene.happen(30)
-            asked = scene.asked  # what is on its way now still has the old count
+            asked = scene.asked  # a request in transit still has the old count
             await until(lambda: absence == "hangs" or scene.asked > asked + 1)
             if absence == "refuses":
                 await until(lambda: "HTTP 503" in scene.health())

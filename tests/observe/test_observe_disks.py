@@ -1,4 +1,4 @@
-"""What a peer sees of its bricks' disks."""
+"""What a peer observes on its bricks' disks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ MEMBERS = frozenset({"v-client-0", "v-client-1"})
 
 
 @pytest.mark.parametrize(("lists_writes", "heals"), [(False, "01110"), (True, "00100")])
-def test_a_file_waits_to_be_healed_when_no_write_explains_it(
+def test_a_file_needs_healing_when_no_active_write_explains_its_marks(
     tmp_path: Path, lists_writes: bool, heals: str
 ) -> None:
     brick, index = (
@@ -38,7 +38,7 @@ def test_a_file_waits_to_be_healed_when_no_write_explains_it(
 @pytest.mark.parametrize(
     ("folder", "dirty", "heals"), [(False, 1, False), (False, 2, True), (True, 1, True)]
 )
-def test_a_fragment_waits_at_once_unless_its_marks_are_those_of_a_write(
+def test_a_fragment_needs_healing_at_once_unless_its_marks_come_from_a_write(
     tmp_path: Path, folder: bool, dirty: int, heals: bool
 ) -> None:
     brick, handle = (
@@ -63,7 +63,7 @@ def test_a_fragment_waits_at_once_unless_its_marks_are_those_of_a_write(
         (frozenset(), ["v-client-1", "dirty"], False),
     ],
 )
-def test_marks_against_removed_bricks_do_not_count(
+def test_marks_against_removed_bricks_are_ignored(
     tmp_path: Path, members: frozenset[str], marked: list[str], heals: bool
 ) -> None:
     brick = WatchedBrick(str(tmp_path), "v", {}, True, False, members, frozenset({"abcd"}))
@@ -105,7 +105,7 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
         ([(0, None, "30"), (1000, None, "30")], "00"),
     ],
 )
-def test_a_brick_hangs_from_its_third_missed_health_check_until_the_next(
+def test_a_brick_counts_as_hung_from_its_third_missed_health_check_until_the_next_one(
     tmp_path: Path, looks: list[tuple[int, int | None, str]], hangs: str
 ) -> None:
     (tmp_path / FILE).parent.mkdir()

@@ -1,4 +1,4 @@
-"""A former leader's note that a peer is offline is committed when that peer is back already."""
+"""A former leader's record that a peer is offline is committed after that peer has returned."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gd2raft.store.memory import MemoryStore
 pytestmark = pytest.mark.fast
 
 
-def test_the_new_leader_tells_that_the_peer_is_online() -> None:
+def test_the_new_leader_reports_that_the_peer_is_online() -> None:
     async def play() -> None:
         pool = KnownPool("new", MemoryStore(), peers=frozenset({"new", "back"}))
         former, notebook = Notebook(pool), Notebook(pool)

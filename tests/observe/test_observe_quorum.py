@@ -1,4 +1,4 @@
-"""A voter that saw no quorum from second 100 on: was it the pool's loss, or was it cut off?"""
+"""A voter has seen no quorum since second 100. Either the pool lost it or the voter was cut off."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ pytestmark = pytest.mark.fast
         ({103: "PEER_DISCONNECT", 160: "LEADER_CHANGED"}, False),
     ],
 )
-def test_the_leaders_events_tell(noted: dict[int, str], lost: bool) -> None:
+def test_the_leaders_events_distinguish_a_lost_quorum_from_a_partition(
+    noted: dict[int, str], lost: bool
+) -> None:
     listed = [Listed(Place(at), Event(name=name, at=at)) for at, name in noted.items()]
     assert nobody_led(listed, 100.0) == lost

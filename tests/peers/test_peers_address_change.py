@@ -1,5 +1,6 @@
-"""Whether a peer has moved is told from what it listens on and what the pool knows of it; addresses
-of this machine are real ones.
+"""Detecting that a peer has moved, from its listen address and its recorded address.
+
+The tests use real addresses of this machine.
 """
 
 from __future__ import annotations
@@ -33,35 +34,37 @@ def known(host: str, port: int = 24008, client_port: int = 24007) -> Peer:
     ("recorded", "host", "now"),
     [
         ("127.0.0.1", "127.0.0.1", ""),
-        ("localhost", "127.0.0.1", ""),  # another name of the same
+        ("localhost", "127.0.0.1", ""),  # another name for the same address
         ("127.0.0.1", "127.0.0.2", "127.0.0.2:24008"),
         ("localhost", "127.0.0.2", "127.0.0.2:24008"),
-        ("127.0.0.1", "", ""),  # it listens everywhere, and that is its own
+        ("127.0.0.1", "", ""),  # it listens on all addresses, including this one
         ("127.0.0.1", "0.0.0.0", ""),
-        (ELSEWHERE, "", "127.0.0.1:24008"),  # the one by which others are reached
+        (ELSEWHERE, "", "127.0.0.1:24008"),  # the address from which it reaches other peers
         (ELSEWHERE, "127.0.0.1", "127.0.0.1:24008"),
-        ("no-such-host.invalid", "127.0.0.1", ""),  # it can't be told
+        ("no-such-host.invalid", "127.0.0.1", ""),  # cannot be determined
     ],
 )
-def test_a_peer_has_moved_when_the_recorded_address_is_none_of_its_own(
+def test_a_peer_has_moved_when_the_recorded_address_is_not_its_own(
     recorded: str, host: str, now: str
 ) -> None:
     assert address_now(known(recorded), host, 24008, 24007, TOWARDS) == now
 
 
 @pytest.mark.parametrize(("port", "client_port"), [(25008, 24007), (24008, 25007)])
-def test_another_port_alone_is_told_too_with_the_recorded_name(port: int, client_port: int) -> None:
+def test_a_changed_port_alone_is_reported_with_the_recorded_name(
+    port: int, client_port: int
+) -> None:
     assert (
         address_now(known("localhost"), "127.0.0.1", port, client_port, TOWARDS)
         == f"localhost:{port}"
     )
 
 
-def test_a_peer_that_listens_everywhere_and_has_nobody_to_ask_stays_as_it_is_known() -> None:
+def test_a_peer_that_listens_on_all_addresses_and_has_no_other_peer_keeps_its_record() -> None:
     assert address_now(known(ELSEWHERE), "", 24008, 24007, "") == ""
 
 
-def test_nothing_is_looked_up_when_record_and_configuration_say_the_same() -> None:
+def test_nothing_is_resolved_when_record_and_configuration_agree() -> None:
     assert is_as_configured(known("x.invalid"), "x.invalid", 24008, 24007)
     assert not is_as_configured(known("x.invalid"), "x.invalid", 24008, 25007)
     assert not is_as_configured(known("x.invalid"), "", 24008, 24007)
@@ -71,7 +74,7 @@ def test_an_address_is_local_when_this_machine_has_it() -> None:
     assert is_local("127.0.0.1") and is_local("127.200.0.9") and not is_local(ELSEWHERE)
 
 
-def test_where_nobody_answers_a_peer_is_put_by_force_only_and_keeps_its_client_port() -> None:
+def test_moving_a_peer_to_a_silent_address_needs_force_and_keeps_its_client_port() -> None:
     peer, nobody = known("node1", client_port=25007), DialFailed("nobody there")
     with pytest.raises(Failed, match="does not answer at node9:24008: nobody there") as caught:
         unseen(peer, "node9", "node9:24008", False, nobody)
@@ -87,7 +90,7 @@ def test_where_nobody_answers_a_peer_is_put_by_force_only_and_keeps_its_client_p
 
 @pytest.mark.parametrize("code", [H_WRONG_PEER, RUNS_TWICE])
 @pytest.mark.parametrize("force", [False, True])
-def test_where_another_peer_or_a_copy_answers_it_is_not_put_even_by_force(
+def test_a_peer_is_never_moved_to_the_address_of_another_peer_or_a_duplicate(
     code: str, force: bool
 ) -> None:
     with pytest.raises(Conflict, match="somebody else") as caught:
@@ -96,7 +99,7 @@ def test_where_another_peer_or_a_copy_answers_it_is_not_put_even_by_force(
 
 
 class Pool:
-    """What a mover knows of its pool: its own record, and others'."""
+    """The peer records that a moving peer knows: its own and the others."""
 
     def __init__(self, own: str, *others: str) -> None:
         self.own: Peer | None = known(own)
@@ -124,7 +127,7 @@ class Pool:
         )
 
 
-def test_a_peer_at_the_address_of_another_one_is_misplaced_until_the_pool_knows_it_there() -> None:
+def test_a_peer_at_another_peers_address_is_misplaced_until_the_pool_records_the_move() -> None:
     async def body() -> None:
         pool = Pool("127.0.0.1", "127.0.0.2", "127.0.0.3")
         mover = pool.mover("127.0.0.2")
@@ -141,7 +144,7 @@ def test_a_peer_at_the_address_of_another_one_is_misplaced_until_the_pool_knows_
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.0.0.9", ""])
-def test_a_peer_where_it_is_known_or_at_a_free_address_is_not_misplaced(host: str) -> None:
+def test_a_peer_at_its_recorded_address_or_a_free_address_is_not_misplaced(host: str) -> None:
     async def body() -> None:
         mover = Pool("127.0.0.1", "127.0.0.2").mover(host)
         await mover.where()

@@ -1,6 +1,6 @@
-"""The leader's autopilot looks at all peers only while there is something to wait for.
+"""The leader's autopilot scans all peers only while a change is pending.
 
-The pool is a stand-in; core.membership decides.
+The pool is a fake, and core.membership makes the decisions.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.fast
 
 
 class Pool:
-    """Leads itself: what the autopilot asks, and the voters that it made."""
+    """A fake pool that this peer leads. It records the autopilot's queries and promotions."""
 
     def __init__(self, *names: str) -> None:
         self.votes = {"a"}
@@ -57,14 +57,14 @@ class Pool:
         self.pilot.wake()
 
     async def looks_no_more(self) -> None:
-        """For many turns in which it could have."""
+        """Check that the autopilot does not scan during many loop iterations."""
         await until(lambda: self.pilot._settled is self.liveness)
         before = self.looks
         await asyncio.sleep(20 * autopilot.EVERY_S)
         assert self.looks == before
 
 
-def test_it_looks_at_everybody_until_nothing_is_left_to_wait_for_and_again_when_somebody_goes(
+def test_the_autopilot_scans_until_nothing_is_pending_and_again_when_a_peer_goes_offline(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(autopilot, "EVERY_S", 0.01)
@@ -75,7 +75,7 @@ def test_it_looks_at_everybody_until_nothing_is_left_to_wait_for_and_again_when_
         try:
             await until(lambda: len(pool.votes) == 3)
             await pool.looks_no_more()
-            # who is new may vote later: that is waited for
+            # A new peer may become a voter later, so the autopilot waits for that.
             pool.seen_s["late"], pool.liveness = 0.0, pool.liveness | {"late"}
             before = pool.looks
             await until(lambda: pool.looks > before + 5)

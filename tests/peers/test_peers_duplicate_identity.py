@@ -1,4 +1,4 @@
-"""A peer that runs twice is noticed by what its processes say in their hellos."""
+"""A peer that runs twice is detected from the hellos of its processes."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def duplicates(*known: HelloInfo) -> DuplicateIdentity:
     )
 
 
-def test_another_instance_of_a_connected_peer_is_refused_and_told_what_to_do() -> None:
+def test_another_instance_of_a_connected_peer_is_refused_with_advice() -> None:
     refusal = duplicates(hello("a", "1")).verdict(hello("a", "2"))
     assert refusal is not None and refusal.code == RUNS_TWICE
     assert (
@@ -42,15 +42,13 @@ def test_another_instance_of_ourselves_is_refused() -> None:
 
 
 @pytest.mark.parametrize("known", [(), (hello("a", "2"),), (hello("b", "1"),), (hello("a", ""),)])
-def test_the_same_instance_a_restarted_one_another_peer_and_an_older_daemon_are_let_in(
+def test_the_same_instance_a_restarted_one_another_peer_and_an_older_daemon_are_admitted(
     known: tuple[HelloInfo, ...],
 ) -> None:
     assert duplicates(*known).verdict(hello("a", "2")) is None
 
 
-def test_a_daemon_gives_up_only_when_it_was_refused_for_longer_than_a_dead_connection_stays() -> (
-    None
-):
+def test_a_daemon_gives_up_only_when_refused_for_longer_than_a_dead_connection_lasts() -> None:
     made = duplicates()
     times = [0.0]
     while times[-1] < PATIENCE_S:
@@ -59,7 +57,7 @@ def test_a_daemon_gives_up_only_when_it_was_refused_for_longer_than_a_dead_conne
     assert not made.refused(times[-1] + PAUSE_S_MAX + 1), "it was let in meanwhile"
 
 
-def test_who_was_refused_a_moment_ago_may_be_a_duplicate():
+def test_a_recently_refused_daemon_may_be_a_duplicate():
     found = duplicates()
     assert not found.suspected(100.0)
     found.refused(100.0)
@@ -67,7 +65,7 @@ def test_who_was_refused_a_moment_ago_may_be_a_duplicate():
     assert not found.suspected(120.0)
 
 
-def test_who_was_refused_as_a_duplicate_has_no_voice_until_it_is_no_longer_refused():
+def test_a_daemon_refused_as_a_duplicate_is_muted_until_it_is_accepted():
     found = duplicates()
     assert not found.muted(100.0)
     found.refused(100.0)

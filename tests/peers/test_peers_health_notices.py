@@ -1,6 +1,4 @@
-"""What the leader has to say of other peers: who answers at the address of one that is missed, and
-whose log went back.
-"""
+"""The leader's notices about other peers: what answers at a missing peer's address, and lost logs."""
 
 from __future__ import annotations
 
@@ -20,7 +18,7 @@ pytestmark = pytest.mark.fast
 
 
 class Scene:
-    """`answers`: by host, who is there, or why nobody could be asked."""
+    """`answers` maps each host to the daemon there, or to the reason why it could not be queried."""
 
     def __init__(self) -> None:
         self.missing: dict[str, str] = {}
@@ -64,7 +62,7 @@ def scene() -> Scene:
     return Scene()
 
 
-def test_a_fresh_daemon_at_the_address_of_a_missed_peer_is_told_with_the_command_until_the_peer_is_back(
+def test_a_fresh_daemon_at_a_missing_peers_address_is_reported_with_a_command_until_it_is_back(
     scene: Scene,
 ) -> None:
     scene.missing = {"b": "host2:24008"}
@@ -87,7 +85,7 @@ def test_a_fresh_daemon_at_the_address_of_a_missed_peer_is_told_with_the_command
         TimeoutError(),
     ],
 )
-def test_nothing_is_said_of_the_peer_itself_of_the_old_pool_or_of_nobody(
+def test_no_notice_for_the_peer_itself_the_old_pool_or_a_silent_address(
     scene: Scene, answer: methods.AskReply | Exception
 ) -> None:
     scene.missing = {"b": "host2:24008"}
@@ -97,7 +95,7 @@ def test_nothing_is_said_of_the_peer_itself_of_the_old_pool_or_of_nobody(
     assert scene.look() == []
 
 
-def test_one_that_can_not_join_as_it_is_and_one_with_another_secret_are_told_as_such(
+def test_a_daemon_that_cannot_join_and_one_with_another_secret_are_reported_as_such(
     scene: Scene,
 ) -> None:
     scene.missing = {"b": "host2:24008", "c": "host3:24008"}
@@ -110,7 +108,7 @@ def test_one_that_can_not_join_as_it_is_and_one_with_another_secret_are_told_as_
     assert "with a different join secret" in second and "joinsecretfile" in second
 
 
-def test_of_very_many_that_are_missed_some_are_asked_at_a_time_and_all_in_turn(
+def test_many_missing_peers_are_queried_in_batches_until_all_are_covered(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(health_notices, "ASKED_MAX", 2)
@@ -121,7 +119,7 @@ def test_of_very_many_that_are_missed_some_are_asked_at_a_time_and_all_in_turn(
     assert sorted(scene.asked) == sorted(2 * list(scene.missing.values()))
 
 
-def test_a_lost_log_is_told_until_that_process_has_ended_the_peer_is_gone_or_another_leads(
+def test_a_lost_log_is_reported_until_the_process_exits_the_peer_leaves_or_the_leader_changes(
     scene: Scene,
 ) -> None:
     def codes() -> list[str]:

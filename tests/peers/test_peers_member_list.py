@@ -1,4 +1,4 @@
-"""Who is in the pool, followed by what changes in the state."""
+"""The list of pool members follows the changes in the state."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from gd2raft.peers.member_list import PEERS_GUARD, MemberList
 
 
 def change(state: KeyValueState, *put: str, delete: tuple[str, ...] = ()) -> list[Event]:
-    """Events of peers' records only, as the member gets them."""
+    """Deliver only the events of peer records, as the member receives them."""
     puts = tuple(Put(f"peers/{name}", b"{}") for name in put)
     commit = Commit(
         put=(*puts, Put(PEERS_GUARD, b"1")), delete=tuple(f"peers/{name}" for name in delete)
@@ -18,7 +18,7 @@ def change(state: KeyValueState, *put: str, delete: tuple[str, ...] = ()) -> lis
     return [event for event in state.apply(Operation(commit=commit))[1] if event.key != PEERS_GUARD]
 
 
-def test_it_says_who_came_and_who_went_and_since_when_others_are_known() -> None:
+def test_the_list_reports_arrivals_departures_and_since_when_peers_are_known() -> None:
     state = KeyValueState()
     change(state, "a", "b")
     member_list = MemberList(state)
@@ -28,7 +28,7 @@ def test_it_says_who_came_and_who_went_and_since_when_others_are_known() -> None
     assert member_list.follow(change(state, "b"), 3.0) == (set(), set())
 
 
-def test_who_is_on_its_way_into_the_pool_can_be_waited_for() -> None:
+def test_a_joining_peer_can_be_waited_for() -> None:
     state = KeyValueState()
     member_list = MemberList(state)
     member_list.follow(None, 0.0)
@@ -46,8 +46,8 @@ def test_who_is_on_its_way_into_the_pool_can_be_waited_for() -> None:
     asyncio.run(scene())
 
 
-def test_members_are_those_of_the_state_whenever_it_is_asked() -> None:
-    """Changes are told late, many at once or a part of them, and somebody asks in between."""
+def test_the_members_match_the_state_at_every_query() -> None:
+    """Changes arrive late, in batches or in parts, with queries in between."""
     chance = random.Random(1)
     state, untold = KeyValueState(), list[Event]()
     member_list = MemberList(state)
@@ -64,7 +64,7 @@ def test_members_are_those_of_the_state_whenever_it_is_asked() -> None:
         if chance.random() < 0.5:
             assert member_list.members() == there
         if untold and chance.random() < 0.5:
-            last = chance.choice(untold).revision  # a commit is told as a whole
+            last = chance.choice(untold).revision  # a commit is delivered as a whole
             member_list.follow([event for event in untold if event.revision <= last], float(now))
             untold = [event for event in untold if event.revision > last]
             assert member_list.members() == there

@@ -1,4 +1,4 @@
-"""Names are looked up without waiting for DNS for ever, and what worked is remembered."""
+"""Name lookups have a timeout, and successful results are cached."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from gd2raft.peers.names import Names
 pytestmark = pytest.mark.fast
 
 
-def test_while_dns_is_silent_or_knows_nothing_what_it_said_last_counts(
+def test_the_last_dns_result_is_used_while_dns_is_silent_or_finds_nothing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def run() -> None:
@@ -43,7 +43,7 @@ def test_while_dns_is_silent_or_knows_nothing_what_it_said_last_counts(
     asyncio.run(run())
 
 
-def test_a_machine_says_its_host_name_and_no_address_that_others_have_too() -> None:
+def test_a_machine_reports_its_host_name_and_no_address_that_others_share() -> None:
     async def run() -> None:
         names = Names()
         assert await names.look()

@@ -1,4 +1,4 @@
-"""Who is online: whose word counts, for how long, and what of it is logged."""
+"""Which peers count as online: the source of that information, its expiry and its logging."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def seen(
     return online_peers.online(now, leads=leads, members=member_list)
 
 
-def test_a_peer_that_follows_sees_whom_its_upstream_sees_until_that_is_silent_for_long() -> None:
+def test_a_follower_uses_its_upstreams_online_list_until_the_upstream_times_out() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a", "b"]), 0.0)
     online_peers.liveness.lease("below", (), 0.0)
@@ -39,8 +39,8 @@ def test_a_peer_that_follows_sees_whom_its_upstream_sees_until_that_is_silent_fo
     assert seen(online_peers, 6.5) == {"me", "below"}, "only whom it sees itself"
 
 
-def test_a_new_leader_begins_with_those_whom_the_last_one_saw() -> None:
-    """A voter that was down before is not online again because somebody else leads."""
+def test_a_new_leader_starts_with_the_previous_leaders_online_list() -> None:
+    """A change of leader does not make an offline voter appear online."""
     online_peers = OnlinePeers("me")
     members = ("me", "a", "b", "old-leader", "dead-voter")
     online_peers.hear(state(["me", "a", "b", "old-leader"]), 0.0)
@@ -50,13 +50,13 @@ def test_a_new_leader_begins_with_those_whom_the_last_one_saw() -> None:
     assert seen(online_peers, 14.5, leads=True, members=members) == {"me", "a", "b"}
 
 
-def test_where_nobody_led_before_the_voters_are_taken_to_be_there() -> None:
+def test_without_a_previous_leader_the_voters_are_assumed_online() -> None:
     online_peers = OnlinePeers("me")
     online_peers.take_over(["me", "a"], 1.0)
     assert seen(online_peers, 1.1, leads=True, members=("me", "a", "b")) == {"me", "a"}
 
 
-def test_what_the_upstream_said_counts_as_long_as_it_sends_anything() -> None:
+def test_the_upstreams_online_list_is_valid_while_the_upstream_sends_anything() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear_again(0.0)
     assert seen(online_peers, 0.1) == {"me"}, "it has said nothing yet"
@@ -66,14 +66,14 @@ def test_what_the_upstream_said_counts_as_long_as_it_sends_anything() -> None:
     assert seen(online_peers, 4.1 + STATE_VALID_S) == {"me"}
 
 
-def test_a_leader_sees_who_holds_a_lease_and_is_a_member() -> None:
+def test_a_leader_sees_members_with_a_lease_as_online() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a"]), 0.0)
     online_peers.liveness.lease("b", ("c", "outsider"), 0.0)
     assert seen(online_peers, 0.1, leads=True, members=("me", "a", "b", "c")) == {"me", "b", "c"}
 
 
-def test_the_same_object_is_given_while_nothing_changes() -> None:
+def test_the_same_object_is_returned_while_nothing_changes() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a"]), 0.0)
     first = seen(online_peers, 0.1)
@@ -85,7 +85,7 @@ def test_the_same_object_is_given_while_nothing_changes() -> None:
     ("leads", "count", "lines"),
     [(False, TRANSITIONS_LOGGED, TRANSITIONS_LOGGED), (False, 50, 1), (True, 50, 50)],
 )
-def test_many_who_come_at_once_are_one_line_but_on_the_leader(
+def test_many_simultaneous_arrivals_log_one_line_except_on_the_leader(
     leads: bool, count: int, lines: int
 ) -> None:
     online_peers = OnlinePeers("me")
@@ -98,7 +98,7 @@ def test_many_who_come_at_once_are_one_line_but_on_the_leader(
     assert sum(line.get("up", 1) for line in logged) == count
 
 
-def test_a_peer_that_goes_is_a_warning_unless_it_was_detached() -> None:
+def test_a_peer_going_offline_is_a_warning_unless_it_was_detached() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear(state(["a", "detached"]), 0.0)
     seen(online_peers, 0.1)

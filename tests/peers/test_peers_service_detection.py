@@ -1,4 +1,4 @@
-"""Who answers where no gd2raft does; and secrets that lie open."""
+"""Identifying other services on gd2raft's ports, and warning about exposed secrets."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Answer = Callable[[bytes], bytes | None]
 
 
 def glusterd(asked: bytes) -> bytes | None:
-    """It hangs up on HTTP; a call of ONC RPC is answered with its own id."""
+    """Imitate glusterd, which closes HTTP connections and answers an ONC RPC call with its id."""
     return None if asked.startswith(b"GET") else b"\x80\x00\x00\x18" + asked[4:8] + bytes(20)
 
 
@@ -52,17 +52,17 @@ def answering(answer: Answer, ask: Callable[[str, int], Awaitable[str]]) -> str:
         (lambda asked: b"", "does not reply"),
     ],
 )
-def test_what_answers_is_named(answer: Answer, says: str) -> None:
+def test_the_answering_service_is_named(answer: Answer, says: str) -> None:
     assert says in answering(answer, service_detection.who_answers)
 
 
-def test_nobody_is_nothing() -> None:
+def test_a_closed_port_names_no_service() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         assert asyncio.run(service_detection.who_answers("127.0.0.1", taken.getsockname()[1])) == ""
 
 
-def test_a_host_that_runs_glusterd_instead_is_told_by_its_port(
+def test_a_host_that_runs_glusterd_is_recognised_by_its_port(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     refused = DialFailed("peer RPC at h:24008: Connection refused: is gd2raft running there?")
@@ -79,7 +79,7 @@ def test_a_host_that_runs_glusterd_instead_is_told_by_its_port(
 
 
 @pytest.mark.parametrize(("mode", "warned"), [(0o600, 0), (0o640, 0), (0o644, 1), (0o602, 1)])
-def test_a_secret_that_every_user_can_read_or_write_is_warned_about(
+def test_a_world_readable_or_writable_secret_causes_a_warning(
     tmp_path: Path, mode: int, warned: int
 ) -> None:
     path = tmp_path / identity.AUTH
@@ -93,6 +93,6 @@ def test_a_secret_that_every_user_can_read_or_write_is_warned_about(
 
 
 @pytest.mark.parametrize("port", ["²", "9" * 5000, "0"], ids=len)
-def test_a_port_that_is_no_number_in_range_is_refused(port: str) -> None:
+def test_a_port_that_is_not_a_number_in_range_is_refused(port: str) -> None:
     with pytest.raises(Refused, match="no valid port"):
         parse_address(f"node1:{port}")

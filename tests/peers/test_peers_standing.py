@@ -1,4 +1,4 @@
-"""Who is heard as a member: whoever the state knows by the key that is shown, and nobody else."""
+"""A connection counts as a member's only if the state knows the key that it presents."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ OURS, THEIRS = Link(True, "ours"), Link(True, "theirs")
 
 @dataclass
 class Known:
-    """A peer's state with one other peer in it, and how that is judged when it comes by `link`."""
+    """A peer's state with one other peer, and the verdict when that peer connects over `link`."""
 
     level: int = FEATURE_LEVEL
     key: str = "ours"
@@ -49,7 +49,7 @@ class Known:
         return Standing(own, MemberList(state))
 
     def verdict(self, link: Link, peer_id: str = "p") -> tuple[str, bool]:
-        """(code of the refusal at the handshake, heard as a member?)"""
+        """Return the handshake's refusal code, and whether the peer counts as a member."""
         standing, info = self.standing(), HelloInfo(peer_id, "c")
         refusal = standing.fits(info, link)
 
@@ -68,17 +68,17 @@ def test_a_member_is_known_by_its_key() -> None:
     assert Known().verdict(CLEAR) == (CLEAR_TEXT, False)
 
 
-def test_while_a_pool_is_upgraded_a_member_may_speak_clear_text() -> None:
+def test_a_member_may_use_clear_text_during_an_upgrade() -> None:
     assert Known(level=1).verdict(CLEAR) == ("", True)
     assert Known(level=1).verdict(THEIRS) == (OTHER_KEY, False)
 
 
-def test_a_member_without_a_key_in_its_record_is_taken_with_the_first_that_it_shows() -> None:
+def test_a_member_without_a_recorded_key_is_accepted_with_the_first_key_it_presents() -> None:
     assert Known(key="").verdict(THEIRS) == ("", True)
     assert Known(key="").verdict(CLEAR) == (CLEAR_TEXT, False)
 
 
-def test_who_has_the_pools_key_alone_is_a_guest_until_a_member_names_it() -> None:
+def test_a_peer_with_only_the_pool_key_is_a_guest_until_a_member_names_it() -> None:
     async def main() -> None:
         assert Known().verdict(THEIRS, "outsider") == ("", False)
         assert Known(joined_index=0).verdict(THEIRS, "outsider") == ("", True)
@@ -86,12 +86,12 @@ def test_who_has_the_pools_key_alone_is_a_guest_until_a_member_names_it() -> Non
     asyncio.run(main())
 
 
-def test_a_newcomer_takes_only_those_for_members_whom_its_invitation_names() -> None:
+def test_a_newcomer_accepts_only_the_members_that_its_invitation_names() -> None:
     newcomer = Known(joined_index=0, seed_keys=("ours",))
     assert newcomer.verdict(OURS, "seed") == ("", True)
     assert newcomer.verdict(THEIRS, "seed")[0] == newcomer.verdict(CLEAR, "seed")[0] == OTHER_KEY
 
 
-def test_who_connected_under_an_id_before_its_owner_joined_is_not_fed() -> None:
+def test_a_connection_made_under_an_id_before_its_owner_joined_gets_no_feed() -> None:
     early = SimpleNamespace(peer=HelloInfo("p", "c"), link=THEIRS)
     assert not Known().standing().admits_guest(early, methods.FOLLOW_OPEN, b"k")  # type: ignore[arg-type]

@@ -13,7 +13,7 @@ from gd2raft.transaction.messages import StepCall
 pytestmark = pytest.mark.fast
 
 
-def test_an_undo_that_it_cannot_run_is_left_for_it_and_does_not_stick():
+def test_an_undo_that_a_stopping_peer_cannot_run_becomes_a_leftover_and_is_not_stuck():
     async def call(*_, **__):
         refusal = explain(StoreError("the store is closed"))
         raise RemoteError(refusal.code, refusal.message)

@@ -1,4 +1,4 @@
-"""When the leader raises the pool's feature level, and which daemons a pool has gone past."""
+"""When the leader raises the pool's feature level, and which daemons are too old for a pool."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ OLD, NEW = ("brick.check",), ("brick.check", *feature_levels.marks("0.2.0"))
 
 
 class Pool:
-    """What the leader sees; `now` is its clock."""
+    """The leader's view of the pool. `now` is its clock."""
 
     def __init__(self, *steps: tuple[str, ...]) -> None:
         self.state = KeyValueState()
@@ -61,7 +61,7 @@ class Pool:
         return frozenset(p.id for p in self.view().peers()) - self.away
 
     def level_at(self, now: float) -> int:
-        """The pool's feature level after the leader looked at this time."""
+        """Return the pool's feature level after the leader's check at this time."""
         self.now = now
         asyncio.run(self.upgrade.look())
         cluster = self.view().cluster()
@@ -77,7 +77,7 @@ def test_the_level_rises_a_minute_after_the_last_peer_was_upgraded() -> None:
     assert pool.level_at(1061) == feature_levels.FEATURE_LEVEL
 
 
-def test_a_peer_that_is_away_may_come_back_with_its_old_daemon() -> None:
+def test_an_offline_peer_may_return_with_its_old_daemon() -> None:
     pool = Pool(NEW, NEW)
     assert pool.level_at(0) == 1
     pool.away = {"n1"}
@@ -87,7 +87,7 @@ def test_a_peer_that_is_away_may_come_back_with_its_old_daemon() -> None:
     assert pool.level_at(161) == feature_levels.FEATURE_LEVEL
 
 
-def test_the_operator_holds_it_or_has_it_at_once() -> None:
+def test_the_operator_can_hold_the_level_or_raise_it_at_once() -> None:
     pool = Pool(NEW, NEW)
     pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="hold"))
     assert pool.level_at(0) == pool.level_at(10_000) == 1
@@ -95,7 +95,7 @@ def test_the_operator_holds_it_or_has_it_at_once() -> None:
     assert pool.level_at(10_001) == feature_levels.FEATURE_LEVEL
 
 
-def test_it_does_not_rise_while_an_old_daemon_joins() -> None:
+def test_the_level_does_not_rise_while_an_old_daemon_joins() -> None:
     pool = Pool(NEW)
     pool.put(model.CLUSTER, model.Cluster(id="c", upgrade="finish"))
     lock = model.Lock(transaction="t", owner="o", command="peer-add", since=0.0)
@@ -103,7 +103,7 @@ def test_it_does_not_rise_while_an_old_daemon_joins() -> None:
     assert pool.level_at(0) == 1
 
 
-def test_a_daemon_that_its_pool_has_gone_past_is_told_and_the_one_that_tells_it_goes_on() -> None:
+def test_a_daemon_too_old_for_its_pool_is_notified_and_the_notifier_keeps_running() -> None:
     old = HelloInfo("b", "pool", software="gd2raft 0.1.0")
     assert too_old(1, old) is None
     assert too_old(2, HelloInfo("b", "pool", feature_level=2)) is None

@@ -204,7 +204,7 @@ def test_the_secret_parts_of_webhook_urls_are_hidden_in_the_spec(planner: Planne
     ("options", "advice"),
     [("group: virt", "gd2 volume set VOLUME group"), ("user.owner:ann", "a space after the colon")],
 )
-def test_a_slip_in_the_options_is_explained(planner: Planner, options: str, advice: str) -> None:
+def test_a_mistake_in_the_options_is_explained(planner: Planner, options: str, advice: str) -> None:
     planner.apply(MINIMAL)
     with pytest.raises(Problem, match=advice):
         planner.apply(f"volumes: {{data: {{options: {{{options}}}}}}}")

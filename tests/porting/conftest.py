@@ -1,6 +1,4 @@
-"""The example package outside of the tree: installed into a directory of the test's own, as a user's
-pip would do it.
-"""
+"""Installs the example package into a temporary directory, as a user's pip would."""
 
 from __future__ import annotations
 
@@ -19,7 +17,7 @@ collect_ignore = ["example_package"]  # its tests run where it is installed
 
 @pytest.fixture(scope="session")
 def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A copy of the package, elsewhere."""
+    """A copy of the package outside the repository."""
     copy = tmp_path_factory.mktemp("src") / "gd2-label"
     shutil.copytree(EXAMPLE, copy, ignore=shutil.ignore_patterns("__pycache__"))
     return copy
@@ -27,7 +25,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def installed(source: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory that it is installed into: goes onto PYTHONPATH."""
+    """The directory that the package is installed into, for PYTHONPATH."""
     target = tmp_path_factory.mktemp("installed")
     options = [
         "--quiet",

@@ -84,7 +84,7 @@ def a_client_on_another_machine_mounts_by_label(pool: Pool) -> None:
     assert (first.brick_folder("v1") / "file").read_text() == "by label"
     until(
         lambda: kinds_of_clients(first) == {"bitd": True, "scrub": True, "fuse": False},
-        "REST tells services from mounts",
+        "REST distinguishes services from mounts",
     )
     mount.detach()
 

@@ -1,4 +1,4 @@
-"""The porting guide says what the code says, and leaves no part of the example out."""
+"""The porting guide matches the code and shows the whole example."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from guide import BLOCK, GUIDE, ROOT, render
 pytestmark = pytest.mark.fast
 
 
-def test_the_code_in_the_guide_is_what_the_files_say() -> None:
+def test_the_code_in_the_guide_matches_the_files() -> None:
     text = GUIDE.read_text()
     assert render(text) == text, (
         "bring it up to date, and read whether its words still fit: python tests/porting/guide.py"
@@ -34,7 +34,7 @@ def test_every_block_of_code_names_its_file() -> None:
     )
 
 
-def test_a_block_that_is_out_of_date_is_seen() -> None:
+def test_an_outdated_block_is_detected() -> None:
     text = (
         "<!-- file: gd2raft/commands/volume_start.py: COMMAND -->\n```python\nCOMMAND = None\n```\n"
     )
@@ -42,6 +42,6 @@ def test_a_block_that_is_out_of_date_is_seen() -> None:
     assert render(render(text)) == render(text)
 
 
-def test_a_name_that_is_gone_from_its_file_is_seen() -> None:
+def test_a_name_that_was_removed_from_its_file_is_detected() -> None:
     with pytest.raises(KeyError):
         render("<!-- file: gd2raft/commands/volume_start.py: nosuch -->\n```python\n```\n")

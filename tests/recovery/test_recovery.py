@@ -1,4 +1,4 @@
-"""gd2raft offline: what it says of a log, and what it does not do without being asked twice."""
+"""The offline commands: how they report a damaged log, and what needs a second confirmation."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ def found(index: int, committed: int) -> Salvaged:
     )
 
 
-def test_a_log_that_lacks_committed_entries_is_called_damaged() -> None:
+def test_a_log_that_lacks_committed_entries_is_reported_as_damaged() -> None:
     assert "DAMAGED:   141 committed entries after 143 are missing here" in cli.lines_of(
         found(143, 284)
     )
     assert not [line for line in cli.lines_of(found(284, 284)) if "DAMAGED" in line]
 
 
-def test_nobody_goes_on_with_a_damaged_log_by_saying_yes_to_all(
+def test_a_blanket_yes_does_not_accept_a_damaged_log(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     begun: list[Any] = []

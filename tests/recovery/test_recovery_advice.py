@@ -1,4 +1,4 @@
-"""gd2raft offline: doing what it says leads out."""
+"""Following the advice of the offline commands solves the problem."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ POOL, ONE, TWO = (f"{n * 8}-{n * 4}-4{n * 3}-8{n * 3}-{n * 12}" for n in "912")
 
 @pytest.fixture
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder of this machine's service: no advice says `config FILE`."""
+    """The state directory of this machine's service, so that no advice needs `config FILE`."""
     file = tmp_path / "gd2raft.toml"
     file.write_text(f'localstatedir = "{tmp_path}/state"\n')
     monkeypatch.setattr(config, "SERVICE_CONFIG", str(file))
@@ -46,7 +46,7 @@ def export(tmp_path: Path) -> Path:
     return file
 
 
-def test_a_pool_is_restored_where_the_service_looks(
+def test_a_pool_is_restored_into_the_services_state_directory(
     state: Path, export: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert cli.main(["restore", str(export), "--as", "one"]) == 0
@@ -56,7 +56,7 @@ def test_a_pool_is_restored_where_the_service_looks(
     )
 
 
-def test_a_damaged_export_is_not_taken_for_a_damaged_state_folder(
+def test_a_damaged_export_is_not_mistaken_for_a_damaged_state_directory(
     state: Path, export: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     export.write_bytes(export.read_bytes()[:-9])
@@ -69,7 +69,7 @@ def test_a_damaged_export_is_not_taken_for_a_damaged_state_folder(
 
 @pytest.mark.parametrize("words", [[], ["--as", "two"]])
 @pytest.mark.parametrize("peer_id", [TWO, POOL], ids=["its old folder", "a fresh daemon's"])
-def test_a_peer_that_can_not_follow_with_its_folder_does_without(
+def test_a_peer_that_cannot_follow_with_its_state_directory_can_start_without_it(
     state: Path, export: Path, capsys: pytest.CaptureFixture[str], peer_id: str, words: list[str]
 ) -> None:
     first = state.with_name("first")

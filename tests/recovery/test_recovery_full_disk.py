@@ -1,5 +1,7 @@
-"""gd2raft offline on a file system without space: one line that says where, the folder as it was,
-and the same command again when there is room.
+"""The offline commands on a full file system.
+
+They print one line with the location, leave the directory unchanged, and work when repeated with
+enough space.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ STATE_BYTES = 24 * 1024
 
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[Path]:
-    """A tmpfs of a megabyte, as a state folder."""
+    """A one-megabyte tmpfs as the state directory."""
     folder = tmp_path / "state"
     folder.mkdir()
     (tmp_path / "config").write_text(f'localstatedir = "{folder}"\n')
@@ -75,7 +77,7 @@ def exported(tmp_path: Path) -> Path:
 
 
 def peer_of_three(state: Path) -> None:
-    """A stopped voter, one of three."""
+    """Create a stopped voter, one of three."""
     frozen, folder = pool_state(), identities.raft_folder(state, POOL)
     asyncio.run(offline_log.plant(folder, POOL, PEER, 7, 2, frozen))
     (folder / offline_log.UNFINISHED).unlink()
@@ -96,7 +98,7 @@ def peer_of_three(state: Path) -> None:
 
 
 def leave(state: Path, pages: int) -> None:
-    """Fill the file system, but for so many pages."""
+    """Fill the file system, leaving this many pages free."""
     (state / FILLER).unlink(missing_ok=True)
     free = os.statvfs(state).f_bavail - pages
     (state / FILLER).write_bytes(bytes(free * PAGE))
@@ -109,7 +111,7 @@ def content(state: Path) -> dict[str, bytes | None]:
         for p in state.rglob("*")
         if p.name != FILLER
     }
-    files.pop("lock", None)  # of the folder itself
+    files.pop("lock", None)  # the directory's own lock file
     return files
 
 
@@ -120,9 +122,7 @@ def run(state: Path, *words: str | Path) -> int:
 def check_every_shortage(
     state: Path, words: tuple[str | Path, ...], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """With no page left, with one, ... until it works: several attempts fail, and each leaves
-    everything as it was.
-    """
+    """Try with 0, 1, 2, ... free pages until it works. Each failed attempt must change nothing."""
     before = content(state)
     for pages in range(64):
         leave(state, pages)
@@ -140,7 +140,7 @@ def check_every_shortage(
     assert pages >= 8
 
 
-def test_a_restore_that_finds_no_space_says_where_leaves_nothing_and_can_be_repeated(
+def test_a_restore_without_space_names_the_location_leaves_nothing_and_can_be_repeated(
     state: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     check_every_shortage(state, ("restore", exported(tmp_path), "--as", "one"), capfd)
@@ -165,7 +165,7 @@ def log_files(pool: str) -> list[str]:
     return [f"raft/{pool}/{name}" for name in ("lock", SNAPSHOT, WAL, offline_log.CREATED)]
 
 
-def test_a_recovery_that_finds_no_space_leaves_peer_invitation_and_log_as_they_were(
+def test_a_recovery_without_space_leaves_the_peer_invitation_and_log_unchanged(
     state: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     peer_of_three(state)
@@ -177,7 +177,9 @@ def test_a_recovery_that_finds_no_space_leaves_peer_invitation_and_log_as_they_w
     assert recover.read_invitation(state / recover.INVITATION).pool_id == identity.pool_id
 
 
-def test_what_a_killed_restore_left_is_no_peer(state: Path, tmp_path: Path) -> None:
+def test_the_remains_of_a_killed_restore_do_not_count_as_a_peer(
+    state: Path, tmp_path: Path
+) -> None:
     asyncio.run(
         offline_log.plant(identities.raft_folder(state, POOL), POOL, PEER, 7, 2, pool_state())
     )
@@ -195,7 +197,7 @@ def test_a_log_without_its_peer_is_not_overwritten(state: Path, tmp_path: Path) 
     assert content(state) == before
 
 
-def test_begin_again_before_the_daemon_was_started_changes_nothing_and_says_when_it_was_begun(
+def test_repeating_begin_before_the_daemon_starts_changes_nothing_and_reports_the_first_time(
     state: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     peer_of_three(state)

@@ -1,4 +1,4 @@
-"""A folder for bricks, and the steps of one daemon on it."""
+"""A directory for bricks, and one daemon's steps on it."""
 
 from __future__ import annotations
 
@@ -27,8 +27,9 @@ OTHER = uuid.UUID(int=2)
 
 
 class Claims:
-    """The part of the state that these steps read: bricks and devices of this peer, and the volumes
-    and bricks of another one, q.
+    """The part of the state that these steps read.
+
+    That is this peer's bricks and devices, and the volumes and bricks of another peer, q.
     """
 
     def __init__(self) -> None:
@@ -61,7 +62,7 @@ class Claims:
 
 
 class Context:
-    """What a step is handed, without a daemon."""
+    """A step's context, without a daemon."""
 
     def __init__(self, folder: Path, transaction: str = "t1") -> None:
         self.peer_id = ME
@@ -81,7 +82,7 @@ class Context:
 
 
 class Place:
-    """A folder for bricks, with the steps of one daemon."""
+    """A directory for bricks, with the steps of one daemon."""
 
     def __init__(self, folder: Path) -> None:
         self.context = Context(folder)
@@ -118,7 +119,7 @@ class Place:
         self.context.known.claims[str(path)] = model.BrickClaim(volume=volume, brick="9")
 
     def refused(self, path: Path | str = "", **more: Any) -> StepFailed:
-        """Why it can't be a brick; nothing on disk has changed by asking, once it is undone."""
+        """Return why the path cannot be a brick, and check that the undo leaves the disk unchanged."""
         before = picture(self.bricks)
         with pytest.raises(StepFailed) as caught:
             self.do(path, **more)
@@ -132,7 +133,7 @@ class Place:
 
 
 def picture(folder: Path) -> dict[str, Any]:
-    """Everything below a folder: kinds, modes, attributes, contents."""
+    """Return the types, modes, attributes and contents of everything below a directory."""
     found: dict[str, Any] = {}
     for path in (folder, *sorted(folder.rglob("*"))):
         status = path.lstat()
@@ -168,7 +169,7 @@ def mounted(folder: Path, *arguments: str) -> Iterator[Path]:
 
 
 class Disk:
-    """A file system that can be taken away from the folder where it is mounted, and brought back."""
+    """A file system that can be detached from its mount point and attached again."""
 
     def __init__(self, store: Path, place: Path) -> None:
         self._store = store

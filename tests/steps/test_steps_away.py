@@ -1,4 +1,4 @@
-"""Undos while the brick's disk is away: they don't count as done, and are done when it is back."""
+"""An undo stays pending while the brick's disk is missing, and runs when the disk returns."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def its_disk(tmp_path: Path) -> Iterator[Disk]:
 
 
 @pytest.mark.parametrize("inside", ["b1", "folder/b1"])
-def test_an_undo_waits_for_the_disk_and_is_done_when_it_is_back(
+def test_an_undo_waits_for_the_disk_and_runs_when_it_is_back(
     place: Place, its_disk: Disk, inside: str
 ) -> None:
     brick = its_disk.place / inside
@@ -52,7 +52,7 @@ def test_an_undo_waits_for_the_disk_and_is_done_when_it_is_back(
     assert picture(its_disk.place) == before and not place.notes()
 
 
-def test_a_folder_of_the_same_name_beneath_the_mount_point_is_not_the_brick(
+def test_a_directory_of_the_same_name_under_the_mount_point_is_not_the_brick(
     place: Place, its_disk: Disk
 ) -> None:
     brick = its_disk.place / "b1"
@@ -75,7 +75,7 @@ def test_a_new_disk_in_the_old_place_has_nothing_to_undo(
     assert not place.notes()
 
 
-def test_a_disk_that_answers_with_errors_is_away(
+def test_a_disk_that_returns_errors_counts_as_missing(
     place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     place.do()
@@ -92,8 +92,10 @@ def broken(*_: Any, **__: Any) -> Any:
     raise OSError(5, "Input/output error")
 
 
-def test_storage_of_our_own_is_not_waited_for(place: Place, its_disk: Disk) -> None:
-    """Its own undo takes it apart; to wait for it would keep the space for ever."""
+def test_an_undo_does_not_wait_for_storage_that_gd2raft_created(
+    place: Place, its_disk: Disk
+) -> None:
+    """The storage has its own undo, which removes it. Waiting for it would hold the space forever."""
     place.do(its_disk.place / "b1", provisioned=True)
     its_disk.take_away()
     place.undo(its_disk.place / "b1", provisioned=True)
@@ -104,7 +106,7 @@ def test_storage_of_our_own_is_not_waited_for(place: Place, its_disk: Disk) -> N
 
 
 class Marked:
-    """A good copy of volume v on a disk, marked."""
+    """A marked good copy of volume v on a disk."""
 
     def __init__(self, at: Disk) -> None:
         self.disk = at
@@ -127,7 +129,7 @@ class Marked:
 
 
 @pytest.mark.parametrize("beneath", [False, True])
-def test_a_mark_on_a_good_copy_is_taken_off_when_its_disk_is_back(
+def test_a_mark_on_a_good_copy_is_removed_when_its_disk_is_back(
     its_disk: Disk, beneath: bool
 ) -> None:
     marked = Marked(its_disk)
@@ -151,7 +153,7 @@ def test_a_mark_on_a_brick_that_has_left_its_volume_needs_no_undo(its_disk: Disk
     marked.undo()
 
 
-def test_mount_points_with_blanks_are_understood(its_disk: Disk) -> None:
+def test_mount_points_with_spaces_are_parsed(its_disk: Disk) -> None:
     assert " " in str(its_disk.place)
     assert mount_of(str(its_disk.place / "a" / "b")) == str(its_disk.place)
     assert mount_of(f"{its_disk.place}2") != str(its_disk.place)

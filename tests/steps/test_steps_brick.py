@@ -1,6 +1,4 @@
-"""brick.prepare and brick.check on real folders: what they make, and an undo that leaves everything
-as it was.
-"""
+"""brick.prepare and brick.check on real directories, and an undo that restores everything."""
 
 from __future__ import annotations
 
@@ -30,10 +28,10 @@ def place(tmp_path: Path) -> Place:
     return Place(tmp_path)
 
 
-# ---- what is allowed
+# ---- accepted paths
 
 
-def test_a_missing_folder_is_made_and_marked(place: Place) -> None:
+def test_a_missing_directory_is_created_and_marked(place: Place) -> None:
     facts = place.do()
     assert facts == {"fsid": os.statvfs(place.brick).f_fsid, "inode": place.brick.stat().st_ino}
     assert (
@@ -43,13 +41,13 @@ def test_a_missing_folder_is_made_and_marked(place: Place) -> None:
     place.check()
 
 
-def test_doing_it_twice_is_doing_it_once(place: Place) -> None:
+def test_the_step_is_idempotent(place: Place) -> None:
     assert place.do() == place.do()
     place.undo()
     assert not place.brick.exists() and not place.notes()
 
 
-def test_a_folder_with_files_in_it_becomes_a_brick_and_keeps_them(place: Place) -> None:
+def test_a_directory_with_files_becomes_a_brick_and_keeps_them(place: Place) -> None:
     place.brick.mkdir()
     (place.brick / "file").write_text("precious")
     place.do()
@@ -59,7 +57,7 @@ def test_a_folder_with_files_in_it_becomes_a_brick_and_keeps_them(place: Place) 
 # ---- undo
 
 
-def test_an_undo_takes_away_the_folder_that_was_made(place: Place) -> None:
+def test_an_undo_removes_the_directory_that_was_created(place: Place) -> None:
     before = picture(place.bricks)
     place.do()
     place.undo()
@@ -76,7 +74,9 @@ def test_an_undo_takes_away_the_folder_that_was_made(place: Place) -> None:
         [".glusterfs/", ".glusterfs/x"],
     ],
 )
-def test_an_undo_leaves_a_users_folder_exactly_as_it_was(place: Place, inside: list[str]) -> None:
+def test_an_undo_leaves_a_users_directory_exactly_as_it_was(
+    place: Place, inside: list[str]
+) -> None:
     place.brick.mkdir(mode=0o751)
     for name in inside:
         (place.brick / name).mkdir() if name.endswith("/") else (place.brick / name).write_text("x")
@@ -86,7 +86,7 @@ def test_an_undo_leaves_a_users_folder_exactly_as_it_was(place: Place, inside: l
     assert picture(place.bricks) == before
 
 
-def test_an_undo_gives_back_the_mark_of_the_volume_that_was_there(place: Place) -> None:
+def test_an_undo_restores_the_mark_of_the_previous_volume(place: Place) -> None:
     place.brick.mkdir()
     mark(place.brick)
     before = picture(place.bricks)
@@ -96,15 +96,15 @@ def test_an_undo_gives_back_the_mark_of_the_volume_that_was_there(place: Place) 
     assert picture(place.bricks) == before
 
 
-def test_undoing_twice_is_undoing_once(place: Place) -> None:
+def test_the_undo_is_idempotent(place: Place) -> None:
     place.do()
     place.undo()
-    place.brick.mkdir()  # the user's, after the first undo
+    place.brick.mkdir()  # created by the user after the first undo
     place.undo()
     assert place.brick.is_dir()
 
 
-def test_an_undo_of_what_was_never_done_touches_nothing(place: Place) -> None:
+def test_an_undo_of_a_step_that_never_ran_touches_nothing(place: Place) -> None:
     place.brick.mkdir()
     mark(place.brick, uuid.UUID(OURS).bytes)
     before = picture(place.bricks)
@@ -112,7 +112,7 @@ def test_an_undo_of_what_was_never_done_touches_nothing(place: Place) -> None:
     assert picture(place.bricks) == before
 
 
-def test_a_folder_that_was_made_but_has_got_files_is_kept(place: Place) -> None:
+def test_a_created_directory_that_now_has_files_is_kept(place: Place) -> None:
     place.do()
     (place.brick / "file").write_text("precious")
     place.undo()
@@ -130,14 +130,14 @@ def test_an_undo_leaves_a_brick_that_another_volume_has_taken_since(place: Place
     assert picture(place.bricks) == before
 
 
-def test_an_undo_when_the_folder_is_gone_is_fine(place: Place) -> None:
+def test_an_undo_succeeds_when_the_directory_is_gone(place: Place) -> None:
     place.do()
     subprocess.run(["rm", "-r", str(place.brick)], check=True, stdin=subprocess.DEVNULL)
     place.undo()
     assert not place.notes()
 
 
-def test_undos_of_several_bricks_dont_mix_up(place: Place) -> None:
+def test_undos_of_several_bricks_are_independent(place: Place) -> None:
     second = place.bricks / "b2"
     second.mkdir()
     place.do()
@@ -171,7 +171,7 @@ def crash_at(monkeypatch: pytest.MonkeyPatch, module: Any, name: str) -> None:
     ],
 )
 @pytest.mark.parametrize("there", [False, True])
-def test_a_crash_anywhere_is_undone_or_done_again(
+def test_a_step_that_crashes_anywhere_can_be_undone_or_repeated(
     place: Place, monkeypatch: pytest.MonkeyPatch, module: Any, name: str, there: bool
 ) -> None:
     if there:
@@ -195,11 +195,10 @@ def test_a_crash_anywhere_is_undone_or_done_again(
 
 @pytest.mark.parametrize("keep", [0, 1, 10, -1])
 @pytest.mark.parametrize("filling", [b"", bytes(20)])
-def test_a_torn_note_counts_as_none_and_is_written_anew(
-    place: Place, keep: int, filling: bytes
-) -> None:
-    """What a power failure leaves of a file whose fsync hadn't returned: nothing was touched after
-    it.
+def test_a_torn_note_is_ignored_and_rewritten(place: Place, keep: int, filling: bytes) -> None:
+    """A power failure before fsync returns can tear the note.
+
+    Nothing has been changed at that point.
     """
     place.brick.mkdir()
     mark(place.brick)
@@ -218,7 +217,7 @@ def test_a_torn_note_counts_as_none_and_is_written_anew(
 
 
 @pytest.mark.parametrize("name", ["removexattr", "rmdir"])
-def test_a_crash_in_the_middle_of_an_undo_is_finished_by_the_next(
+def test_an_undo_that_crashes_is_finished_by_the_next_one(
     place: Place, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     before = picture(place.bricks)
@@ -236,7 +235,7 @@ def test_a_crash_in_the_middle_of_an_undo_is_finished_by_the_next(
     assert not place.notes()
 
 
-def test_a_state_folder_that_cant_be_written_is_named(place: Place) -> None:
+def test_an_unwritable_state_directory_is_named(place: Place) -> None:
     (place.context.localstatedir / notes.FOLDER).write_text("a file")
     assert "cannot record how to undo" in place.refused().args[0] and not place.brick.exists()
 
@@ -258,14 +257,16 @@ def test_a_file_in_place_of_a_brick_is_named(place: Place) -> None:
         place.check()
 
 
-def test_a_folder_without_the_mark_is_not_the_brick(place: Place) -> None:
+def test_a_directory_without_the_mark_is_not_the_brick(place: Place) -> None:
     place.brick.mkdir()
     with pytest.raises(StepFailed, match="has no mark of volume v"):
         place.check()
 
 
 @pytest.mark.parametrize("value", [OTHER.bytes, b"short"])
-def test_a_folder_with_another_mark_is_told_whose_it_is(place: Place, value: bytes) -> None:
+def test_a_directory_with_another_mark_is_reported_with_its_volume(
+    place: Place, value: bytes
+) -> None:
     place.brick.mkdir()
     mark(place.brick, value)
     for forced in (False, True):
@@ -274,7 +275,7 @@ def test_a_folder_with_another_mark_is_told_whose_it_is(place: Place, value: byt
         assert (str(OTHER) if len(value) == 16 else value.hex()) in str(caught.value)
 
 
-def test_force_passes_over_a_brick_that_is_lost(place: Place) -> None:
+def test_force_skips_a_lost_brick(place: Place) -> None:
     place.check(forced=True)
     place.brick.mkdir()
     place.check(forced=True)
@@ -283,7 +284,7 @@ def test_force_passes_over_a_brick_that_is_lost(place: Place) -> None:
     )
 
 
-def test_a_look_at_a_brick_can_be_repeated_and_undone_without_a_trace(place: Place) -> None:
+def test_a_brick_check_can_be_repeated_and_undone_without_a_trace(place: Place) -> None:
     place.do()
     before = picture(place.bricks)
     for _ in range(2):
@@ -299,7 +300,7 @@ def test_a_look_at_a_brick_can_be_repeated_and_undone_without_a_trace(place: Pla
 # ---- slow disks
 
 
-def test_a_step_that_is_given_up_ends_only_when_its_thread_has() -> None:
+def test_a_cancelled_step_finishes_only_when_its_thread_has() -> None:
     async def body() -> None:
         going, release, ended = threading.Event(), threading.Event(), []
 

@@ -1,6 +1,4 @@
-"""brick.prepare on real folders that can't be a brick: each refusal says what and where, and leaves
-no trace.
-"""
+"""brick.prepare on unsuitable real directories. Each refusal names the cause and leaves no trace."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ def place(tmp_path: Path) -> Place:
 # ---- refusals
 
 
-def test_a_missing_folder_is_refused_without_the_word_to_make_it(place: Place) -> None:
+def test_a_missing_directory_is_refused_without_the_flag_to_create_it(place: Place) -> None:
     error = place.refused(create_folder=False)
     assert (
         f"brick path {place.brick} does not exist" in str(error)
@@ -59,7 +57,7 @@ def test_a_parent_that_is_a_file_is_refused(place: Place) -> None:
 
 
 @pytest.mark.parametrize("target", ["real", "nowhere"])
-def test_a_symbolic_link_is_refused_with_what_it_points_at(place: Place, target: str) -> None:
+def test_a_symbolic_link_is_refused_with_its_target(place: Place, target: str) -> None:
     (place.bricks / "real").mkdir()
     place.brick.symlink_to(place.bricks / target)
     error = place.refused(force=True)
@@ -83,7 +81,7 @@ def test_a_path_that_leads_into_a_device_is_refused_even_with_force(
     place.do(place.bricks / "beside", force=True)
 
 
-def test_a_path_below_a_symbolic_link_is_a_brick_at_its_real_place(place: Place) -> None:
+def test_a_path_below_a_symbolic_link_is_a_brick_at_its_real_location(place: Place) -> None:
     (place.bricks / "real").mkdir()
     (place.bricks / "link").symlink_to(place.bricks / "real")
     place.do(place.bricks / "link/b")
@@ -110,7 +108,7 @@ def test_the_root_partition_is_refused_without_force(place: Place) -> None:
 
 
 @pytest.mark.parametrize("reuse", [False, True])
-def test_a_brick_of_a_deleted_volume_needs_the_word_to_reuse_it(place: Place, reuse: bool) -> None:
+def test_a_brick_of_a_deleted_volume_needs_the_reuse_flag(place: Place, reuse: bool) -> None:
     place.brick.mkdir()
     mark(place.brick)
     if reuse:
@@ -124,14 +122,14 @@ def test_a_brick_of_a_deleted_volume_needs_the_word_to_reuse_it(place: Place, re
 
 
 @pytest.mark.parametrize("name", [VOLUME_ID, GFID])
-def test_a_folder_within_a_brick_is_refused(place: Place, name: str) -> None:
+def test_a_directory_inside_a_brick_is_refused(place: Place, name: str) -> None:
     (place.bricks / "old/sub").mkdir(parents=True)
     mark(place.bricks / "old", name=name)
     error = place.refused(place.bricks / "old/sub/b")
     assert f"parent directory {place.bricks}/old is already part of a volume ({name})" in str(error)
 
 
-def test_a_folder_within_a_brick_is_refused_by_way_of_a_link_too(place: Place) -> None:
+def test_a_directory_inside_a_brick_is_refused_through_a_link_too(place: Place) -> None:
     (place.bricks / "old/sub").mkdir(parents=True)
     mark(place.bricks / "old")
     (place.bricks / "link").symlink_to(place.bricks / "old/sub")
@@ -141,7 +139,7 @@ def test_a_folder_within_a_brick_is_refused_by_way_of_a_link_too(place: Place) -
 
 
 @pytest.mark.parametrize("where", ["state", "state/sub", "run/x", ""])
-def test_the_daemons_own_folders_are_refused_even_with_force(place: Place, where: str) -> None:
+def test_the_daemons_own_directories_are_refused_even_with_force(place: Place, where: str) -> None:
     own = place.context.localstatedir.parent / where
     (own.parent if where else own).mkdir(parents=True, exist_ok=True)
     error = place.refused(own, force=True, reuse=True)
@@ -168,7 +166,7 @@ def test_the_state_of_another_daemon_is_refused_even_with_force(
         )
 
 
-def test_the_daemons_own_folder_is_refused_by_way_of_a_link_too(place: Place) -> None:
+def test_the_daemons_own_directory_is_refused_through_a_link_too(place: Place) -> None:
     (place.bricks / "link").symlink_to(place.context.localstatedir)
     assert "daemon's own directory" in str(place.refused(place.bricks / "link/b", force=True))
 
@@ -193,7 +191,7 @@ def by_bind_mount(place: Place) -> Iterator[Path]:
 @pytest.mark.parametrize("volume", ["v", "other"])
 @pytest.mark.parametrize("there", [False, True])
 @pytest.mark.parametrize(("held", "asked"), [("b1", "b1"), ("b1", "b1/sub"), ("b1/sub", "b1")])
-def test_one_folder_under_two_names_is_never_two_bricks_even_with_force(
+def test_one_directory_under_two_names_is_never_two_bricks_even_with_force(
     place: Place, alias: Alias, volume: str, there: bool, held: str, asked: str
 ) -> None:
     if there or held != asked:
@@ -212,7 +210,7 @@ def test_neighbours_under_two_names_are_two_bricks(place: Place, alias: Alias) -
         place.undo(other / "b11")
 
 
-def test_a_mount_point_is_refused_without_force_but_a_folder_on_it_is_fine(place: Place) -> None:
+def test_a_mount_point_needs_force_but_a_directory_on_it_does_not(place: Place) -> None:
     with mounted(place.brick, "-t", "tmpfs", "none"):
         error = place.refused()
         assert (
@@ -266,7 +264,7 @@ def test_a_file_system_without_trusted_attributes_is_refused(
         (errno.EXDEV, "used"),
     ],
 )
-def test_errors_of_the_disk_are_told_in_words(
+def test_disk_errors_are_explained_in_words(
     place: Place, monkeypatch: pytest.MonkeyPatch, number: int, says: str
 ) -> None:
     def mkdir(*arguments: Any, **more: Any) -> None:

@@ -1,6 +1,4 @@
-"""brick.prepare with force on folders that somebody uses: refused, with who it is; nothing is
-changed.
-"""
+"""brick.prepare refuses a directory in use, even with force. It names the user and changes nothing."""
 
 from __future__ import annotations
 
@@ -32,9 +30,7 @@ def place(tmp_path: Path) -> Place:
 
 @pytest.fixture
 def someone(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
-    """A process of this machine that is called as a brick of another daemon is: a shell that waits
-    for a word.
-    """
+    """Start a waiting shell whose command line looks like a brick of another daemon."""
     (tmp_path / "glusterfsd").symlink_to("/bin/sh")  # the kernel keeps this name, too
     with subprocess.Popen(
         ["glusterfsd", "-c", "read word", "-", "--brick-name", str(tmp_path / "bricks/b1")],
@@ -52,7 +48,7 @@ def served(place: Place, path: Path) -> None:
 
 
 @pytest.mark.parametrize(("used", "asked"), [("b1", "b1"), ("b1", "b1/sub"), ("b1/sub", "b1")])
-def test_a_folder_that_a_running_glusterfsd_serves_is_refused_even_with_force(
+def test_a_directory_that_a_running_glusterfsd_serves_is_refused_even_with_force(
     place: Place, used: str, asked: str
 ) -> None:
     (place.bricks / "b1/sub").mkdir(parents=True)
@@ -66,7 +62,7 @@ def test_a_folder_that_a_running_glusterfsd_serves_is_refused_even_with_force(
     assert "another directory" in error.hint and f"kill {os.getpid()}" in error.hint
 
 
-def test_a_folder_that_is_served_under_another_name_is_refused_too(place: Place) -> None:
+def test_a_directory_that_is_served_under_another_name_is_refused_too(place: Place) -> None:
     place.brick.mkdir()
     mark(place.brick)
     (place.bricks.parent / "link").symlink_to(place.bricks)
@@ -74,7 +70,7 @@ def test_a_folder_that_is_served_under_another_name_is_refused_too(place: Place)
     assert "is in use: glusterfsd" in str(place.refused(**FORCE))
 
 
-def test_for_an_empty_folder_without_a_mark_no_process_is_looked_at(
+def test_an_empty_unmarked_directory_needs_no_process_scan(
     place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
@@ -83,7 +79,7 @@ def test_for_an_empty_folder_without_a_mark_no_process_is_looked_at(
     place.do()
 
 
-def test_a_neighbour_of_a_brick_that_is_served_is_a_brick_and_so_is_what_a_dead_process_left(
+def test_a_neighbour_of_a_served_brick_and_the_brick_of_a_dead_process_are_accepted(
     place: Place,
 ) -> None:
     place.brick.mkdir()
@@ -133,7 +129,7 @@ def test_a_removed_brick_whose_path_another_peer_has_on_its_own_disk_is_taken_wi
     place.do(**FORCE)
 
 
-def test_one_folder_by_way_of_two_peers_in_one_create_is_refused_at_the_second_and_stays_the_firsts(
+def test_one_directory_given_through_two_peers_is_refused_on_the_second_and_kept_by_the_first(
     place: Place, tmp_path: Path
 ) -> None:
     (tmp_path / "second").mkdir()
@@ -156,7 +152,7 @@ def test_one_folder_by_way_of_two_peers_in_one_create_is_refused_at_the_second_a
     assert not place.brick.exists()
 
 
-def test_a_folder_that_another_process_checks_for_too_long_is_told(
+def test_a_directory_that_another_process_checks_for_too_long_is_reported(
     place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(brick_use, "ALONE_S", 0.0)

@@ -1,5 +1,5 @@
-"""What a step may raise or return, that somebody else wrote: it fails in words, and its peer goes
-on.
+"""Whatever a third-party step raises or returns, it fails with a message and its peer keeps
+running.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def failure_of(error: BaseException, *, undo: bool = False) -> StepFailed:
         MemoryError(),
     ],
 )
-def test_whatever_a_step_raises_is_a_failure_of_that_step_and_not_the_end_of_the_daemon(
+def test_any_exception_fails_the_step_and_does_not_stop_the_daemon(
     error: BaseException, undo: bool
 ) -> None:
     failed = failure_of(error, undo=undo)
@@ -61,7 +61,7 @@ def test_whatever_a_step_raises_is_a_failure_of_that_step_and_not_the_end_of_the
     assert "log" in failed.hint
 
 
-def test_a_thread_of_a_step_that_exits_ends_neither_the_daemon_nor_its_loop() -> None:
+def test_an_exit_in_a_steps_thread_stops_neither_the_daemon_nor_its_loop() -> None:
     async def code(context: Any, arguments: Any) -> Any:
         await in_thread(exit_)
 
@@ -72,7 +72,7 @@ def test_a_thread_of_a_step_that_exits_ends_neither_the_daemon_nor_its_loop() ->
         asyncio.run(call(StepCode(KIND, code), CONTEXT, Arguments(), undo=False))
 
 
-def test_a_step_that_is_given_up_is_cancelled_and_has_not_failed() -> None:
+def test_an_abandoned_step_is_cancelled_and_has_not_failed() -> None:
     async def code(context: Any, arguments: Any) -> Any:
         await asyncio.Event().wait()
 
@@ -85,7 +85,7 @@ def test_a_step_that_is_given_up_is_cancelled_and_has_not_failed() -> None:
 
 
 @pytest.mark.parametrize("kind", [StepFailed, DiskAway])
-def test_a_message_is_cut_and_can_be_sent_whatever_is_in_a_files_name(
+def test_a_message_is_truncated_and_can_be_sent_with_any_file_name_in_it(
     kind: type[StepFailed],
 ) -> None:
     failed = failure_of(kind("x" * 3_000_000, hint=os.fsdecode(b"caf\xe9")))
@@ -94,7 +94,7 @@ def test_a_message_is_cut_and_can_be_sent_whatever_is_in_a_files_name(
     assert failed.hint == "caf\\udce9"
 
 
-def test_an_error_of_the_disk_names_the_file() -> None:
+def test_a_disk_error_names_the_file() -> None:
     assert (
         str(failure_of(OSError(28, "No space left on device", "/b/x")))
         == "/b/x: No space left on device"
@@ -102,7 +102,7 @@ def test_an_error_of_the_disk_names_the_file() -> None:
 
 
 @pytest.mark.parametrize("facts", [None, [1], {"a": object()}, {"a": "x" * FACTS_BYTES_MAX}])
-def test_facts_that_are_no_small_map_are_refused_with_the_steps_name(facts: Any) -> None:
+def test_facts_that_are_not_a_small_map_are_refused_with_the_steps_name(facts: Any) -> None:
     with capture_logs() as logged, pytest.raises(StepFailed, match=r"theirs\.do returned"):
         result_of(lambda: facts)
     assert [line["step"] for line in logged] == ["theirs.do"], "its hint sends to the log"

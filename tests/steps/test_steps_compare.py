@@ -67,6 +67,6 @@ def test_a_difference_anywhere_is_refused_unless_it_is_marked_for_that_brick(
     compare(*bricks)
 
 
-def test_other_times_alone_do_not_make_a_copy_stale(bricks: tuple[Path, Path]) -> None:
+def test_different_timestamps_alone_do_not_make_a_copy_stale(bricks: tuple[Path, Path]) -> None:
     (bricks[0] / "m").touch()
     compare(*bricks)

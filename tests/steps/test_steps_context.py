@@ -1,4 +1,4 @@
-"""What the daemon gives a step to work with."""
+"""The context that the daemon gives a step."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from gd2raft.steps.step import StepFailed
 pytestmark = pytest.mark.fast
 
 
-def test_the_advice_for_a_glfsheal_that_can_not_run_is_passed_on(
+def test_the_advice_for_a_glfsheal_that_cannot_run_is_passed_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     failure = QueryFailed("glfsheal does not run without its log", "free space on that disk")

@@ -83,7 +83,7 @@ def test_a_brick_is_a_thin_volume_with_xfs() -> None:
         '{"report": [{"pv": [{"vg_size": "x", "vg_extent_size": "1"}]}]}',
     ],
 )
-def test_what_lvm_says_and_nobody_understands_is_a_failure(report: str) -> None:
+def test_unparsable_lvm_output_is_a_failure(report: str) -> None:
     with pytest.raises(ProvisionFailed, match="can't be parsed"):
         lvm_report.parse(report, "pv", lvm_report.Disk)
 
@@ -105,7 +105,7 @@ def test_a_disk_that_returns_between_two_queries_does_not_count_as_empty(
 
 
 @pytest.mark.fast
-def test_a_disk_must_be_one(tmp_path: Path) -> None:
+def test_a_disk_must_be_a_block_device(tmp_path: Path) -> None:
     with pytest.raises(ProvisionFailed, match="is a directory, not a block device") as caught:
         check_disk(str(tmp_path))
     assert caught.value.hint == f"to use a directory, specify: {tmp_path} provisioner loop"
@@ -114,7 +114,7 @@ def test_a_disk_must_be_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.fast
-def test_a_command_that_is_missing_fails_or_hangs_is_told() -> None:
+def test_a_missing_failing_or_hanging_command_is_reported() -> None:
     with pytest.raises(ProvisionFailed, match="failed with exit status 3: ouch"):
         asyncio.run(run(("sh", "-c", "echo ouch >&2; exit 3")))
     with pytest.raises(ProvisionFailed, match="is not installed"):
@@ -137,7 +137,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 
 
 def loop(folder: Path, *known: str, own: Path | None = None) -> Loop:
-    """`own`: the daemon's own folder, beside the device's when not said."""
+    """Return a loop provisioner. `own` is the daemon's directory, by default next to the device's."""
     return Loop("p1", known, [own or folder.parent / "state"])
 
 
@@ -165,7 +165,7 @@ def set_up(
 
 
 @pytest.mark.fast
-def test_a_folder_becomes_a_device_once(folder: Path) -> None:
+def test_a_directory_becomes_a_device_once(folder: Path) -> None:
     assert (
         set_up(folder, size=2 * GIB)
         == set_up(folder, size=2 * GIB)
@@ -185,7 +185,7 @@ def test_a_folder_becomes_a_device_once(folder: Path) -> None:
 
 
 @pytest.mark.fast
-def test_a_folder_is_measured_with_what_its_own_files_have_and_never_as_another_device(
+def test_a_directorys_size_includes_its_own_files_and_is_never_counted_as_another_device(
     folder: Path,
 ) -> None:
     def measured(asked: int = 0) -> int:
@@ -210,7 +210,7 @@ def test_a_folder_is_measured_with_what_its_own_files_have_and_never_as_another_
 
 
 @pytest.mark.fast
-def test_a_folder_that_can_not_be_a_device_is_refused(folder: Path) -> None:
+def test_a_directory_that_cannot_be_a_device_is_refused(folder: Path) -> None:
     for size, said in (
         (1 << 50, "1024 TiB is not possible .* only .* are free there"),
         (100 * MIB, "100 MiB is too small: the minimum is 1 GiB"),
@@ -235,14 +235,14 @@ def test_a_folder_that_can_not_be_a_device_is_refused(folder: Path) -> None:
 
 @pytest.fixture
 def no_programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A machine without lvm2."""
+    """Simulate a machine without lvm2."""
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr("gd2raft.devices.run_command.SYSTEM_PATH", str(tmp_path))
 
 
 @pytest.mark.fast
 @pytest.mark.usefixtures("no_programs")
-def test_where_lvm_is_not_installed_nothing_was_made_and_undos_have_nothing_to_do() -> None:
+def test_without_lvm_nothing_is_created_and_undos_have_nothing_to_do() -> None:
     wanted = SetUpDevice(provisioner="lvm", device=DEVICE, path="/dev/nothing")
     asyncio.run(Lvm().undo_set_up(wanted))
     asyncio.run(Lvm().undo_make(LVM))
@@ -256,7 +256,7 @@ def test_where_lvm_is_not_installed_nothing_was_made_and_undos_have_nothing_to_d
 
 
 @pytest.mark.fast
-def test_a_folder_that_could_not_become_a_device_is_undone_without_a_word(folder: Path) -> None:
+def test_a_directory_that_could_not_become_a_device_is_undone_silently(folder: Path) -> None:
     (folder / "torn").mkdir()
     (folder / "torn" / MARK).write_text("{")
     (folder / "circle").symlink_to(folder / "circle")
@@ -286,7 +286,7 @@ def test_a_folder_that_could_not_become_a_device_is_undone_without_a_word(folder
 
 @pytest.mark.fast
 @pytest.mark.parametrize("device", ["loop", "lvm"])
-def test_a_device_that_a_link_leads_into_another_one_or_a_brick_is_refused(
+def test_a_device_that_links_into_another_device_or_a_brick_is_refused(
     folder: Path, device: Any
 ) -> None:
     (folder / "sub").mkdir()
@@ -300,7 +300,7 @@ def test_a_device_that_a_link_leads_into_another_one_or_a_brick_is_refused(
         ]
         with pytest.raises(StepFailed, match=f"device {folder} of this peer.* counted twice"):
             asyncio.run(storage_steps.set_up(context, wanted))  # type: ignore[arg-type]
-        # itself: the step is repeated
+        # The same device is accepted, because the step may be repeated.
         context.known.devices = [msgspec.structs.replace(context.known.devices[0], id=DEVICE)]
         context.known.claims = {str(folder): BrickClaim(volume="v", brick="b")}
         with pytest.raises(StepFailed, match=f"brick {folder} of this peer"):
@@ -323,7 +323,7 @@ def test_a_new_disk_is_not_refused_for_having_the_former_name_of_another(folder:
 
 
 @pytest.mark.real
-def test_a_brick_that_could_not_be_made_on_a_read_only_or_broken_disk_is_undone_or_left_until_the_disk_is_back(
+def test_a_brick_that_failed_on_a_read_only_or_broken_disk_is_undone_now_or_when_the_disk_is_back(
     folder: Path,
 ) -> None:
     brick, image = part(folder), folder.parent / "image"
@@ -347,11 +347,11 @@ def test_a_brick_that_could_not_be_made_on_a_read_only_or_broken_disk_is_undone_
 
 @pytest.mark.fast
 @pytest.mark.parametrize("found", [None, "e" * 32], ids=["no disk", "another disk"])
-def test_where_the_devices_disk_is_away_or_another_one_is_mounted_nothing_is_made_or_removed(
+def test_nothing_is_created_or_removed_while_the_devices_disk_is_missing_or_replaced(
     folder: Path, found: str | None
 ) -> None:
-    """What would be made is lost when the right disk is mounted again; what was to be removed
-    counted as removed.
+    """A new brick would be lost when the right disk is mounted again, and a brick to remove would
+    wrongly count as removed.
     """
     brick, others = part(folder), folder / f"{BRICK}.img"
     if found is not None:
@@ -375,7 +375,7 @@ def test_where_the_devices_disk_is_away_or_another_one_is_mounted_nothing_is_mad
 
 
 @pytest.mark.real
-def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) -> None:
+def test_a_file_backed_brick_is_created_remounted_and_removed(folder: Path) -> None:
     brick = part(folder)
     set_up(folder, size=GIB)
 
@@ -406,7 +406,7 @@ def test_a_brick_in_a_file_is_made_mounted_again_and_taken_away(folder: Path) ->
     asyncio.run(life())
 
 
-def test_a_damaged_mark_is_mended_as_its_error_says(tmp_path: Path) -> None:
+def test_a_damaged_mark_is_repaired_by_following_its_error(tmp_path: Path) -> None:
     own = Mark("d" * 32, ME)
     (tmp_path / MARK).write_text("{")
     with pytest.raises(DeviceAway) as caught:

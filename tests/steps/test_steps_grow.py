@@ -1,6 +1,4 @@
-"""What steps of add-brick and remove-brick do to folders: marks of copies that are new, and the
-look for files that are left.
-"""
+"""The steps of add-brick and remove-brick that mark new copies and search for remaining files."""
 
 from __future__ import annotations
 
@@ -39,11 +37,11 @@ def look(brick: Path, seconds: float = 10.0) -> str | None:
     return search(str(brick), time.monotonic() + seconds)[0]
 
 
-def test_a_brick_of_empty_folders_is_empty(brick: Path) -> None:
+def test_a_brick_of_empty_directories_is_empty(brick: Path) -> None:
     assert look(brick) is None
 
 
-def test_a_pointer_of_dht_is_no_file(brick: Path) -> None:
+def test_a_dht_link_file_does_not_count_as_a_file(brick: Path) -> None:
     pointer = brick / "folder" / "pointer"
     pointer.touch()
     pointer.chmod(0o1000)
@@ -53,7 +51,7 @@ def test_a_pointer_of_dht_is_no_file(brick: Path) -> None:
 @pytest.mark.parametrize(
     "kind", ["file", "empty file", "link", "socket-like", "sticky file with data"]
 )
-def test_what_is_left_is_named(brick: Path, kind: str) -> None:
+def test_remaining_files_are_named(brick: Path, kind: str) -> None:
     left = brick / "folder" / "below" / "left"
     if kind == "link":
         left.symlink_to("nowhere")
@@ -65,13 +63,13 @@ def test_what_is_left_is_named(brick: Path, kind: str) -> None:
     assert look(brick) == "folder/below/left"
 
 
-def test_a_folder_named_like_glusterfs_own_counts_when_it_is_not_at_the_top(brick: Path) -> None:
+def test_a_directory_with_a_glusterfs_internal_name_counts_below_the_top_level(brick: Path) -> None:
     (brick / "folder" / ".glusterfs").mkdir()
     (brick / "folder" / ".glusterfs" / "mine").write_text("x")
     assert look(brick) == "folder/.glusterfs/mine"
 
 
-def test_the_look_ends_in_time(brick: Path) -> None:
+def test_the_search_has_a_time_limit(brick: Path) -> None:
     for number in range(50):
         (brick / f"pointer{number}").touch()
         (brick / f"pointer{number}").chmod(0o1000)
@@ -84,9 +82,8 @@ def view_with_self_heal() -> SimpleNamespace:
 
 
 class Heals:
-    """A context whose self-heal does what it is told to:
-
-    `heal` is called so often before it begins.
+    """A context with a scripted self-heal, which starts after `heal` was called a given number of
+    times.
     """
 
     def __init__(self, brick: Path, begins_at: int) -> None:
@@ -108,7 +105,7 @@ class Heals:
         if self.asked >= self.begins_at:
             os.setxattr(self.brick, "trusted.afr.v-client-2", struct.pack(">III", 1, 0, 1))
         else:
-            entry.unlink()  # as a self-heal daemon does that doesn't know of the new copy yet
+            entry.unlink()  # as a self-heal daemon does before it knows of the new copy
             raise StepFailed("the self-heal daemon is starting")
 
 
@@ -132,7 +129,7 @@ def marks(brick: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.real
-def test_a_good_copy_is_marked_and_the_mark_goes_with_the_undo(brick: Path) -> None:
+def test_a_good_copy_is_marked_and_the_undo_removes_the_mark(brick: Path) -> None:
     for _ in range(2):
         run("replica.mark", None, arguments(brick))
         assert marks(brick) == {"trusted.afr.v-client-2": struct.pack(">III", 1, 1, 1)}
@@ -145,7 +142,7 @@ def test_a_good_copy_is_marked_and_the_mark_goes_with_the_undo(brick: Path) -> N
 
 
 @pytest.mark.real
-def test_the_root_is_listed_again_until_self_heal_begins(
+def test_the_root_is_added_to_the_heal_index_until_self_heal_starts(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replica_mark, "FILL_POLL_S", 0.01)
@@ -157,7 +154,7 @@ def test_the_root_is_listed_again_until_self_heal_begins(
 
 
 @pytest.mark.real
-def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
+def test_self_heal_that_starts_too_late_is_still_kept_running(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replica_mark, "FILL_REPLICA", SimpleNamespace(timeout_s=0))
@@ -169,7 +166,7 @@ def test_self_heal_that_begins_too_late_is_kept_going_all_the_same(
 
 
 @pytest.mark.real
-def test_the_listed_root_is_a_link_to_the_lists_own_file(
+def test_the_roots_index_entry_is_a_link_to_the_index_base_file(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = brick / INDEX
@@ -180,6 +177,6 @@ def test_the_listed_root_is_a_link_to_the_lists_own_file(
     assert (folder / ROOT).stat().st_ino == (folder / "xattrop-1234").stat().st_ino
 
 
-def test_a_brick_that_is_gone_can_not_be_marked(tmp_path: Path) -> None:
+def test_a_missing_brick_cannot_be_marked(tmp_path: Path) -> None:
     with pytest.raises(StepFailed, match="nowhere"):
         run("replica.mark", None, arguments(tmp_path / "nowhere"))

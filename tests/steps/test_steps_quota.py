@@ -1,5 +1,6 @@
-"""quota.limit, quota.root: what the steps set, that an undo brings back what was there, and what is
-refused. A folder is the volume.
+"""The steps quota.limit and quota.root: their effects, undos and refusals.
+
+A directory stands in for the volume.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ def context(tmp_path: Path) -> Context:
 
 @pytest.mark.parametrize("old", ["", OLD])
 @pytest.mark.parametrize("new", ["", NEW])
-def test_an_undo_brings_the_old_limit_back_also_when_the_step_ran_twice(
+def test_an_undo_restores_the_old_limit_even_if_the_step_ran_twice(
     context: Context, old: str, new: str
 ) -> None:
     if old:
@@ -88,7 +89,7 @@ def test_an_undo_without_a_note_touches_nothing(context: Context) -> None:
     assert context.value() == OLD
 
 
-def test_a_directory_that_went_away_meanwhile_is_told_and_its_undo_has_nothing_to_do(
+def test_a_vanished_directory_is_reported_and_its_undo_has_nothing_to_do(
     context: Context,
 ) -> None:
     context.run(quota_limit.do, value=NEW)
@@ -105,7 +106,7 @@ def test_a_limit_of_a_lost_directory_is_dropped_only_if_it_is_lost(context: Cont
     context.run(quota_limit.do, gone=True)
 
 
-def test_a_new_brick_gets_the_limits_of_the_root_and_a_lost_one_is_told(tmp_path: Path) -> None:
+def test_a_new_brick_gets_the_limits_of_the_root_and_a_lost_one_is_reported(tmp_path: Path) -> None:
     arguments = LimitRoot(volume="v", path=str(tmp_path), attributes={f"{NAME}.1": NEW})
     context: Any = Context(tmp_path)
     for _ in range(2):

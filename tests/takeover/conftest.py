@@ -1,4 +1,4 @@
-"""The machine with systemd as process 1 is that of tests/deploy."""
+"""Uses the systemd machine of tests/deploy."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What stands against a takeover, and what is taken over of glusterd.vol."""
+"""Obstacles to a takeover, and the settings that are taken over from glusterd.vol."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.fast
 RECORDED = Path(__file__).parent / "glusterd"
 
 
-def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_path: Path) -> None:
+def test_all_obstacles_are_reported_at_once_by_name(tmp_path: Path) -> None:
     workdir = shutil.copytree(RECORDED, tmp_path / "glusterd")
     (workdir / "snaps/monday").mkdir(parents=True)
     for name, line in {
@@ -50,7 +50,7 @@ def test_everything_that_stands_against_it_is_told_at_once_with_its_name(tmp_pat
     assert "GlusterFS 5 or older" in tier.hint, "a later one would copy broken files"
 
 
-def test_a_copy_that_differs_is_named_with_the_peers_that_have_the_newest() -> None:
+def test_a_differing_copy_is_reported_with_the_peers_that_have_the_newest() -> None:
     old, new = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", "auth.allow a"})}
     copies = {check.HERE: old, "peer2": new, "peer3": new}
     (problem,) = check.problems(
@@ -67,7 +67,7 @@ def test_a_peer_that_began_with_gd2raft_is_not_advised_to_start_glusterd(tmp_pat
     assert "nothing to take over" in problem.hint
 
 
-def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: Path) -> None:
+def test_glusterd_settings_apply_where_the_configuration_has_none(tmp_path: Path) -> None:
     volfile = tmp_path / "glusterd.vol"
     volfile.write_text(
         "option base-port 50000 # the firewall's\noption max-port 50100\n"
@@ -79,7 +79,7 @@ def test_settings_of_glusterd_count_where_the_configuration_has_none(tmp_path: P
     assert (found.hooksdir, found.clientaddress) == ("/srv/gd/hooks", ":24007")
 
 
-def test_what_differs_from_the_peers_that_are_over_is_named_but_not_the_server_quorum() -> None:
+def test_differences_from_migrated_peers_are_reported_except_server_quorum() -> None:
     facts = check.Facts(
         directory=glusterd_directory.read(RECORDED),
         peers=(),
@@ -101,7 +101,7 @@ def test_brick_multiplexing_is_no_obstacle() -> None:
 
 
 @pytest.mark.parametrize("shown", ["nfs.disable on", "old.auth.allow 10.0.0.*"])
-def test_what_glusterd_11_forgets_at_a_restart_is_no_difference(shown: str) -> None:
+def test_settings_that_glusterd_11_forgets_on_restart_are_not_a_difference(shown: str) -> None:
     restarted, older = {"v": frozenset({"Started"})}, {"v": frozenset({"Started", shown})}
     facts = check.Facts(
         directory=glusterd_directory.read(RECORDED),
@@ -112,7 +112,7 @@ def test_what_glusterd_11_forgets_at_a_restart_is_no_difference(shown: str) -> N
     assert check.problems(facts) == []
 
 
-def test_allow_lists_that_differ_are_mended_by_one_command_that_locks_nobody_out() -> None:
+def test_differing_allow_lists_are_fixed_by_one_command_that_locks_nobody_out() -> None:
     lists = {check.HERE: "10.*,b,c", "b": "10.*,a,c", "c": "10.*,a,b"}
     copies = {p: {"v": frozenset({"Started", f"auth.allow {hosts}"})} for p, hosts in lists.items()}
     (problem,) = check.problems(
@@ -121,7 +121,7 @@ def test_allow_lists_that_differ_are_mended_by_one_command_that_locks_nobody_out
     assert "gluster volume set v auth.allow '10.*,a,b,c'\n" in problem.hint
 
 
-def test_a_brick_and_a_quota_daemon_that_do_not_run_are_noted() -> None:
+def test_a_stopped_brick_and_a_stopped_quota_daemon_are_noted() -> None:
     known = glusterd_directory.read(RECORDED)
     started = [volume for volume in known.volumes if volume.name != "stopped"]
     everything = {"gluster/quotad", *(path for v in started for path in known.own_bricks(v))}

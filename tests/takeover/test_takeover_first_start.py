@@ -1,4 +1,4 @@
-"""The daemon begins no pool of its own on a machine that is glusterd's."""
+"""The daemon does not start a new pool on a machine that glusterd manages."""
 
 from __future__ import annotations
 

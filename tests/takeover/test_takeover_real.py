@@ -1,4 +1,4 @@
-"""Real glusterds go over to gd2raft and back, while clients write, read back and compare all the time."""
+"""Real glusterd peers migrate to gd2raft and back, while clients continuously write and verify."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ QUORUM = "cluster.server-quorum-type"
 
 
 def end_glusterd(peer: Host) -> None:
-    """As if `undo` was killed before it started glusterd."""
+    """Stop glusterd, as if `undo` had been killed before it started glusterd."""
     end = "from gd2raft.takeover import services; services.end_glusterd()"
     peer.run([sys.executable, "-c", end])
 
 
-def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> None:
+def test_three_peers_migrate_and_return_while_clients_write(tmp_path: Path) -> None:
     with ForkedCluster(3, tmp_path) as cluster:
         cluster.volume("rep", ["replica", "3"], 3)
         cluster.volume("idle", [], 1, start=False)
@@ -37,7 +37,9 @@ def test_three_peers_go_over_and_back_while_clients_write(tmp_path: Path) -> Non
         assert list(run.journey(cluster, ["rep", "far"])) == []
 
 
-def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_path: Path) -> None:
+def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins(
+    tmp_path: Path,
+) -> None:
     with ForkedCluster(2, tmp_path) as cluster:
         first, second = cluster.peers
         cluster.volume("spread", [], 2)
@@ -86,7 +88,7 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         end_glusterd(second)
         cluster.take_over(second, code)
         cluster.until_adopted(second, "spread")
-        cluster.take_over(second)  # returns when the pool knows
+        cluster.take_over(second)  # returns when the pool has recorded it
         cluster.takeover(first, "finish")
         assert (
             "glusterd/vols/spread/info"
@@ -96,8 +98,8 @@ def test_half_way_only_a_peer_with_the_token_and_the_same_volumes_gets_in(tmp_pa
         assert client.goes_on() and client.end() == []
 
 
-def test_killed_at_some_point_it_goes_on_or_back(tmp_path: Path) -> None:
-    """All points: ./dev bench takeover --peers 1 --kills"""
+def test_a_killed_takeover_can_be_resumed_or_undone(tmp_path: Path) -> None:
+    """`./dev bench takeover --peers 1 --kills` tests every kill point."""
     with ForkedCluster(1, tmp_path) as cluster:
         cluster.volume("spread", [], 1)
         client, before = cluster.mount("spread"), cluster.processes()

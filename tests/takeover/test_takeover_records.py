@@ -1,4 +1,4 @@
-"""What a real glusterd 10.3 had in its folder (glusterd/, as peer1 of three) becomes gd2raft's state."""
+"""The directory of a real glusterd 10.3 (glusterd/, peer1 of three) becomes gd2raft's state."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_a_volume_keeps_its_shape(
     assert [b.index for b in volume.bricks()] == list(range(sum(sets)))
 
 
-def test_a_volume_keeps_its_credentials_and_options_but_not_what_glusterd_counts(
+def test_a_volume_keeps_its_credentials_and_options_but_not_glusterds_counters(
     view: model.View,
 ) -> None:
     volume = view.volume("rep")
@@ -88,7 +88,7 @@ def test_this_peers_bricks_keep_the_id_of_their_file_system(view: model.View) ->
     assert claims["/bricks/rep"].fsid == 17258868258175444866
 
 
-def test_what_was_not_changed_is_left_as_it_is_on_the_way_back() -> None:
+def test_an_undo_leaves_unchanged_files_alone() -> None:
     found = all_over()
     root = quotas.QuotaLimit(
         id="00000000-0000-0000-0000-000000000001", path="/", usage=quotas.Bound(hard=1 << 30)
@@ -98,7 +98,7 @@ def test_what_was_not_changed_is_left_as_it_is_on_the_way_back() -> None:
     assert way_back.files(view, KNOWN, {}) == {}
 
 
-def test_a_peer_that_has_joined_again_goes_back_under_its_new_id(view: model.View) -> None:
+def test_an_undo_gives_a_rejoined_peer_its_new_id(view: model.View) -> None:
     me = KNOWN.own["UUID"]
     assert way_back.of_peer(view, KNOWN, {}, me) == way_back.files(view, KNOWN, {})
     peers = {**KNOWN.peers, "gone": {"uuid": "gone"}}
@@ -110,7 +110,7 @@ def test_a_peer_that_has_joined_again_goes_back_under_its_new_id(view: model.Vie
     assert written == {f"peers/{name}" for name in KNOWN.peers}
 
 
-def test_every_volume_written_anew_is_the_same_but_for_its_version(view: model.View) -> None:
+def test_a_rewritten_volume_differs_only_in_its_version(view: model.View) -> None:
     nothing = glusterd_directory.GlusterdDirectory(
         own=KNOWN.own, peers=KNOWN.peers, options={}, volumes=()
     )
@@ -149,12 +149,14 @@ def test_the_gluster_command_shows_the_other_names_of_peers(view: model.View) ->
     assert ["10.77.0.2", "peer2"] in map(names_of, view.peers())
 
 
-def test_half_way_limits_that_the_pool_has_not_heard_of_stay_in_glusterds_folder() -> None:
+def test_during_a_takeover_limits_unknown_to_the_pool_stay_in_glusterds_directory() -> None:
     found = records.records(KNOWN, "pool", ["peer1"], Config())
     assert way_back.files(model.View(records.state_of(found)), KNOWN, {}) == {}
 
 
-def test_a_volume_that_has_lost_its_copies_goes_back_without_their_counts(view: model.View) -> None:
+def test_an_undo_writes_no_replica_counts_for_a_volume_that_lost_its_copies(
+    view: model.View,
+) -> None:
     before, spread = next(v.info for v in KNOWN.volumes if v.name == "arb"), view.volume("dist")
     assert spread is not None
     info = way_back.info(spread, {**before, "of-glusterd-12": "kept"}, [])
@@ -165,7 +167,7 @@ def test_a_volume_that_has_lost_its_copies_goes_back_without_their_counts(view: 
     )
 
 
-def test_there_is_no_way_back_in_the_middle_of_a_rebalance() -> None:
+def test_an_undo_is_refused_during_a_rebalance() -> None:
     found = all_over()
     state = {"rebalance-id": "j", "rebalance_op": "19", "status": "3"}
     old = msgspec.structs.replace(KNOWN.volumes[0], node_state=state)
@@ -197,7 +199,9 @@ def test_a_newcomer_gets_only_the_volumes_that_it_has_bricks_of(view: model.View
 
 
 @pytest.mark.parametrize("since", ["half-way", "nothing", "changed"])
-def test_all_go_back_with_the_same_versions_though_some_glusterds_counted_on(since: str) -> None:
+def test_an_undo_gives_all_peers_the_same_versions_even_if_some_glusterds_advanced(
+    since: str,
+) -> None:
     old = KNOWN.volumes[0]
     counted = msgspec.structs.replace(
         old,

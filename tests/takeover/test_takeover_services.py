@@ -1,4 +1,4 @@
-"""When glusterd counts as ended."""
+"""When glusterd counts as stopped."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ ctypes.CDLL(None).pthread_exit(None)
 """Its first thread ends at once, the other one with its input."""
 
 
-def test_a_process_lives_until_its_last_thread_has_ended() -> None:
-    """As a killed glusterd whose disk hangs: it looks like a zombie, and holds its port."""
+def test_a_process_is_alive_until_its_last_thread_has_exited() -> None:
+    """A killed glusterd with a hanging disk looks like a zombie but still holds its port."""
     with subprocess.Popen([sys.executable, "-S", "-c", OUTLIVED], stdin=subprocess.PIPE) as child:
         process = Path(f"/proc/{child.pid}")
-        until(lambda: "zombie" in (process / "status").read_text(), "its first thread has ended")
+        until(lambda: "zombie" in (process / "status").read_text(), "the first thread has exited")
         assert services.lives_here(process)
         assert child.stdin is not None
         child.stdin.close()

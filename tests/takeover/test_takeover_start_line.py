@@ -1,4 +1,4 @@
-"""A daemon that is started by hand after a takeover has the configuration that `run` had."""
+"""A daemon that is started manually after a takeover gets the configuration that `run` had."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whose a peer is that has a glusterd.info, but was never taken over; what `finish` keeps."""
+"""The status of a peer that has a glusterd.info but was never taken over, and what `finish` keeps."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gd2raft.config import Config
 from gd2raft.takeover import journal, services, settings, status
 
 
-def test_a_peer_that_began_with_gd2raft_is_not_called_glusterds(
+def test_a_peer_that_began_with_gd2raft_is_not_reported_as_glusterds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(settings, "read", lambda: {"working-directory": str(tmp_path)})

@@ -1,4 +1,6 @@
-"""Where systemd runs glusterd, as Debian's package has it: a stop of that service ends every brick."""
+"""A takeover under systemd with Debian's glusterd unit, where stopping the service kills all
+bricks.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,7 @@ PID_FILES = "cat $(find /run/gluster -name '*.pid') | sort | xargs"
 
 @pytest.fixture
 def machine() -> Iterator[SystemdMachine]:
-    """With this checkout as /opt/gd2raft."""
+    """A machine with this checkout at /opt/gd2raft."""
     if why := why_not():
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
@@ -26,7 +28,9 @@ def machine() -> Iterator[SystemdMachine]:
         yield made
 
 
-def test_bricks_outlive_both_services_on_the_way_there_and_back(machine: SystemdMachine) -> None:
+def test_bricks_outlive_both_services_during_a_takeover_and_its_undo(
+    machine: SystemdMachine,
+) -> None:
     machine.done("systemctl start glusterd")
     machine.done(
         "mkdir -p /root/bricks && gluster volume create v $(hostname -I | cut -d' ' -f1):/root/bricks/b force"
@@ -44,7 +48,7 @@ def test_bricks_outlive_both_services_on_the_way_there_and_back(machine: Systemd
     assert machine.done("systemctl is-active gd2raft") == "active"
     machine.done(
         "systemctl start glusterd"
-    )  # an upgrade of the package tries; the name is ours now
+    )  # a package upgrade tries this, but the name is ours now
     assert machine.type("pgrep -x glusterd").code != 0
     assert machine.done("systemctl is-active gd2raft") == "active"
     assert machine.done(BRICKS) == before
@@ -67,9 +71,13 @@ def step_1_of_the_upgrade_guide_stops_everything(machine: SystemdMachine) -> str
     """Stop the brick that glusterd started, start it again, and return its new pid."""
     machine.type("systemctl stop glusterd; killall glusterfs glusterfsd glusterd")
     health = "/opt/gd2raft/bin/gd2 health"
-    until(lambda: "was stopped" in machine.type(health).out, "health says so", WAIT_S)
+    until(
+        lambda: "was stopped" in machine.type(health).out,
+        "health reports the stopped brick",
+        WAIT_S,
+    )
     assert machine.type("pgrep gluster").out == machine.done(PID_FILES) == ""
     machine.done("systemctl start glusterd")
-    until(lambda: " Y " in machine.done("gluster volume status v"), "it is back", WAIT_S)
+    until(lambda: " Y " in machine.done("gluster volume status v"), "the brick is back", WAIT_S)
     assert machine.done(PID_FILES) == machine.done(BRICKS)
     return machine.done(BRICKS)
