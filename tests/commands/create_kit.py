@@ -1,4 +1,4 @@
-"""Creates that are refused or done, in the words of the tests."""
+"""Helpers for tests of accepted and refused creates."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from gd2raft.core.plan import Refused
 
 
 def spread(count: int, peers: int = 20, path: str = "/b/1") -> list[str]:
-    """Bricks on peer after peer."""
+    """Return bricks on consecutive peers."""
     return [f"{host(i % peers + 1)}:{path}-{i}" for i in range(count)]
 
 
 def refused(pool: Pool | None = None, **fields: Any) -> Refused:
-    """What a create is refused with: the message says where, and the state is as it was."""
+    """Return the refusal of a create, and check that the state is unchanged."""
     pool = pool or Pool(20)
     before = pool.state.revision
     with pytest.raises(Refused) as caught:
@@ -35,7 +35,7 @@ def created(pool: Pool | None = None, **fields: Any) -> model.Volume:
 
 
 def shape(volume: model.Volume) -> str:
-    """As `volume info` says it: 1 x (2 + 1) = 3."""
+    """Return the shape as `volume info` prints it: 1 x (2 + 1) = 3."""
     first, count = volume.subvols[0], sum(1 for _ in volume.bricks())
     if volume.kind == "distribute":
         return str(count)

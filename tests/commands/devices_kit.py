@@ -15,7 +15,7 @@ GIB = 1 << 30
 
 
 def device(number: int, **more: Any) -> Device:
-    """Of peer `number`."""
+    """Return the device of peer `number`."""
     fields: dict[str, Any] = {"provisioner": "loop", "size": 10 * GIB, "mounts": "/m"}
     return Device(id=f"{number:032x}", peer_id=peer_id(number), path="/disk", **(fields | more))
 
@@ -28,7 +28,7 @@ def equipped(peers: int = 3, **more: Any) -> Pool:
 
 
 def free(pool: Pool) -> list[int]:
-    """GiB of each device."""
+    """Return the free GiB of each device."""
     view = pool.view()
     return [devices.free(d, devices.spaces(view, d.id)) // GIB for d in devices.all_devices(view)]
 

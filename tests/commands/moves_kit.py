@@ -1,4 +1,4 @@
-"""Volumes that grow and shrink: made, read and described in the words of the tests."""
+"""Helpers that create, read and describe volumes that grow and shrink."""
 
 from __future__ import annotations
 
@@ -44,8 +44,9 @@ def expand(pool: Pool, texts: list[str], **fields: Any) -> Volume:
 
 
 def kinds(plan: Plan) -> list[str]:
-    """Kinds of the steps, in the order of the barriers; `!` where the changes are committed, `.`
-    the last ones.
+    """Return the kinds of the steps in barrier order.
+
+    `!` marks the commit, and `.` the final changes.
     """
     before, after = (
         [sorted({s.kind for s in barrier}) for barrier in barriers]
@@ -60,6 +61,6 @@ def kinds(plan: Plan) -> list[str]:
 
 
 def ended(pool: Pool, status: jobs.Status = jobs.Status.COMPLETED, **counts: int) -> None:
-    """Every peer of the job says how its part ended."""
+    """Report the result of the job from each of its peers."""
     for peer in job(pool).peers:
         pool.store(jobs.result_key(job(pool).id, peer), jobs.Progress(status=status, **counts))

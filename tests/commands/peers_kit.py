@@ -1,4 +1,4 @@
-"""What the tests of commands about peers share: a probed daemon's answer, and a refusal."""
+"""Shared helpers for the peer commands: a probed daemon's response, and a refusal."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from gd2raft.core.plan import Refused
 
 
 def found(number: int = 9, **more: Any) -> dict[str, Any]:
-    """What the probed daemon says of itself."""
+    """Return the probed daemon's description of itself."""
     return {
         "id": peer_id(number),
         "pool": "",

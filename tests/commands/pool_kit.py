@@ -1,8 +1,7 @@
-"""A pool that is only a state: peers and volumes as records, commands planned against it,
-transactions driven to their end.
+"""An in-memory pool: peers and volumes are records, and commands are planned and run against them.
 
-`World` is what steps do: which folders are bricks of which volume, who is invited; it runs a step
-only if the record of its transaction allows it, as every peer does.
+`World` models the effects of steps, such as which directories are bricks of which volume and which
+peers are invited. Like a real peer, it runs a step only if the transaction's record allows it.
 """
 
 from __future__ import annotations
@@ -100,7 +99,7 @@ class Pool:
         return Ids(lambda: f"{next(self._numbers):08x}-1111-4111-8111-111111111111", 1000.0)
 
     def request(self, name: str, /, **fields: Any) -> Any:
-        """The request as it comes from JSON."""
+        """Return the request as decoded from JSON."""
         kebab = {key.replace("_", "-"): value for key, value in fields.items()}
         return msgspec.convert(kebab, commands()[name].request)
 
@@ -136,7 +135,7 @@ class Pool:
         return drive(self, life, life.start(), world or World(self.state))
 
     def resumed(self, identity: str = "t") -> tuple[TransactionMachine, Instruction] | None:
-        """What the next leader finds of a transaction, and its first instruction."""
+        """Return a transaction as the next leader finds it, and its first instruction."""
         item = self.state.get(model.TRANSACTIONS + identity)
         if item is None:
             return None
@@ -147,7 +146,7 @@ class Pool:
         return life, life.resume(item.modified)
 
     def volume(self, name: str, /, *bricks: str, **fields: Any) -> model.Volume:
-        """Create one, and give its record."""
+        """Create a volume and return its record."""
         assert (
             self.do("volume-create", None, name=name, bricks=list(bricks), **fields).outcome
             == "done"
@@ -157,7 +156,7 @@ class Pool:
         return found
 
     def contents(self) -> dict[str, Any]:
-        """Key -> record of all that commands are about: without answers and guards."""
+        """Return the records by key, without remembered responses and guard keys."""
         return {
             key: msgspec.json.decode(item.value)
             for key, item in self.state.list("")
@@ -166,9 +165,9 @@ class Pool:
 
 
 class World:
-    """`fails(step, undo)`: the problem that a step runs into, or None.
+    """`fails(step, undo)` returns the problem that a step hits, or None.
 
-    `found`: kind of a step -> its facts.
+    `found` maps the kind of a step to its facts.
     """
 
     def __init__(
@@ -217,7 +216,7 @@ class World:
         return dict(self.found.get(step.kind, {}))
 
     def tidy(self, pool: Pool) -> None:
-        """Every peer undoes what was left to it."""
+        """Let every peer undo its leftovers."""
         for key, item in pool.state.list(model.LEFTOVERS):
             if key.count("/") == 2:
                 left = msgspec.json.decode(item.value)
@@ -245,7 +244,7 @@ def broken(step: Step) -> StepProblem:
 def answer(
     pool: Pool, life: TransactionMachine, instruction: Propose | Run, world: World
 ) -> Instruction:
-    """Do what the instruction says, and tell."""
+    """Carry out the instruction and return the result."""
     if isinstance(instruction, Propose):
         result = pool.commit(instruction.commit)
         check_invariants(pool)
@@ -282,9 +281,7 @@ def drive(pool: Pool, life: TransactionMachine, instruction: Instruction, world:
 
 
 def check_invariants(pool: Pool) -> None:
-    """What holds after every commit: no half-made volume, no lock without its transaction, nor the
-    other way round.
-    """
+    """Check that no volume is half created, and that locks and transactions match each other."""
     pool.state.check()
     view = pool.view()
     devices.check(model.View(pool.state))

@@ -1,4 +1,4 @@
-"""What holds for every command and step that gd2raft brings."""
+"""Rules that apply to every built-in command and step."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def test_every_command_and_step_has_one_name_and_every_undoable_step_an_undo() -
         assert 0 < code.kind.timeout_s <= (6 * 3600 if is_long else 60)
 
 
-def test_every_request_refuses_fields_that_it_does_not_know() -> None:
+def test_every_request_refuses_unknown_fields() -> None:
     for command in registry.commands().values():
         with pytest.raises(msgspec.ValidationError):
             msgspec.convert({"surprise": 1}, command.request)

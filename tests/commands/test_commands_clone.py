@@ -65,7 +65,7 @@ def test_a_pool_that_is_being_upgraded_clones_with_the_steps_that_all_peers_have
     assert refused(pool, "volume-clone", volume="plain", name="c").code == "old-peer"
 
 
-def test_a_clone_is_like_its_source_on_the_same_devices_with_space_of_its_own() -> None:
+def test_a_clone_has_its_sources_layout_and_devices_but_its_own_space() -> None:
     pool, source = given(distribute=2, gid=7)
     assert (
         pool.do("volume-set", None, volume="v", options={"performance.io-cache": "on"}).outcome
@@ -99,7 +99,7 @@ def test_a_clone_is_like_its_source_on_the_same_devices_with_space_of_its_own() 
     assert {claims[b.path].volume for b in clone.bricks() if b.peer_id == peer_id(1)} == {"c"}
 
 
-def test_what_bricks_have_noted_of_each_other_holds_in_the_clone_of_a_clone_too() -> None:
+def test_the_heal_marks_between_bricks_stay_valid_in_a_clone_of_a_clone() -> None:
     pool, source = given()
     for one, other in (("v", "c"), ("c", "d")):
         assert pool.do("volume-clone", None, volume=one, name=other).outcome == "done"
@@ -111,7 +111,7 @@ def test_what_bricks_have_noted_of_each_other_holds_in_the_clone_of_a_clone_too(
     ]
 
 
-def test_a_clone_that_fails_leaves_nothing_and_lets_go_what_stood_still() -> None:
+def test_a_failed_clone_leaves_nothing_and_resumes_the_paused_bricks() -> None:
     pool = at_level(given()[0])
     world = World(
         pool.state,
@@ -131,13 +131,13 @@ def test_a_clone_that_fails_leaves_nothing_and_lets_go_what_stood_still() -> Non
         ({"volume": "w"}, "volume-not-found", "volume w does not exist"),
     ],
 )
-def test_names_that_can_not_be_are_refused(fields: dict[str, str], code: str, said: str) -> None:
+def test_invalid_names_are_refused(fields: dict[str, str], code: str, said: str) -> None:
     pool, _ = given()
     why = refused(pool, "volume-clone", **{"volume": "v", "name": "c", **fields})
     assert why.code == code and said in why.message
 
 
-def test_the_clone_of_a_brick_on_no_device_is_a_disk_copy_that_goes_with_its_volume() -> None:
+def test_the_clone_of_a_brick_without_a_device_is_a_disk_copy_deleted_with_its_volume() -> None:
     pool = at_level(Pool(1))
     pool.volume("v", "node1:/b/one", force=True)
     assert pool.do("volume-clone", None, volume="v", name="c").outcome == "done"
@@ -150,10 +150,8 @@ def test_the_clone_of_a_brick_on_no_device_is_a_disk_copy_that_goes_with_its_vol
     assert [each.leaving for each in disk_copies.of_peer(pool.view(), peer_id(1))] == [True]
 
 
-def test_a_peer_that_would_give_clients_the_wrong_names_of_bricks_has_to_be_upgraded_first() -> (
-    None
-):
-    """It has no brick of the volume."""
+def test_a_peer_that_would_give_clients_wrong_brick_names_must_be_upgraded_first() -> None:
+    """This applies even though the peer has no brick of the volume."""
     pool, source = given(peers=4)
     (number,) = (n for n in (1, 2, 3, 4) if peer_id(n) not in source.peer_ids())
     pool.store(
@@ -170,15 +168,13 @@ def test_a_peer_that_would_give_clients_the_wrong_names_of_bricks_has_to_be_upgr
 
 
 def begun(pool: Pool, life: TransactionMachine) -> bool:
-    """Whether what was planned then can begin now."""
+    """Return whether the earlier plan can still begin."""
     first = life.start()
     assert isinstance(first, Propose)
     return pool.commit(first.commit).outcome == "done"
 
 
-def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_other_way_round() -> (
-    None
-):
+def test_a_clone_and_the_join_of_a_peer_without_clone_support_exclude_each_other() -> None:
     joining = {"addresses": ["node9"], "found": found(9, steps=("storage.make", "brick.prepare"))}
     cloning = {"volume": "v", "name": "c"}
     pool, _ = given()
@@ -200,7 +196,7 @@ def test_no_clone_begins_while_a_peer_that_does_not_know_clones_joins_and_the_ot
     )
 
 
-def test_the_clone_of_a_thin_volume_holds_on_to_the_pool_of_its_source() -> None:
+def test_the_clone_of_a_thin_volume_keeps_its_sources_thin_pool_allocated() -> None:
     pool = at_level(equipped(1, provisioner="lvm", extent=4 << 20))
     assert pool.do("volume-create", None, **sized()).outcome == "done"
     for one, other in (("v", "c"), ("c", "d")):
@@ -215,7 +211,7 @@ def test_the_clone_of_a_thin_volume_holds_on_to_the_pool_of_its_source() -> None
     devices.check(model.View(pool.state))
 
 
-def test_a_peer_that_is_down_or_a_device_that_takes_no_bricks_is_named() -> None:
+def test_an_offline_peer_or_a_device_that_accepts_no_bricks_is_named() -> None:
     pool, _ = given()
     pool.online.discard(peer_id(2))
     why = refused(pool, "volume-clone", volume="v", name="c")
@@ -232,7 +228,7 @@ def test_a_peer_that_is_down_or_a_device_that_takes_no_bricks_is_named() -> None
     )
 
 
-def test_where_a_device_has_no_room_it_is_named_with_what_it_needs() -> None:
+def test_a_full_device_is_named_with_the_space_that_it_needs() -> None:
     pool, _ = given(size=6 * GIB)
     why = refused(pool, "volume-clone", volume="v", name="c")
     assert why.code == "no-space" and "node2:/disk: 4 GiB are free, 6 GiB are needed" in why.message
@@ -240,7 +236,7 @@ def test_where_a_device_has_no_room_it_is_named_with_what_it_needs() -> None:
     assert free(pool) == [4, 4, 4]
 
 
-def test_space_that_is_missing_on_the_disk_is_not_given_away() -> None:
+def test_space_that_is_missing_on_the_disk_is_not_allocated() -> None:
     pool, _ = given()
     pool.store(devices.device_key(device(1).id), device(1, short=7 * GIB))
     assert list(refused(pool, "volume-clone", volume="v", name="c").fields["devices"]) == [
@@ -248,7 +244,7 @@ def test_space_that_is_missing_on_the_disk_is_not_given_away() -> None:
     ]
 
 
-def test_a_volume_whose_files_are_on_the_move_is_not_cloned() -> None:
+def test_a_volume_is_not_cloned_while_its_files_are_migrated() -> None:
     pool, source = given(distribute=2)
     assert pool.do("rebalance-start", None, volume="v").outcome == "done"
     assert refused(pool, "volume-clone", volume="v", name="c").code == "job-under-way"
@@ -290,7 +286,7 @@ def test_a_volume_with_quota_is_not_cloned() -> None:
     assert why.code == "quota" and "gd2 volume quota v disable" in why.hint
 
 
-def test_of_two_clones_that_want_the_last_space_one_is_refused() -> None:
+def test_one_of_two_clones_that_need_the_last_free_space_is_refused() -> None:
     pool, _ = given(size=5 * GIB)
     life = pool.life("volume-clone", "t1", volume="v", name="c")
     other = pool.life("volume-create", "t2", **sized("w", 5 * GIB))
@@ -299,7 +295,7 @@ def test_of_two_clones_that_want_the_last_space_one_is_refused() -> None:
     assert pool.commit(also.commit).outcome == "conflict"  # type: ignore[union-attr]
 
 
-def test_a_source_that_changes_meanwhile_is_planned_anew() -> None:
+def test_a_clone_is_replanned_if_its_source_changes() -> None:
     pool, source = given()
     life = pool.life("volume-clone", "t1", volume="v", name="c")
     begin = life.start()
@@ -307,14 +303,14 @@ def test_a_source_that_changes_meanwhile_is_planned_anew() -> None:
     assert pool.commit(begin.commit).outcome == "conflict"  # type: ignore[union-attr]
 
 
-def test_giving_up_quota_is_not_advised_for_a_volume_that_cannot_be_cloned_anyway() -> None:
+def test_disabling_quota_is_not_advised_for_a_volume_that_cannot_be_cloned_anyway() -> None:
     pool, source = given(size=6 * GIB)
     changed(pool, source, options={"features.quota": "on"})
     with pytest.raises(Refused, match="No space"):
         pool.plan("volume-clone", volume="v", name="c")
 
 
-def test_a_reset_brick_may_come_back_on_its_device_below_the_state_folder() -> None:
+def test_a_reset_brick_may_return_on_its_device_below_the_state_directory() -> None:
     pool, source = given()
     brick = next(source.bricks())
     which = {"volume": "v", "peerid": brick.peer_id, "path": brick.path}

@@ -1,5 +1,6 @@
-"""Creating volumes: every rule that refuses, and the plans of what is allowed (shapes:
-test_commands_layout.py).
+"""Creating volumes: every refusal, and the plans of valid requests.
+
+test_commands_layout.py covers the layouts.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ pytestmark = pytest.mark.fast
 @pytest.mark.parametrize(
     "name", ["##@@#@!", "", "a/b", "a b", "a.b", "ünï", "v\n", "-v", "v\0", "v:1", "../v", "%73"]
 )
-def test_a_name_with_other_than_letters_digits_dash_and_underscore_is_refused(name: str) -> None:
+def test_a_name_may_contain_only_letters_digits_dashes_and_underscores(name: str) -> None:
     error = refused(name=name)
     assert "invalid volume name" in error.message and error.http == 400 and error.hint
 
@@ -34,7 +35,7 @@ def test_a_name_of_more_than_255_characters_is_refused(length: int) -> None:
     assert f"{length} characters, and the limit is 255" in refused(name="v" * length).message
 
 
-def test_a_name_of_200_characters_is_possible_when_its_volfile_names_fit() -> None:
+def test_a_name_of_200_characters_is_accepted_when_its_volfile_names_fit() -> None:
     assert created(name="v" * 200, bricks=["node1:/b"]).name == "v" * 200
 
 
@@ -57,16 +58,16 @@ RESERVED = [
 
 
 @pytest.mark.parametrize("name", RESERVED)
-def test_a_reserved_word_is_no_name(name: str) -> None:
+def test_a_reserved_word_is_refused_as_a_name(name: str) -> None:
     assert "reserved word" in refused(name=name).message
 
 
 @pytest.mark.parametrize("name", ["Volume", "ALL", "v-1_2", "_v", "0", "volume1"])
-def test_other_words_are_names(name: str) -> None:
+def test_other_words_are_accepted_as_names(name: str) -> None:
     assert created(name=name, bricks=["node1:/b"]).name == name
 
 
-def test_a_name_that_exists_is_refused_even_with_force() -> None:
+def test_an_existing_name_is_refused_even_with_force() -> None:
     pool = Pool()
     pool.volume("v", "node1:/b/1")
     error = refused(pool, bricks=["node2:/b/2"], force=True)
@@ -104,7 +105,7 @@ def test_the_same_path_on_another_peer_is_another_brick() -> None:
         f"{peer_id(1)}:/b/1",
     ],
 )
-def test_a_brick_twice_in_one_request_is_refused_however_it_is_written(second: str) -> None:
+def test_a_duplicate_brick_in_one_request_is_refused_in_any_spelling(second: str) -> None:
     error = refused(bricks=["node1:/b/1", second], force=True)
     assert "duplicate brick entry node1:/b/1" in error.message and error.http == 400
 
@@ -134,7 +135,7 @@ def test_a_brick_within_another_brick_of_the_request_is_refused_in_any_order(
     )
 
 
-def test_paths_are_compared_by_components_not_by_letters() -> None:
+def test_paths_are_compared_by_components_not_by_characters() -> None:
     pool = Pool()
     pool.volume("a", "node1:/b/1")
     created(pool, name="b", bricks=["node1:/b/11", "node1:/b/10/x"])
@@ -143,7 +144,7 @@ def test_paths_are_compared_by_components_not_by_letters() -> None:
 @pytest.mark.parametrize(
     "brick", ["", "node1", "node1:", "node1:b", ":/b", "/b", "node1 /b", "node1:~/b"]
 )
-def test_what_is_no_peer_and_path_is_no_brick(brick: str) -> None:
+def test_a_brick_must_consist_of_a_peer_and_a_path(brick: str) -> None:
     assert "is not of the form PEER:/path" in refused(bricks=[brick]).message
 
 
@@ -160,11 +161,11 @@ def test_a_path_that_is_not_absolute_is_refused(path: str) -> None:
     "path",
     ["/b/../c", "/b/./c", "/..", "/b c", "/b\tc", "/b\nc", "/b`reboot`", '/b"c', "/b\\c", "/b\x01"],
 )
-def test_a_path_that_a_volfile_or_a_reader_would_take_for_another_is_refused(path: str) -> None:
+def test_a_path_that_a_volfile_or_a_person_would_misread_is_refused(path: str) -> None:
     assert "not allowed in volfiles" in refused(bricks=[f"node1:{path}"]).message
 
 
-def test_the_root_folder_is_no_brick() -> None:
+def test_the_root_directory_cannot_be_a_brick() -> None:
     assert "the root directory / cannot be a brick" in refused(bricks=["node1:/"]).message
 
 
@@ -174,7 +175,7 @@ def test_a_component_of_more_than_255_bytes_is_refused(component: str) -> None:
 
 
 @pytest.mark.parametrize("length", [4110, 10_000, 500_000])
-def test_a_path_of_more_than_4095_bytes_is_refused_in_few_words(length: int) -> None:
+def test_a_path_of_more_than_4095_bytes_is_refused_with_a_short_message(length: int) -> None:
     path = "/" + "/".join(["abcdefghi"] * (length // 10))
     error = refused(bricks=[f"node1:{path}"])
     assert "the limit is 4095" in error.message or "too long together" in error.message
@@ -190,7 +191,7 @@ def test_a_brick_is_stored_without_double_and_trailing_slashes() -> None:
     assert [b.path for b in created(bricks=["node1://b///1/"]).bricks()] == ["/b/1"]
 
 
-def test_more_bricks_than_a_volume_can_have_are_refused() -> None:
+def test_too_many_bricks_are_refused() -> None:
     assert f"the limit is {BRICKS_MAX}" in refused(bricks=spread(BRICKS_MAX + 1)).message
 
 
@@ -220,7 +221,7 @@ def test_a_loopback_address_is_refused(name: str) -> None:
     )
 
 
-def test_a_loopback_address_is_possible_when_the_peer_is_known_by_it() -> None:
+def test_a_loopback_address_is_accepted_when_the_peer_is_known_by_it() -> None:
     pool = Pool(0)
     pool.store(
         model.peer_key(peer_id(1)),
@@ -240,10 +241,10 @@ def test_a_peer_that_is_not_in_the_pool_is_named() -> None:
 
 
 @pytest.mark.parametrize(("level", "told"), [(1, ""), (2, "10.0.0.2")])
-def test_clients_are_told_the_host_as_it_was_typed_once_all_daemons_do_so(
+def test_clients_get_the_host_as_it_was_typed_once_all_daemons_support_that(
     level: int, told: str
 ) -> None:
-    """Until then one peer would give them another volfile than the next."""
+    """Until then, different peers would serve different volfiles."""
     pool = Pool()
     pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     volume = pool.volume("v", "10.0.0.2:/b1")
@@ -279,7 +280,7 @@ def test_a_peer_without_bricks_may_be_down() -> None:
 # ---- flags, metadata, options, transport
 
 
-def test_an_unknown_flag_is_refused_with_those_that_are_known() -> None:
+def test_an_unknown_flag_is_refused_with_the_list_of_known_flags() -> None:
     error = refused(flags={"create-brick-dir": True, "nonsense": True})
     assert (
         "unknown flag 'nonsense'" in error.message
@@ -336,7 +337,7 @@ def test_metadata_is_kept() -> None:
     }
 
 
-def test_metadata_keys_with_an_underscore_in_front_are_refused() -> None:
+def test_metadata_keys_with_a_leading_underscore_are_refused() -> None:
     error = refused(metadata={"ok": "1", "_x": "1"})
     assert "metadata key '_x' is reserved" in error.message and error.http == 400
 
@@ -348,7 +349,7 @@ def test_metadata_of_more_than_4096_bytes_is_refused(metadata: dict[str, str]) -
     assert "the limit is 4096" in refused(metadata=metadata).message
 
 
-def test_metadata_of_exactly_4096_bytes_is_possible() -> None:
+def test_metadata_of_exactly_4096_bytes_is_accepted() -> None:
     assert created(bricks=["node1:/b"], metadata={"k": "v" * 4095})
 
 
@@ -361,7 +362,7 @@ def test_an_invalid_option_fails_the_create(name: str) -> None:
     assert error.code == "bad-option" and name in error.message and pool.view().volume("v") is None
 
 
-def test_options_of_the_request_come_on_top_of_what_create_stores() -> None:
+def test_options_of_the_request_override_those_that_create_stores() -> None:
     options = created(
         replica=3, bricks=spread(3), options={"nfs.disable": "off", "io-cache": "on"}
     ).options
@@ -373,14 +374,14 @@ def test_options_of_the_request_come_on_top_of_what_create_stores() -> None:
 
 
 @pytest.mark.parametrize("transport", ["rdma", "tcp,rdma", "", "TCP"])
-def test_another_transport_than_tcp_is_refused(transport: str) -> None:
+def test_a_transport_other_than_tcp_is_refused(transport: str) -> None:
     assert "is not supported" in refused(transport=transport).message
 
 
 # ---- the plan
 
 
-def test_the_plan_prepares_each_brick_where_it_is_and_nowhere_else() -> None:
+def test_the_plan_prepares_each_brick_only_on_its_own_peer() -> None:
     plan = Pool(20).plan("volume-create", name="v", replica=3, bricks=spread(3))
     assert [(s.kind, s.peer_id, s.must) for b in plan.before for s in b] == [
         ("brick.prepare", peer_id(n), True) for n in (1, 2, 3)
@@ -389,7 +390,7 @@ def test_the_plan_prepares_each_brick_where_it_is_and_nowhere_else() -> None:
     assert {c.key for c in plan.claims} == {f"bricks/{peer_id(n)}//b/1-{n - 1}" for n in (1, 2, 3)}
 
 
-def test_bricks_get_numbers_that_stay_with_them() -> None:
+def test_bricks_get_permanent_numbers() -> None:
     volume = created(replica=2, bricks=spread(4))
     assert [b.index for b in volume.bricks()] == [0, 1, 2, 3] and volume.brick_index_next == 4
     assert len({b.id for b in volume.bricks()} | {volume.id, volume.username, volume.password}) == 7
@@ -409,7 +410,7 @@ def test_a_failed_brick_leaves_no_volume_and_no_claim() -> None:
     assert pool.contents() == before and not world.marks
 
 
-def test_a_deleted_volumes_bricks_can_be_named_again() -> None:
+def test_a_deleted_volumes_bricks_can_be_used_again() -> None:
     pool = Pool()
     pool.volume("v", "node1:/b/1")
     assert pool.do("volume-delete", None, volume="v").outcome == "done"
@@ -421,7 +422,7 @@ def largest(pool: Pool, path: str) -> list[str]:
 
 
 @pytest.mark.parametrize("command", ["volume-start", "volume-stop", "volume-delete"])
-def test_the_largest_volume_can_be_created_and_all_else(command: str) -> None:
+def test_the_largest_volume_can_be_created_and_managed(command: str) -> None:
     from gd2raft.core.kv import check_limits
 
     pool = Pool(30)
@@ -440,7 +441,7 @@ def test_the_largest_volume_can_be_created_and_all_else(command: str) -> None:
     assert max(sizes) > 256 * 1024, "larger than any single value may be"
 
 
-def test_too_many_bricks_with_too_long_paths_are_refused_in_plain_words() -> None:
+def test_too_many_bricks_with_long_paths_are_refused_with_a_clear_message() -> None:
     pool = Pool(20)
     error = refused(pool, bricks=largest(pool, "/" + "x" * 190), replica=3)
     assert "record of volume v is too large" in error.message and "shorter paths" in error.hint

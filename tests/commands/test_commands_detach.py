@@ -1,4 +1,4 @@
-"""Peers that leave, or are replaced, as plans."""
+"""The plans for detaching and replacing peers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.fast
 
 
 @pytest.mark.parametrize("name", [peer_id(2), "node2", "10.0.0.2", "10.0.0.2:24008"])
-def test_a_peer_leaves_by_any_of_its_names(name: str) -> None:
+def test_a_peer_is_detached_by_any_of_its_names(name: str) -> None:
     pool = Pool()
     world = World(pool.state)
     assert pool.do("peer-remove", world, peer=name).outcome == "done"
@@ -31,21 +31,21 @@ def test_a_peer_cant_detach_itself(force: bool) -> None:
 
 
 @pytest.mark.parametrize("force", [False, True])
-def test_a_peer_with_bricks_cant_leave_even_by_force(force: bool) -> None:
+def test_a_peer_with_bricks_cannot_be_detached_even_with_force(force: bool) -> None:
     pool = Pool()
     pool.volume("v", "node1:/b/1", "node2:/b/1", "node2:/b/2")
     error = refused(pool, "peer-remove", peer="node2", force=force)
     assert error.http == 403 and "has 2 bricks of volume v" in error.message
 
 
-def test_a_peer_whose_volume_is_gone_can_leave() -> None:
+def test_a_peer_can_be_detached_after_its_volume_is_deleted() -> None:
     pool = Pool()
     pool.volume("v", "node2:/b/1")
     pool.do("volume-delete", None, volume="v")
     assert pool.do("peer-remove", None, peer="node2").outcome == "done"
 
 
-def test_a_peer_that_is_down_leaves_by_force_only_and_is_told_when_it_returns() -> None:
+def test_an_offline_peer_is_detached_only_with_force_and_is_notified_when_it_returns() -> None:
     pool = Pool()
     pool.online.discard(peer_id(2))
     error = refused(pool, "peer-remove", peer="node2")
@@ -57,20 +57,20 @@ def test_a_peer_that_is_down_leaves_by_force_only_and_is_told_when_it_returns() 
     )
 
 
-def test_the_second_of_two_leaves_and_the_first_still_works() -> None:
+def test_the_first_of_two_peers_still_works_after_the_second_is_detached() -> None:
     pool = Pool(2)
     assert pool.do("peer-remove", None, peer="node2").outcome == "done"
     assert pool.volume("v", "node1:/b/1")
 
 
 @pytest.mark.parametrize("name", ["outsider", "", peer_id(7), "x" * 100_000])
-def test_a_peer_that_is_not_there_is_not_found(name: str) -> None:
+def test_an_unknown_peer_is_not_found(name: str) -> None:
     for command in ("peer-remove", "peer-edit"):
         error = refused(Pool(), command, peer=name)
         assert isinstance(error, NotFound) and error.http == 404 and len(error.message) < 500
 
 
-def test_a_host_of_two_peers_is_not_guessed_when_one_is_to_leave() -> None:
+def test_a_detach_refuses_a_host_that_two_peers_share() -> None:
     pool = Pool()
     pool.store(model.peer_key(peer_id(3)), peer_record(3, addresses=("10.0.0.2:24009",)))
     error = refused(pool, "peer-remove", peer="10.0.0.2")
@@ -85,7 +85,7 @@ def test_a_brick_that_is_being_created_keeps_its_peer_in_the_pool() -> None:
     assert refused(pool, "peer-remove", peer="node2").http == 403
 
 
-def test_a_peer_that_left_while_a_create_was_planned_makes_it_plan_again() -> None:
+def test_a_create_is_replanned_if_a_peer_left_during_planning() -> None:
     pool = Pool()
     create = pool.life("volume-create", "c", name="v", bricks=["node2:/b/1"])
     assert pool.do("peer-remove", None, peer="node2").outcome == "done"
@@ -93,7 +93,7 @@ def test_a_peer_that_left_while_a_create_was_planned_makes_it_plan_again() -> No
     assert pool.commit(begin.commit).outcome == "conflict"  # type: ignore[union-attr]
 
 
-def test_the_devices_and_findings_of_a_replaced_peer_go_with_it() -> None:
+def test_the_devices_and_findings_of_a_replaced_peer_are_removed_with_it() -> None:
     pool, lost = Pool(), peer_id(3)
     device = devices.Device(id="d", peer_id=lost, path="/disk", provisioner="loop")
     pool.store(devices.device_key(device.id), device)

@@ -1,4 +1,4 @@
-"""Devices in the state: added, given out by size, claimed by one command at a time, given back."""
+"""Devices in the state: adding them, allocating by size, claiming and freeing space."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from gd2raft.rest.v1.devices import volume_of
 pytestmark = pytest.mark.fast
 
 
-def test_a_device_is_what_its_peer_found() -> None:
+def test_a_device_record_holds_what_its_peer_measured() -> None:
     pool = Pool(3)
 
     class Found(World):
@@ -60,14 +60,14 @@ def test_a_device_is_what_its_peer_found() -> None:
 @pytest.mark.parametrize(
     "path", ["sdb", "/", "//", "/dev/../etc", "/a b", "/a\n", "/" + "x" * 2000]
 )
-def test_a_path_that_is_no_device_is_refused(path: str) -> None:
+def test_an_invalid_device_path_is_refused(path: str) -> None:
     assert refused(Pool(1), "device-add", peer=host(1), device=path).code == "bad-device"
 
 
 @pytest.mark.parametrize(
     "path", ["/disk/sub", "/disk/a/b", "/a", "/a/b", "/bricks", "/bricks/b1", "/bricks/b1/x"]
 )
-def test_a_device_inside_or_around_another_one_or_a_brick_is_refused(path: str) -> None:
+def test_a_device_that_overlaps_another_device_or_a_brick_is_refused(path: str) -> None:
     pool = equipped(2)
     pool.store(
         devices.device_key("d" * 32), msgspec.structs.replace(device(1), id="d" * 32, path="/a/b/c")
@@ -84,7 +84,7 @@ def test_a_device_inside_or_around_another_one_or_a_brick_is_refused(path: str) 
 
 
 @pytest.mark.parametrize("path", ["/disk", "/disk/sub/b1", "/srv"])
-def test_a_brick_in_or_around_a_device_is_refused_even_with_force(path: str) -> None:
+def test_a_brick_that_overlaps_a_device_is_refused_even_with_force(path: str) -> None:
     pool = equipped(2)
     pool.store(
         devices.device_key(device(2).id), msgspec.structs.replace(device(2), path="/srv/disk")
@@ -110,7 +110,7 @@ def test_a_brick_in_or_around_a_device_is_refused_even_with_force(path: str) -> 
     )
 
 
-def test_the_root_of_all_is_told_to_be_no_device() -> None:
+def test_the_root_directory_is_refused_as_a_device() -> None:
     assert (
         "the root directory cannot be a device"
         in refused(Pool(1), "device-add", peer=host(1), device="/").hint
@@ -118,8 +118,8 @@ def test_the_root_of_all_is_told_to_be_no_device() -> None:
     assert "an absolute path" in refused(Pool(1), "device-add", peer=host(1), device="sdb").hint
 
 
-def test_a_create_takes_the_places_that_were_shown_before_it() -> None:
-    """Whatever ids come in between; and names begin at different devices."""
+def test_a_create_uses_the_placement_that_its_preview_showed() -> None:
+    """Ids generated in between do not matter. Different names start at different devices."""
     pool = equipped(8, size=100 * GIB)
     places = {}
     for number in range(8):
@@ -132,13 +132,13 @@ def test_a_create_takes_the_places_that_were_shown_before_it() -> None:
     assert len({place[0] for place in places.values()}) > 3, "not all begin at the same device"
 
 
-def test_a_disk_has_no_other_size_than_its_own() -> None:
+def test_the_size_of_a_disk_cannot_be_overridden() -> None:
     assert (
         refused(Pool(1), "device-add", peer=host(1), device="/dev/sdb", size=5).code == "bad-size"
     )
 
 
-def test_bricks_are_made_and_claimed_with_their_space() -> None:
+def test_bricks_are_created_and_claimed_with_their_space() -> None:
     pool = equipped()
     plan = pool.plan("volume-create", **sized(replica=3))
     kinds = [[step.kind for step in barrier] for barrier in plan.before]
@@ -171,7 +171,7 @@ def pool_after(pool: Pool, fields: dict[str, Any]) -> model.Volume:
         ({"max_brick_size": GIB}, 2, 1),
     ],
 )
-def test_the_words_of_a_create_say_how_many_bricks_of_which_size(
+def test_the_arguments_of_a_create_determine_the_number_and_size_of_bricks(
     words: dict[str, int], bricks: int, size: int
 ) -> None:
     volume = pool_after(equipped(), sized(**words))
@@ -204,14 +204,14 @@ def test_an_arbiter_is_the_last_of_its_set_and_small() -> None:
         ({"replica": 3, "subvolume_zones_overlap": False}, "no-space"),
     ],
 )
-def test_what_can_not_be_placed_is_refused(fields: dict[str, Any], code: str) -> None:
+def test_a_volume_that_cannot_be_placed_is_refused(fields: dict[str, Any], code: str) -> None:
     pool = equipped()
     for number in (1, 2):
         pool.store(model.peer_key(peer_id(number)), peer_record(number, zone="same"))
     assert refused(pool, "volume-create", **(sized() | fields)).code == code
 
 
-def test_every_device_is_told_with_its_reason() -> None:
+def test_a_refusal_lists_every_device_with_its_reason() -> None:
     pool = equipped(4)
     pool.online.discard(peer_id(1))
     pool.do("device-edit", None, peer=host(2), device="/disk", state="offline")
@@ -222,8 +222,8 @@ def test_every_device_is_told_with_its_reason() -> None:
     assert "node3:/disk rejected because 1 GiB are free" in why.message
 
 
-def test_of_two_commands_that_want_the_last_space_one_is_refused() -> None:
-    """Both are planned on the same state; what the second rests on has moved when it begins."""
+def test_one_of_two_commands_that_need_the_last_free_space_is_refused() -> None:
+    """Both are planned on the same state, which has changed by the time that the second begins."""
     pool = equipped(1)
     first, second = (
         pool.life("volume-create", "t1", **sized("v1", 6 * GIB)),
@@ -247,7 +247,7 @@ def test_two_commands_on_different_devices_do_not_conflict() -> None:
         assert isinstance(begin, Propose) and pool.commit(begin.commit).outcome == "done"
 
 
-def test_a_create_that_fails_gives_its_space_back() -> None:
+def test_a_failed_create_frees_its_space() -> None:
     pool = equipped()
     world = World(
         pool.state,
@@ -259,7 +259,7 @@ def test_a_create_that_fails_gives_its_space_back() -> None:
     assert ("storage.make", peer_id(1), True) in world.ran
 
 
-def test_a_deleted_volume_keeps_its_space_until_the_disk_has_it_back() -> None:
+def test_a_deleted_volume_keeps_its_space_until_the_disk_has_freed_it() -> None:
     pool = equipped()
     pool_after(pool, sized(replica=3))
     plan = pool.plan("volume-delete", volume="v")
@@ -296,14 +296,14 @@ def test_a_forced_removal_keeps_a_volume_group_that_still_has_bricks() -> None:
     assert not pool.plan("device-remove", **removal).after
 
 
-def test_a_peer_with_devices_is_not_detached_but_by_force() -> None:
+def test_a_peer_with_devices_is_detached_only_with_force() -> None:
     pool = equipped()
     assert refused(pool, "peer-remove", peer=host(2)).code == "has-devices"
     assert pool.do("peer-remove", None, peer=host(2), force=True).outcome == "done"
     assert [d.peer_id for d in devices.all_devices(pool.view())] == [peer_id(1), peer_id(3)]
 
 
-def test_a_brick_on_a_device_goes_to_another_device_by_itself() -> None:
+def test_a_brick_on_a_device_is_moved_to_an_automatically_chosen_device() -> None:
     pool = equipped(4)
     volume = pool_after(pool, sized(replica=3))
     assert pool.do("volume-start", None, volume="v").outcome == "done"
@@ -332,7 +332,7 @@ def test_a_brick_on_a_device_goes_to_another_device_by_itself() -> None:
     ) == 1
 
 
-def test_a_moved_brick_fills_no_other_one_until_it_is_filled_itself() -> None:
+def test_a_moved_brick_is_not_a_heal_source_until_it_is_filled() -> None:
     pool = equipped(4)
     volume = pool_after(pool, sized(replica=2, exclude_peers=["node3", "node4"]))
     pool.do("volume-start", None, volume="v")
@@ -363,7 +363,7 @@ def test_a_moved_brick_fills_no_other_one_until_it_is_filled_itself() -> None:
     assert pool.do("volume-replace-brick", None, **other).outcome == "done"
 
 
-def test_a_volume_grows_by_sets_like_those_it_has() -> None:
+def test_a_volume_grows_by_sets_like_its_existing_ones() -> None:
     pool = equipped(3)
     before = pool_after(pool, sized(replica=2, arbiter=1, max_brick_size=GIB, size=GIB))
     assert pool.do("volume-expand", None, volume="v", size=2 * GIB).outcome == "done"
@@ -392,7 +392,7 @@ def test_a_volume_grows_by_sets_like_those_it_has() -> None:
         ({"size": 40 * GIB, "distribute": 40}, "bad-size"),
     ],
 )
-def test_an_expand_that_can_not_be_placed_is_refused(fields: dict[str, Any], code: str) -> None:
+def test_an_expand_that_cannot_be_placed_is_refused(fields: dict[str, Any], code: str) -> None:
     pool = equipped(2)
     pool_after(pool, sized(replica=2))
     assert refused(pool, "volume-expand", volume="v", **fields).code == code
@@ -407,7 +407,7 @@ def test_an_expand_that_can_not_be_placed_is_refused(fields: dict[str, Any], cod
         ({"disperse": 3}, slice(3, 6), 0, 2),
     ],
 )
-def test_bricks_that_are_removed_take_their_share_of_the_size_with_them_and_give_their_space_back(
+def test_removed_bricks_reduce_the_volume_size_and_free_their_space(
     words: dict[str, int], leaving: slice, replica: int, after: int
 ) -> None:
     pool = equipped()
@@ -429,13 +429,10 @@ def test_bricks_that_are_removed_take_their_share_of_the_size_with_them_and_give
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_after_any_commands_that_end_well_or_badly_the_records_are_right_and_all_space_comes_back(
+def test_any_sequence_of_commands_keeps_the_records_consistent_and_leaks_no_space(
     seed: int,
 ) -> None:
-    """What must hold (devices.check) is checked after every commit.
-
-    Peers take leaving bricks apart at times.
-    """
+    """devices.check runs after every commit. Peers tear down removed bricks at random points."""
     chance = random.Random(seed)
     pool = equipped(5, size=6 * GIB)
     world = World(
@@ -490,7 +487,7 @@ def a_request(
 
 
 def taken_apart(pool: Pool) -> None:
-    """What peers do about spaces that are leaving (devices/manager.py); and new bricks are filled."""
+    """Free the spaces that are being removed, as devices/manager.py does, and fill new bricks."""
     view = pool.view()
     for found in devices.all_devices(view):
         for space in devices.spaces(view, found.id):
@@ -501,7 +498,7 @@ def taken_apart(pool: Pool) -> None:
                 pool.store(key, msgspec.structs.replace(space, filling=False))
 
 
-def test_where_a_brick_goes_that_nobody_placed_must_be_said() -> None:
+def test_a_manually_placed_brick_needs_an_explicit_target() -> None:
     pool = equipped()
     pool.volume("v", "node1:/b", "node2:/b", replica=2, force=True)
     pool.do("volume-start", None, volume="v")
@@ -542,7 +539,7 @@ def test_tags_that_heketi_refuses_are_refused(tags: dict[str, str]) -> None:
     )
 
 
-def test_no_brick_is_placed_on_space_that_is_not_there_until_a_resync_has_measured_it() -> None:
+def test_no_brick_is_placed_on_missing_space_until_a_resync_has_measured_it() -> None:
     pool = equipped(1)
     pool.store(devices.device_key(device(1).id), device(1, short=9 * GIB))
     assert (
@@ -556,7 +553,7 @@ def test_no_brick_is_placed_on_space_that_is_not_there_until_a_resync_has_measur
     pool.plan("volume-create", **sized(distribute=1))
 
 
-def test_a_device_is_measured_by_its_peer_which_is_told_what_bricks_have() -> None:
+def test_a_device_is_measured_by_its_peer_which_is_given_the_space_of_its_bricks() -> None:
     pool = equipped(3)
     pool.store(devices.device_key(device(2).id), device(2, asked=5 * GIB))
     pool.do("volume-create", None, **sized(replica=3))

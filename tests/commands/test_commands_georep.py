@@ -66,7 +66,7 @@ def test_a_session_enables_short_changelogs_and_a_reset_keeps_them(pool: Pool) -
         ("georep-config", {**ONLY, "options": {"ssh-options": "-v"}}, "pinned keys"),
     ],
 )
-def test_what_would_break_a_running_session_is_refused(
+def test_commands_that_would_break_a_running_session_are_refused(
     pool: Pool, command: str, fields: dict[str, Any], reason: str
 ) -> None:
     accept(pool)

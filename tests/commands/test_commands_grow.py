@@ -1,5 +1,6 @@
-"""add-brick and rebalance as plans: what is refused and why, what becomes of a volume, in which
-order; and all of them, with remove-brick, interrupted.
+"""The plans of add-brick and rebalance: refusals, resulting volumes and the order of steps.
+
+These commands and remove-brick are also interrupted at every point.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def test_bricks_added_to_a_distribute_volume_take_the_next_numbers(pool: Pool) -
     assert (len(grown.subvols), grown.joining, grown.state) == (1, (), VolumeState.STARTED)
 
 
-def test_a_new_brick_gets_the_number_past_the_highest_in_use_as_with_glusterd(pool: Pool) -> None:
+def test_a_new_brick_gets_the_number_after_the_highest_in_use_as_with_glusterd(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3))
     assert (
         pool.do("remove-brick-commit", volume="v", bricks=bricks(3), force=True).outcome == "done"
@@ -49,7 +50,7 @@ def test_a_new_brick_gets_the_number_past_the_highest_in_use_as_with_glusterd(po
     )
 
 
-def test_clients_learn_of_new_bricks_only_when_these_run(pool: Pool) -> None:
+def test_clients_learn_of_new_bricks_only_when_the_bricks_run(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     plan = pool.plan("volume-expand", volume="v", bricks=bricks(3))
     assert kinds(plan) == ["brick.prepare", "!", "volume.follow", "."]
@@ -94,7 +95,7 @@ def test_a_disperse_volume_grows_by_whole_sets(pool: Pool) -> None:
         pool.plan("volume-expand", volume="v", bricks=bricks(7))
 
 
-def test_a_number_of_bricks_that_is_no_multiple_of_the_replica_count_is_refused(pool: Pool) -> None:
+def test_a_brick_count_that_is_not_a_multiple_of_the_replica_count_is_refused(pool: Pool) -> None:
     started(pool, *bricks(1, 2), replica=2)
     with pytest.raises(Refused, match="incorrect number of bricks supplied 1 with count 2"):
         pool.plan("volume-expand", volume="v", bricks=bricks(3))
@@ -106,8 +107,8 @@ def test_a_lower_replica_count_is_refused(pool: Pool) -> None:
         pool.plan("volume-expand", volume="v", bricks=bricks(4), replica=2)
 
 
-def test_the_replica_count_that_the_volume_has_adds_further_sets(pool: Pool) -> None:
-    """So types Ansible's module."""
+def test_repeating_the_current_replica_count_adds_more_sets(pool: Pool) -> None:
+    """Ansible's module sends the command in this form."""
     started(pool, *bricks(1, 2, 3), replica=3)
     with pytest.raises(Refused, match="not a multiple of the replica count"):
         pool.plan("volume-expand", volume="v", bricks=bricks(4), replica=3)
@@ -116,7 +117,7 @@ def test_the_replica_count_that_the_volume_has_adds_further_sets(pool: Pool) -> 
 
 
 @pytest.mark.parametrize("replica", [2, 3])
-def test_the_counts_of_an_arbiter_volume_add_further_sets(pool: Pool, replica: int) -> None:
+def test_repeating_the_counts_of_an_arbiter_volume_adds_more_sets(pool: Pool, replica: int) -> None:
     started(pool, *bricks(1, 2, 3), replica=2, arbiter=1)
     grown = expand(pool, bricks(4, 5, 6), replica=replica, arbiter=1)
     assert [(len(s.bricks), s.arbiter_count) for s in grown.subvols] == [(3, 1), (3, 1)]
@@ -147,7 +148,7 @@ def test_a_distribute_volume_becomes_a_replicate_one(pool: Pool) -> None:
     assert grown.options["performance.client-io-threads"] == "off"
 
 
-def test_new_copies_are_marked_as_empty_before_anybody_sees_them_and_filled_after(
+def test_new_copies_are_marked_as_empty_before_they_are_visible_and_healed_afterwards(
     pool: Pool,
 ) -> None:
     started(pool, *bricks(1, 2), replica=2)
@@ -180,7 +181,7 @@ def test_an_arbiter_is_added_to_sets_of_two(pool: Pool) -> None:
 
 
 @pytest.mark.parametrize("arbiter", [0, 1])
-def test_a_distribute_volume_that_runs_gets_marked_copies(pool: Pool, arbiter: int) -> None:
+def test_a_running_distribute_volume_gets_marked_copies(pool: Pool, arbiter: int) -> None:
     started(pool, *bricks(1, 2))
     plan = pool.plan(
         "volume-expand", volume="v", bricks=bricks(3, 4, 5, 6), replica=3, arbiter=arbiter
@@ -203,7 +204,7 @@ def test_a_distribute_volume_that_runs_gets_marked_copies(pool: Pool, arbiter: i
     assert marks == [("/b/1", ("v-client-2",)), ("/b/2", ("v-client-3",))]
 
 
-def test_a_distribute_volume_that_was_never_started_is_arbitrated_in_one_step(pool: Pool) -> None:
+def test_a_never_started_distribute_volume_gets_copies_and_arbiters_in_one_step(pool: Pool) -> None:
     pool.volume("v", *bricks(1, 2))
     grown = expand(pool, bricks(3, 4, 5, 6), replica=3, arbiter=1)
     assert [(s.replica_count, s.arbiter_count) for s in grown.subvols] == [(3, 1)] * 2
@@ -224,7 +225,7 @@ def test_a_distribute_volume_that_was_never_started_is_arbitrated_in_one_step(po
         ({"arbiter": 1}, bricks(3, 4)),
     ],
 )
-def test_a_distribute_volume_is_arbitrated_as_replica_3_arbiter_1_only(
+def test_a_distribute_volume_gets_arbiters_only_as_replica_3_arbiter_1(
     pool: Pool, counts: dict[str, int], more: list[str]
 ) -> None:
     started(pool, *bricks(1))
@@ -232,7 +233,7 @@ def test_a_distribute_volume_is_arbitrated_as_replica_3_arbiter_1_only(
         pool.plan("volume-expand", volume="v", bricks=more, **counts)
 
 
-def test_a_distribute_volume_is_arbitrated_with_two_bricks_for_each_of_its_own(pool: Pool) -> None:
+def test_a_distribute_volume_needs_two_new_bricks_per_brick_to_get_arbiters(pool: Pool) -> None:
     pool.volume("v", *bricks(1, 2))
     with pytest.raises(Refused, match="requires 4 for 2 sets"):
         pool.plan("volume-expand", volume="v", bricks=bricks(3, 4), replica=3, arbiter=1)
@@ -272,7 +273,7 @@ def test_the_replica_count_of_a_stopped_volume_is_not_raised(pool: Pool) -> None
         pool.plan("volume-expand", volume="v", bricks=bricks(3), replica=3)
 
 
-def test_a_volume_that_was_never_started_grows_without_ceremony(pool: Pool) -> None:
+def test_a_volume_that_was_never_started_grows_without_extra_steps(pool: Pool) -> None:
     pool.volume("v", *bricks(1, 2), replica=2)
     assert kinds(pool.plan("volume-expand", volume="v", bricks=bricks(3), replica=3)) == [
         "brick.prepare",
@@ -316,7 +317,7 @@ def test_a_stopped_volume_is_not_rebalanced(pool: Pool) -> None:
         pool.plan("rebalance-start", volume="v")
 
 
-def test_every_peer_with_bricks_works_at_a_rebalance(pool: Pool) -> None:
+def test_every_peer_with_bricks_takes_part_in_a_rebalance(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3))
     pool.do("rebalance-start", volume="v", option="fix-layout")
     assert (job(pool).peers, job(pool).how) == (
@@ -337,7 +338,7 @@ def test_a_second_rebalance_is_refused_while_one_is_in_progress(pool: Pool) -> N
     assert jobs.find(pool.view(), first.id) is None, "a volume keeps its latest job only"
 
 
-def test_a_rebalance_is_in_progress_until_the_last_peer_has_ended(pool: Pool) -> None:
+def test_a_rebalance_is_in_progress_until_the_last_peer_has_finished(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     pool.do("rebalance-start", volume="v")
     pool.store(
@@ -348,7 +349,7 @@ def test_a_rebalance_is_in_progress_until_the_last_peer_has_ended(pool: Pool) ->
     assert jobs.overall(job(pool), jobs.results(pool.view(), job(pool))) is jobs.Status.FAILED
 
 
-def test_a_rebalance_that_is_over_or_never_was_is_not_stopped(pool: Pool) -> None:
+def test_a_finished_or_missing_rebalance_cannot_be_stopped(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     with pytest.raises(Refused, match="no rebalance"):
         pool.plan("rebalance-stop", volume="v")
@@ -358,7 +359,7 @@ def test_a_rebalance_that_is_over_or_never_was_is_not_stopped(pool: Pool) -> Non
         pool.plan("rebalance-stop", volume="v")
 
 
-def test_bricks_are_not_added_during_a_rebalance_and_the_volume_is_not_stopped(pool: Pool) -> None:
+def test_add_brick_and_stop_are_refused_during_a_rebalance(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     pool.do("rebalance-start", volume="v")
     with pytest.raises(Conflict, match="in progress"):
@@ -413,7 +414,7 @@ COMMANDS = (
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_a_leader_that_dies_at_any_point_leaves_it_done_or_undone(command: str) -> None:
+def test_the_command_is_completed_or_undone_wherever_the_leader_dies(command: str) -> None:
     name = "volume-expand" if command == "raise" else command
     pool, fields = prepared(command)
     before = pool.contents()

@@ -1,4 +1,4 @@
-"""Which peers run scripts around a command, as the plan says it."""
+"""Which peers run hook scripts before and after a command, according to its plan."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OPTIONS = option_table()
 
 
 def state_with(hooks: dict[str, tuple[str, ...]], started: bool = True) -> KeyValueState:
-    """Four peers, and a volume with bricks on the first three."""
+    """Return a state with four peers and a volume with bricks on the first three."""
     bricks = tuple(
         model.Brick(id=p, peer_id=p, path="/b", index=i) for i, p in enumerate(PEERS[:3])
     )
@@ -63,13 +63,13 @@ def scripts_in(plan: Plan) -> list[Step]:
     return [step for barrier in plan.before for step in barrier if step.kind == "hooks.run"]
 
 
-def test_a_command_costs_nothing_where_nobody_has_a_script_for_it() -> None:
+def test_a_command_has_no_hook_steps_when_no_peer_has_a_script_for_it() -> None:
     others = dict.fromkeys(PEERS, ("start/pre", "set/post"))
     plan = planned(state_with(others), "volume-stop", {"volume": "v1"})
     assert plan.before == () and plan.hook is None
 
 
-def test_scripts_run_on_the_peers_of_the_bricks_that_have_some_and_nowhere_else() -> None:
+def test_scripts_run_only_on_brick_peers_that_have_them() -> None:
     hooks = {"p1": ("stop/pre",), "p2": ("stop/pre", "stop/post"), "p4": ("stop/pre", "stop/post")}
     plan = planned(state_with(hooks), "volume-stop", {"volume": "v1"})
     assert [step.peer_id for step in scripts_in(plan)] == ["p1", "p2"]
@@ -98,7 +98,7 @@ def test_a_peer_that_is_down_is_not_waited_for() -> None:
     assert [(step.peer_id, step.must) for step in scripts_in(plan)] == [("p1", False)]
 
 
-def test_options_of_the_pool_concern_the_asked_peer_before_and_every_peer_after() -> None:
+def test_pool_options_run_pre_scripts_on_the_initiator_and_post_scripts_on_every_peer() -> None:
     hooks = dict.fromkeys(PEERS, ("set/pre", "set/post"))
     plan = planned(
         state_with(hooks), "cluster-set", {"options": {"cluster.server-quorum-ratio": "60%"}}
@@ -110,7 +110,7 @@ def test_options_of_the_pool_concern_the_asked_peer_before_and_every_peer_after(
     assert plan.hook.options == ("cluster.server-quorum-ratio=60%",)
 
 
-def test_a_deleted_volumes_scripts_are_told_to_its_former_peers() -> None:
+def test_the_scripts_for_a_deleted_volume_run_on_its_former_peers() -> None:
     plan = planned(
         state_with(dict.fromkeys(PEERS, ("delete/post",)), started=False),
         "volume-delete",

@@ -1,6 +1,4 @@
-"""Shapes of volumes: which counts of copies, arbiters and fragments are refused, and why; and what
-the others become.
-"""
+"""Volume layouts: which counts of copies, arbiters and fragments are refused, and what others give."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ def test_a_replica_count_below_two_is_refused(replica: int) -> None:
 
 
 @pytest.mark.parametrize(("replica", "bricks"), [(3, 4), (2, 3), (3, 1), (2, 1), (4, 6)])
-def test_a_number_of_bricks_that_is_no_multiple_of_replica_is_refused(
+def test_a_brick_count_that_is_not_a_multiple_of_replica_is_refused(
     replica: int, bricks: int
 ) -> None:
     error = refused(replica=replica, bricks=spread(bricks))
@@ -48,7 +46,7 @@ def test_two_copies_on_one_peer_are_refused_without_force() -> None:
     assert created(replica=2, bricks=bricks, force=True)
 
 
-def test_two_copies_on_one_peer_are_seen_in_every_set_but_not_across_sets() -> None:
+def test_two_copies_on_one_peer_are_detected_in_every_set_but_not_across_sets() -> None:
     fine = ["node1:/b/1", "node2:/b/1", "node1:/b/2", "node2:/b/2"]
     assert shape(created(replica=2, bricks=fine)) == "2 x 2 = 4"
     assert refused(replica=2, bricks=[fine[0], fine[1], fine[2], "node1:/b/3"]).code == "same-peer"
@@ -77,7 +75,7 @@ def test_an_arbiter_needs_replica_2_and_count_1(replica: int, arbiter: int) -> N
 
 
 @pytest.mark.parametrize("bricks", [2, 4, 5])
-def test_an_arbiter_volume_needs_three_bricks_a_set(bricks: int) -> None:
+def test_an_arbiter_volume_needs_three_bricks_per_set(bricks: int) -> None:
     assert (
         "not a multiple of replica count"
         in refused(replica=2, arbiter=1, bricks=spread(bricks)).message
@@ -85,7 +83,7 @@ def test_an_arbiter_volume_needs_three_bricks_a_set(bricks: int) -> None:
 
 
 def subvol(bricks: list[str], **more: Any) -> dict[str, Any]:
-    """GlusterD2's form: BRICK or BRICK/TYPE."""
+    """Build a subvolume in GlusterD2's form from BRICK or BRICK/TYPE."""
     return {
         "type": "replicate",
         "bricks": [
@@ -158,7 +156,7 @@ def test_subvolumes_of_one_shape_make_a_distributed_volume() -> None:
 
 
 @pytest.mark.parametrize("more", [{"replica": 2}, {"arbiter": 1}, {"disperse-count": 3}])
-def test_counts_that_a_subvolume_of_its_type_cant_have_are_refused(more: dict[str, int]) -> None:
+def test_counts_that_do_not_fit_the_subvolume_type_are_refused(more: dict[str, int]) -> None:
     assert (
         refused(bricks=[], subvols=[{**subvol(["", "", ""]), "type": "distribute"} | more]).code
         == "bad-layout"
@@ -168,12 +166,12 @@ def test_counts_that_a_subvolume_of_its_type_cant_have_are_refused(more: dict[st
 @pytest.mark.parametrize(
     "more", [{"disperse-count": 3}, {"disperse-redundancy": 1}, {"replica": -1}, {"replica": 2}]
 )
-def test_counts_that_a_replicate_subvolume_cant_have_are_refused(more: dict[str, int]) -> None:
+def test_invalid_counts_of_a_replicate_subvolume_are_refused(more: dict[str, int]) -> None:
     assert refused(bricks=[], subvols=[subvol(["", "", ""], **more)]).code == "bad-layout"
 
 
 @pytest.mark.parametrize("more", [{"replica": 3}, {"arbiter": 1}])
-def test_counts_that_a_disperse_subvolume_cant_have_are_refused(more: dict[str, int]) -> None:
+def test_invalid_counts_of_a_disperse_subvolume_are_refused(more: dict[str, int]) -> None:
     assert (
         refused(bricks=[], subvols=[{**subvol(["", "", ""]), "type": "disperse"} | more]).code
         == "bad-layout"
@@ -224,7 +222,7 @@ def test_other_shapes_of_thin_arbiter_are_refused(replica: int, thin: int, brick
 @pytest.mark.parametrize(
     "name", ["a`reboot`", "a b", '"', "a\nb", "-", "a/b", "h" * 300, "localhost", "127.0.0.1"]
 )
-def test_the_host_of_a_thin_arbiter_is_one_that_clients_can_reach_and_a_volfile_can_carry(
+def test_the_host_of_a_thin_arbiter_must_be_reachable_by_clients_and_valid_in_a_volfile(
     name: str,
 ) -> None:
     assert refused(replica=2, thin_arbiter=1, bricks=[*spread(2), f"{name}:/ta"]).code in (
@@ -281,7 +279,7 @@ def test_every_spelling_of_disperse_gives_the_same_volume(words: dict[str, int])
         (17, 1),
     ],
 )
-def test_the_redundancy_that_nobody_named_keeps_a_power_of_two_of_data(
+def test_the_default_redundancy_leaves_a_power_of_two_of_data_bricks(
     count: int, redundancy: int
 ) -> None:
     assert (
@@ -301,7 +299,7 @@ def allowed(count: int, data: int, redundancy: int) -> bool:
 
 
 @pytest.mark.parametrize("count", range(1, 22))
-def test_exactly_the_allowed_disperse_counts_are_possible(count: int) -> None:
+def test_exactly_the_valid_disperse_counts_are_accepted(count: int) -> None:
     pool = Pool(22)
     for data in range(1, count + 1):
         for redundancy in range(1, count + 1):
@@ -321,7 +319,7 @@ def test_exactly_the_allowed_disperse_counts_are_possible(count: int) -> None:
 
 
 @pytest.mark.parametrize(("count", "data"), [(4, 2), (5, 2), (6, 3), (3, 3), (3, 4), (3, 1)])
-def test_data_alone_must_be_more_than_half(count: int, data: int) -> None:
+def test_the_data_count_alone_must_be_more_than_half(count: int, data: int) -> None:
     assert refused(disperse=count, disperse_data=data, bricks=spread(count)).code == "bad-layout"
 
 
@@ -333,7 +331,7 @@ def test_negative_disperse_counts_are_refused(words: dict[str, int]) -> None:
 
 
 @pytest.mark.parametrize(("disperse", "bricks"), [(3, 4), (3, 5), (6, 3)])
-def test_a_number_of_bricks_that_is_no_multiple_of_disperse_is_refused(
+def test_a_brick_count_that_is_not_a_multiple_of_disperse_is_refused(
     disperse: int, bricks: int
 ) -> None:
     assert (
@@ -342,7 +340,7 @@ def test_a_number_of_bricks_that_is_no_multiple_of_disperse_is_refused(
     )
 
 
-def test_a_distributed_disperse_volume() -> None:
+def test_a_distributed_disperse_volume_is_created() -> None:
     assert shape(created(disperse=3, bricks=spread(6))) == "2 x (2 + 1) = 6"
     assert (
         shape(created(disperse_data=4, disperse_redundancy=2, bricks=spread(12)))

@@ -1,6 +1,4 @@
-"""Start, stop, delete, edit, set and reset: what the state forbids, and what is planned when it
-doesn't.
-"""
+"""The refusals and plans of start, stop, delete, edit, set and reset."""
 
 from __future__ import annotations
 
@@ -81,7 +79,7 @@ def test_starting_twice_is_refused() -> None:
     )
 
 
-def test_starting_by_force_can_be_done_again_and_again() -> None:
+def test_a_forced_start_can_be_repeated() -> None:
     pool = pool_with_volume(VolumeState.STARTED)
     for starts in (2, 3):
         assert pool.do("volume-start", None, volume="v", force_start_bricks=True).outcome == "done"
@@ -90,7 +88,7 @@ def test_starting_by_force_can_be_done_again_and_again() -> None:
         )
 
 
-def test_starting_by_force_looks_only_for_marks_of_other_volumes_first() -> None:
+def test_a_forced_start_checks_only_for_marks_of_other_volumes() -> None:
     plan = pool_with_volume(VolumeState.STARTED).plan(
         "volume-start", volume="v", force_start_bricks=True
     )
@@ -100,9 +98,7 @@ def test_starting_by_force_looks_only_for_marks_of_other_volumes_first() -> None
     assert {k for k, *_ in steps(plan)} == {"brick.check", "volume.follow"}
 
 
-def test_a_start_whose_brick_has_vanished_fails_with_its_name_and_the_volume_stays_as_it_was() -> (
-    None
-):
+def test_a_start_with_a_missing_brick_fails_with_its_name_and_changes_nothing() -> None:
     pool = pool_with_volume(VolumeState.STOPPED)
     before = pool.contents()
     fails = World(
@@ -133,7 +129,7 @@ def test_a_start_does_not_wait_for_a_peer_that_is_down() -> None:
     ["volume-start", "volume-stop", "volume-delete", "volume-edit", "volume-set", "volume-reset"],
 )
 @pytest.mark.parametrize("name", ["nope", "", "V", "v" * 100_000, "../v", peer_id(7)])
-def test_a_volume_that_is_not_there_is_not_found(command: str, name: str) -> None:
+def test_an_unknown_volume_is_not_found(command: str, name: str) -> None:
     more: dict[str, Any] = {
         "volume-edit": {"metadata": {}},
         "volume-set": {"options": {"io-cache": "on"}},
@@ -158,12 +154,12 @@ def test_a_volume_is_found_by_its_id_too() -> None:
 @pytest.mark.parametrize(
     ("state", "says"), [(VolumeState.CREATED, "created"), (VolumeState.STOPPED, "stopped")]
 )
-def test_stopping_what_is_not_started_is_refused(state: VolumeState, says: str) -> None:
+def test_stopping_a_volume_that_is_not_started_is_refused(state: VolumeState, says: str) -> None:
     error = refused(pool_with_volume(state), "volume-stop")
     assert f"volume v is not started (it is {says})" in error.message and error.http == 400
 
 
-def test_a_stop_concerns_the_peers_with_bricks_only() -> None:
+def test_a_stop_involves_only_the_peers_with_bricks() -> None:
     plan = pool_with_volume(VolumeState.STARTED).plan("volume-stop", volume="v")
     assert plan.before == () and {p for _, p, _ in steps(plan)} == {peer_id(1), peer_id(2)}
 
@@ -200,7 +196,7 @@ def test_deleting_by_force_while_a_peer_is_down_is_completed_when_it_returns() -
     assert pool.view().volume("v") is None and not pool.view().brick_claims(peer_id(2))
 
 
-def test_deleting_while_a_peer_without_bricks_is_down_is_no_matter() -> None:
+def test_an_offline_peer_without_bricks_does_not_block_a_delete() -> None:
     pool = pool_with_volume()
     pool.online.discard(peer_id(3))
     assert pool.do("volume-delete", None, volume="v").outcome == "done"
@@ -209,7 +205,7 @@ def test_deleting_while_a_peer_without_bricks_is_down_is_no_matter() -> None:
 # ---- edit
 
 
-def test_metadata_is_merged_and_can_be_taken_away() -> None:
+def test_metadata_is_merged_and_can_be_removed() -> None:
     pool = pool_with_volume(metadata={"a": "1", "b": "2"})
     assert pool.do("volume-edit", None, volume="v", metadata={"b": "3", "c": "4"}).outcome == "done"
     assert volume(pool).metadata == {"a": "1", "b": "3", "c": "4"}
@@ -237,7 +233,7 @@ def test_metadata_that_grows_too_large_by_an_edit_is_refused() -> None:
     assert "the limit is 4096" in refused(pool, "volume-edit", metadata={"b": "x" * 2000}).message
 
 
-def test_metadata_that_is_too_large_can_be_taken_away_whatever_comes_with_the_key() -> None:
+def test_oversized_metadata_can_be_removed_whatever_value_comes_with_the_key() -> None:
     pool = pool_with_volume(metadata={"a": "x" * 4000})
     assert (
         pool.do(
@@ -281,7 +277,7 @@ def test_options_are_set_by_their_full_names() -> None:
         {"features.limit-usage": "/:1GB"},
     ],
 )
-def test_one_bad_option_leaves_all_as_they_were(bad: dict[str, str]) -> None:
+def test_one_bad_option_leaves_all_options_unchanged(bad: dict[str, str]) -> None:
     error = refused(
         pool_with_volume(), "volume-set", options={"performance.quick-read": "off", **bad}
     )
@@ -293,7 +289,7 @@ def test_one_bad_option_leaves_all_as_they_were(bad: dict[str, str]) -> None:
     )
 
 
-def test_no_options_at_all_are_refused() -> None:
+def test_a_request_without_options_is_refused() -> None:
     assert (
         "no options were specified" in refused(pool_with_volume(), "volume-set", options={}).message
     )
@@ -309,7 +305,7 @@ def test_an_option_for_another_type_of_volume_is_refused() -> None:
 
 
 @pytest.mark.parametrize("name", ["features.quota", "features.bitrot"])
-def test_options_that_have_a_command_of_their_own_are_refused_with_its_name(name: str) -> None:
+def test_an_option_with_its_own_command_is_refused_with_the_commands_name(name: str) -> None:
     assert (
         "gd2 volume"
         in (error := refused(pool_with_volume(), "volume-set", options={name: "on"})).message
@@ -322,7 +318,7 @@ def test_an_option_that_needs_quota_is_refused_before_quota_is_on() -> None:
     assert "features.quota" in error.message and error.code == "bad-option"
 
 
-def test_an_option_of_one_volume_is_refused_for_all() -> None:
+def test_a_volume_option_is_refused_for_all() -> None:
     with pytest.raises(Refused, match=r"transport\.listen-backlog is not valid for all volumes"):
         Pool().plan("cluster-set", options={"transport.listen-backlog": "10"})
 
@@ -338,13 +334,13 @@ def test_a_quorum_ratio_is_a_percentage(ratio: str) -> None:
 
 
 @pytest.mark.parametrize("ratio", ["abc", "-1", "100.0000005", "", "101"])
-def test_a_quorum_ratio_that_is_none_is_refused(ratio: str) -> None:
+def test_an_invalid_quorum_ratio_is_refused(ratio: str) -> None:
     with pytest.raises(Refused) as caught:
         Pool().plan("cluster-set", options={"cluster.server-quorum-ratio": ratio})
     assert caught.value.code == "bad-option"
 
 
-def test_a_quorum_type_that_is_none_is_refused() -> None:
+def test_an_invalid_quorum_type_is_refused() -> None:
     assert (
         refused(
             pool_with_volume(), "volume-set", options={"cluster.server-quorum-type": "abc"}
@@ -353,7 +349,7 @@ def test_a_quorum_type_that_is_none_is_refused() -> None:
     )
 
 
-def test_options_of_the_pool_are_reset_one_by_one_or_all() -> None:
+def test_pool_options_are_reset_singly_or_all_at_once() -> None:
     pool = Pool()
     pool.do(
         "cluster-set",
@@ -368,7 +364,7 @@ def test_options_of_the_pool_are_reset_one_by_one_or_all() -> None:
     assert pool.view().global_options() == {}
 
 
-def test_global_options_are_kept_beside_those_that_are_there() -> None:
+def test_global_options_are_merged_with_the_existing_ones() -> None:
     pool = Pool()
     pool.do("cluster-set", None, options={"cluster.server-quorum-ratio": "60"})
     pool.do("cluster-set", None, options={"cluster.localtime-logging": "enable"})
@@ -396,9 +392,7 @@ def reset_pool() -> Pool:
     return pool
 
 
-def test_a_reset_of_all_keeps_what_is_never_reset_what_is_protected_and_what_a_newer_daemon_set() -> (
-    None
-):
+def test_reset_all_keeps_permanent_protected_and_unknown_options() -> None:
     pool = reset_pool()
     assert pool.do("volume-reset", None, volume="v", all=True).outcome == "done"
     stored = {
@@ -413,13 +407,13 @@ def test_a_reset_of_all_keeps_what_is_never_reset_what_is_protected_and_what_a_n
     }
 
 
-def test_a_reset_by_force_takes_the_protected_ones_too_but_never_the_never_reset_ones() -> None:
+def test_a_forced_reset_removes_protected_options_but_not_permanent_ones() -> None:
     pool = reset_pool()
     assert pool.do("volume-reset", None, volume="v", all=True, force=True).outcome == "done"
     assert "features.bitrot" not in options(pool) and options(pool)["features.quota"] == "on"
 
 
-def test_a_reset_of_bitrot_takes_the_scrubbers_state_with_it() -> None:
+def test_a_reset_of_bitrot_also_resets_the_scrubbers_state() -> None:
     pool = pool_with_volume(VolumeState.STARTED)
     assert (
         pool.do("bitrot-enable", None, volume="v").outcome == "done"
@@ -440,7 +434,7 @@ def test_a_reset_of_one_option_leaves_the_others() -> None:
 
 
 @pytest.mark.parametrize("name", ["nfs.disable", "transport.address-family"])
-def test_what_create_stored_comes_back(name: str) -> None:
+def test_a_reset_restores_the_options_that_create_stored(name: str) -> None:
     pool = reset_pool()
     assert pool.do("volume-reset", None, volume="v", options=[name]).outcome == "done"
     assert options(pool)[name] == {"nfs.disable": "on", "transport.address-family": "inet"}[name]
@@ -465,7 +459,7 @@ def test_an_option_that_cant_be_reset_is_refused_with_the_reason(name: str, says
 @pytest.mark.parametrize(
     "name", ["performance.quick-read", "io-cache", "features.bitrot", "features.barrier"]
 )
-def test_an_option_that_is_not_set_may_be_reset_when_the_request_says_so(name: str) -> None:
+def test_an_unset_option_may_be_reset_if_the_request_allows_it(name: str) -> None:
     pool = pool_with_volume()
     before = options(pool)
     assert pool.do("volume-reset", None, volume="v", options=[name], if_set=True).outcome == "done"
@@ -482,13 +476,13 @@ def test_an_option_that_is_not_set_may_be_reset_when_the_request_says_so(name: s
         ("feature.simple-quota.use-backend", "needs op-version 110000, but the pool is at 100000"),
     ],
 )
-def test_what_glusterd_refuses_to_reset_is_refused_also_where_unset_options_may_be_named(
+def test_options_that_glusterd_refuses_to_reset_are_refused_even_if_unset_ones_are_allowed(
     name: str, says: str
 ) -> None:
     assert says in refused(pool_with_volume(), "volume-reset", options=[name], if_set=True).message
 
 
-def test_an_option_of_the_pool_that_is_not_set_may_be_reset_when_the_request_says_so() -> None:
+def test_an_unset_pool_option_may_be_reset_if_the_request_allows_it() -> None:
     pool = Pool()
     pool.do("cluster-set", None, options={"cluster.server-quorum-ratio": "60"})
     assert (
@@ -500,7 +494,7 @@ def test_an_option_of_the_pool_that_is_not_set_may_be_reset_when_the_request_say
         pool.plan("cluster-reset", options=["performance.io-cache"], if_set=True)
 
 
-def test_options_of_users_and_of_newer_daemons_can_be_reset_by_name() -> None:
+def test_user_options_and_options_of_newer_daemons_can_be_reset_by_name() -> None:
     pool = reset_pool()
     assert (
         pool.do("volume-reset", None, volume="v", options=["user.x", "future.option"]).outcome
@@ -516,7 +510,7 @@ def test_options_and_all_at_once_are_refused() -> None:
     )
 
 
-def test_a_reset_that_names_nothing_is_refused_it_does_not_mean_everything() -> None:
+def test_a_reset_that_names_nothing_is_refused_and_does_not_reset_everything() -> None:
     error = refused(reset_pool(), "volume-reset", force=True)
     assert (error.http, error.message) == (
         400,
@@ -538,7 +532,7 @@ def test_one_bad_name_resets_nothing() -> None:
     ("reset", "kept"),
     [("nfs.disable", "on"), ("performance.io-cache", "on"), ("performance.read-ahead", "OFF")],
 )
-def test_a_reset_of_anything_that_is_set_turns_the_checksums_of_fips_on_again_as_in_glusterd(
+def test_any_effective_reset_enables_fips_checksums_again_as_in_glusterd(
     reset: str, kept: str
 ) -> None:
     pool = reset_pool()
@@ -556,7 +550,7 @@ def test_a_reset_of_anything_that_is_set_turns_the_checksums_of_fips_on_again_as
     ("state", "kept"),
     [(VolumeState.CREATED, "on"), (VolumeState.STOPPED, "off"), (VolumeState.STARTED, "off")],
 )
-def test_a_reset_of_anything_that_is_set_turns_granular_heal_on_again_until_the_first_start_as_in_glusterd(
+def test_any_effective_reset_before_the_first_start_enables_granular_heal_again_as_in_glusterd(
     state: VolumeState, kept: str
 ) -> None:
     pool = pool_with_volume(state, replica=len(BRICKS), force=True)
@@ -573,7 +567,7 @@ def test_a_reset_of_anything_that_is_set_turns_granular_heal_on_again_until_the_
 @pytest.mark.parametrize(
     ("name", "after"), [("performance.read-ahead", None), ("performance.io-cache", "on")]
 )
-def test_a_volume_that_became_replicated_gets_the_options_of_one_when_a_reset_takes_any_away(
+def test_a_volume_that_became_replicated_gets_the_replica_defaults_on_an_effective_reset(
     name: str, after: str | None
 ) -> None:
     pool = pool_with_volume(replica=len(BRICKS), force=True)

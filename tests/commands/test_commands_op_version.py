@@ -36,11 +36,11 @@ def upgraded(*numbers: int) -> Pool:
 
 
 @pytest.mark.parametrize("value", [1, model.OP_VERSION - 1, model.OP_VERSION])
-def test_lowering_the_op_version_is_refused_and_so_is_setting_it_to_what_it_is(value: int) -> None:
+def test_setting_a_lower_or_equal_op_version_is_refused(value: int) -> None:
     assert "is not higher than the pool's" in refusal(Pool(3), value)
 
 
-def test_an_op_version_that_one_peer_cannot_follow_is_refused() -> None:
+def test_an_op_version_that_one_peer_does_not_support_is_refused() -> None:
     said = refusal(upgraded(1, 2), NEWER)
     assert (
         f"higher than {model.OP_VERSION}, the highest that all peers support: peer node3 supports up to {model.OP_VERSION}"
@@ -48,7 +48,7 @@ def test_an_op_version_that_one_peer_cannot_follow_is_refused() -> None:
     )
 
 
-def test_while_an_older_peer_joins_the_op_version_stays_and_the_other_way_round() -> None:
+def test_raising_the_op_version_and_the_join_of_an_older_peer_exclude_each_other() -> None:
     pool = upgraded(1, 2, 3)
     joining = {"addresses": ["node9"], "found": found(9)}
     rising = {"options": {"cluster.op-version": str(NEWER)}}
@@ -67,7 +67,7 @@ def test_while_an_older_peer_joins_the_op_version_stays_and_the_other_way_round(
 
 
 @pytest.mark.parametrize("name", ["cluster.op-version", "op-version"])
-def test_the_op_version_rises_when_every_peer_can_follow(name: str) -> None:
+def test_the_op_version_rises_when_every_peer_supports_it(name: str) -> None:
     pool = upgraded(1, 2, 3)
     assert pool.do("cluster-set", None, options={name: str(NEWER)}).outcome == "done"
     assert op_version(pool) == NEWER
@@ -76,7 +76,7 @@ def test_the_op_version_rises_when_every_peer_can_follow(name: str) -> None:
     )
 
 
-def test_a_daemon_that_is_behind_the_feature_level_does_not_join_and_keeps_it_from_rising() -> None:
+def test_a_daemon_below_the_feature_level_cannot_join_and_keeps_the_level_from_rising() -> None:
     newest = list(feature_levels.marks("0.2.0"))
     pool = Pool(0)
     pool.store(model.peer_key(peer_id(1)), peer_record(1, steps=tuple(newest)))
@@ -130,7 +130,7 @@ def test_an_option_of_glusterfs_11_is_refused_with_the_peer_that_has_10() -> Non
         pool.plan("volume-set", volume="v", options={"rmdir-optimize": "off"})
 
 
-def test_options_of_nfs_make_no_short_name_ambiguous_with_glusterfs_11() -> None:
+def test_nfs_options_make_no_short_name_ambiguous_with_glusterfs_11() -> None:
     pool = of_glusterfs_11()
     pool.volume("v", "node1:/b/v")
     pool.do("volume-set", None, volume="v", options={"outstanding-rpc-limit": "8"})

@@ -1,6 +1,4 @@
-"""Options whose values depend on the bricks of the volume: what one volume takes, another refuses,
-and says what it would take.
-"""
+"""Options whose valid values depend on the volume's bricks. A refusal names the valid values."""
 
 from __future__ import annotations
 
@@ -57,7 +55,7 @@ ACCEPTED = [
     ("disp", "quorum", "6"),
     ("distdisp", "quorum", "2"),
     ("distdisp", "quorum", "3"),
-    ("rep3", "quorum", "100"),  # of no meaning there, and so of no harm
+    ("rep3", "quorum", "100"),  # meaningless there, and so harmless
     ("disp", "timeout", "60"),
     ("rep3", "timeout", "5"),
     ("dist3", "timeout", "5"),
@@ -83,14 +81,12 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("kind", "option", "value"), ACCEPTED)
-def test_a_value_that_the_bricks_of_the_volume_allow_is_taken(
-    kind: str, option: str, value: str
-) -> None:
+def test_a_value_that_the_bricks_allow_is_accepted(kind: str, option: str, value: str) -> None:
     check(kind, **{option: value})
 
 
 @pytest.mark.parametrize(("kind", "option", "value", "says"), REFUSED)
-def test_a_value_that_they_do_not_allow_is_refused_with_what_they_would(
+def test_a_value_that_the_bricks_do_not_allow_is_refused_with_the_valid_ones(
     kind: str, option: str, value: str, says: str
 ) -> None:
     with pytest.raises(Refused) as caught:
@@ -101,27 +97,27 @@ def test_a_value_that_they_do_not_allow_is_refused_with_what_they_would(
     )
 
 
-def test_of_several_options_one_bad_one_is_enough() -> None:
+def test_one_bad_option_among_several_is_enough_for_a_refusal() -> None:
     check("disp", quorum="5", timeout="60", spread="1")
     with pytest.raises(Refused, match="heal-timeout"):
         check("disp", quorum="5", timeout="10", spread="1")
 
 
-def test_options_that_are_not_changed_and_values_that_are_no_numbers_are_not_its_business() -> None:
+def test_unchanged_options_and_non_numeric_values_are_not_checked_here() -> None:
     option_checks.check(volume("disp"), {"performance.io-cache": "on"})
-    # the option table refuses these before
+    # The option table refuses these earlier.
     check("disp", quorum="many", spread="all", timeout="soon")
 
 
-def test_a_volume_with_many_bricks_has_the_first_of_them_named_only() -> None:
+def test_only_the_first_bricks_of_a_large_volume_are_listed() -> None:
     big = Pool().volume("v", *(f"node{1 + i % 3}:/b/{i}" for i in range(9)), force=True)
     with pytest.raises(Refused) as caught:
         option_checks.check(big, {option_checks.READ_SUBVOLUME: "x" * 5000})
     assert caught.value.hint.endswith("v-client-5, ...") and len(caught.value.message) < 500
 
 
-def test_a_replaced_bricks_xlator_keeps_the_number_that_it_has_for_life() -> None:
-    """After a remove-brick the numbers have a gap: the name counts, not how many bricks there are."""
+def test_a_replaced_bricks_xlator_keeps_its_number() -> None:
+    """After a remove-brick the numbers have a gap, so the name matters and not the brick count."""
     grown = volume("dist3")
     first, *others = (
         grown.subvols[0].bricks if len(grown.subvols) == 1 else [s.bricks[0] for s in grown.subvols]
@@ -137,7 +133,7 @@ def test_a_replaced_bricks_xlator_keeps_the_number_that_it_has_for_life() -> Non
         option_checks.check(smaller, {option_checks.DIRECTORY_SPREAD: "3"})
 
 
-def test_volume_set_asks_for_these_checks_and_leaves_what_is_set_already_alone() -> None:
+def test_volume_set_runs_these_checks_and_ignores_options_that_are_already_set() -> None:
     pool = Pool()
     pool.volume("v", *(f"node{1 + i % 3}:/b/{i}" for i in range(3)), force=True)
     with pytest.raises(Refused, match="subvols-per-directory"):
@@ -178,7 +174,9 @@ def replicated(bricks: int = 3, **options: str) -> Pool:
         (r"cluster.extra-hash-regex ^(.+)\.tmp$", "[.]"),
     ],
 )
-def test_what_glusterd_takes_and_glusterfs_fails_with_is_refused(words: str, says: str) -> None:
+def test_values_that_glusterd_accepts_but_that_break_glusterfs_are_refused(
+    words: str, says: str
+) -> None:
     options = dict(zip(words.split()[::2], words.split()[1::2], strict=True))
     with pytest.raises(Refused) as caught:
         replicated(6).plan("volume-set", volume="v", options=options)
@@ -187,7 +185,7 @@ def test_what_glusterd_takes_and_glusterfs_fails_with_is_refused(words: str, say
         replicated(6, **options)
 
 
-def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
+def test_a_value_is_stored_so_that_glusterfs_reads_it_as_intended() -> None:
     given = {"server.tcp-user-timeout": "2min", "allow-insecure": "off"}
     stored = Pool().volume("v", "node1:/b/1", force=True, options=given).options
     assert (stored["server.tcp-user-timeout"], stored["client.bind-insecure"]) == ("120", "off")
@@ -206,14 +204,14 @@ def test_a_value_is_stored_so_that_glusterfs_reads_what_is_meant() -> None:
         ("performance.io-cache on cache-min-file-size 1KB", option_conflicts.MAX_FILE, "8191PB"),
     ],
 )
-def test_what_glusterd_takes_and_a_user_can_mean_is_made_to_work(
+def test_meaningful_values_that_glusterd_accepts_are_made_to_work(
     words: str, name: str, stored: str
 ) -> None:
     options = dict(zip(words.split()[::2], words.split()[1::2], strict=True))
     assert Pool().volume("v", "node1:/b/1", force=True, options=options).options[name] == stored
 
 
-def test_a_reset_makes_no_conflict_and_an_old_one_hinders_nothing() -> None:
+def test_a_reset_creates_no_conflict_and_an_existing_conflict_blocks_nothing() -> None:
     pool = replicated(**{"server.allow-insecure": "off"})
     with pytest.raises(Refused, match="no client can mount"):
         pool.plan("volume-reset", volume="v", options=["client.bind-insecure"])
@@ -233,7 +231,9 @@ def test_compression_needs_ordered_writes_and_glusterfs_10() -> None:
     ("name", "value"),
     [("quorum-count", "3"), ("read-subvolume", "v-client-2"), ("read-subvolume-index", "2")],
 )
-def test_a_brick_that_an_option_needs_goes_once_that_is_reset(name: str, value: str) -> None:
+def test_a_brick_that_an_option_needs_can_be_removed_once_the_option_is_reset(
+    name: str, value: str
+) -> None:
     pool = replicated(**{"cluster.quorum-type": "fixed", f"cluster.{name}": value})
     request = {"volume": "v", "bricks": ["node3:/b/2"], "replica": 2, "force": True}
     with pytest.raises(Refused) as caught:
@@ -242,7 +242,7 @@ def test_a_brick_that_an_option_needs_goes_once_that_is_reset(name: str, value: 
     pool.plan("remove-brick-commit", **request)
 
 
-def test_ipv6_is_for_peers_that_have_it() -> None:
+def test_ipv6_requires_peers_that_have_it() -> None:
     peer, six = Pool().view().peers()[0], {"transport.address-family": "inet6"}
     check_family(six, [msgspec.structs.replace(peer, own_names=("10.0.0.1", "fd00::1"))])
     with pytest.raises(Refused, match="no IPv6 address"):

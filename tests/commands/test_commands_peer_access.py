@@ -1,4 +1,4 @@
-"""When bricks honour a volume's password, and whose connections they end after a detach."""
+"""When bricks enforce a volume's password, and which connections they close after a detach."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def with_bridges() -> Pool:
         ("*", {"server.root-squash": "on"}, "squashing"),
     ],
 )
-def test_a_password_that_guards_something_in_clear_is_reported(
+def test_a_password_that_protects_something_in_clear_text_is_reported(
     allow: str, more: dict[str, str], told: str
 ) -> None:
     pool = with_bridges()
@@ -43,7 +43,7 @@ def test_a_password_that_guards_something_in_clear_is_reported(
     assert seen == volume, "the brick's volfile is glusterd's"
 
 
-def test_an_address_that_a_member_has_too_is_not_disconnected() -> None:
+def test_an_address_shared_with_a_member_is_not_disconnected() -> None:
     pool = with_bridges()
     before = pool.state.revision
     pool.do("peer-remove", None, peer=peer_id(3))
@@ -52,7 +52,7 @@ def test_an_address_that_a_member_has_too_is_not_disconnected() -> None:
     assert not former_peers.addresses(pool.view().glance, now, now + 9)
 
 
-def test_a_leaver_is_rejected_until_the_password_changes_unless_it_may_be_a_client() -> None:
+def test_a_detached_peer_is_rejected_until_the_password_changes_unless_it_may_be_a_client() -> None:
     pool = with_bridges()
     volume = pool.volume("v", "node1:/a")
     pool.do("peer-remove", None, peer=peer_id(3))
@@ -68,7 +68,7 @@ def test_a_leaver_is_rejected_until_the_password_changes_unless_it_may_be_a_clie
     assert not rejected("*") | rejected("web") | rejected("10.9.*", pool.state.revision)
 
 
-def test_health_does_not_ask_to_let_a_leaver_in() -> None:
+def test_health_does_not_advise_allowing_a_detached_peer() -> None:
     pool = with_bridges()
     volume = pool.volume("v", "node1:/a", "node2:/b")
     pool.do("peer-remove", None, peer=peer_id(3))
@@ -99,11 +99,11 @@ def of_bricks(pool: Pool) -> model.Volume:
     [
         ({"auth.reject": "10.0.0.9"}, "volume-reset", {"options": ["auth.reject"]}),
         ({"auth.reject": "10.0.0.9"}, "volume-reset", {"all": True}),
-        # the networks around this one are rejected for it
+        # The surrounding networks are rejected on its account.
         ({"auth.allow": "fd00::/64"}, "volume-set", {"options": {"auth.allow": "fd00::/16"}}),
     ],
 )
-def test_running_bricks_get_a_list_of_nobody_in_place_of_the_rejected(
+def test_running_bricks_get_a_reject_list_that_matches_nobody_when_it_becomes_empty(
     options: dict[str, str], command: str, change: dict[str, object]
 ) -> None:
     pool = Pool()
@@ -115,7 +115,7 @@ def test_running_bricks_get_a_list_of_nobody_in_place_of_the_rejected(
     assert "auth.reject" not in of_bricks(pool).options
 
 
-def test_bricks_that_started_while_a_leaver_was_rejected_let_it_in_again() -> None:
+def test_bricks_that_started_while_a_detached_peer_was_rejected_admit_it_again() -> None:
     pool = Pool()
     started_with(pool, {"auth.allow": "10.0.0.9"})
     assert "auth.reject" not in of_bricks(pool).options
@@ -123,7 +123,7 @@ def test_bricks_that_started_while_a_leaver_was_rejected_let_it_in_again() -> No
     assert of_bricks(pool).options["auth.reject"] == "0.0.0.0"
 
 
-def test_a_reset_list_of_names_lets_all_in_unless_auth_allow_is_narrower() -> None:
+def test_a_reset_list_of_names_admits_everyone_unless_auth_allow_is_narrower() -> None:
     pool = Pool()
     started_with(pool, {"auth.ssl-allow": "app1"})
     assert removed_acls.still_in_effect(of_bricks(pool)) == ""

@@ -1,4 +1,4 @@
-"""Peers that are edited, or have moved to another address, as plans."""
+"""The plans for editing a peer and changing its address."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def test_zone_and_metadata_of_a_peer_are_changed() -> None:
 
 
 def at(number: int, host: str, port: int = 24008, client_port: int = 24007) -> dict[str, Any]:
-    """What peer `number` says of itself at a new address."""
+    """Return the report of peer `number` from its new address."""
     return found(
         number, hostname=host, address=f"{host}:{port}", client_address=f"{host}:{client_port}"
     )
@@ -60,7 +60,7 @@ def test_a_peer_that_has_moved_is_known_by_its_new_address_and_keeps_its_id_and_
     assert pool.view().brick_claims(peer_id(2)) == claims and pool.view().find_peer("node2") is None
 
 
-def test_a_brick_that_is_there_is_found_by_a_former_name_until_another_peer_has_it() -> None:
+def test_an_existing_brick_is_found_by_a_former_name_until_another_peer_has_that_name() -> None:
     pool = Pool()
     move(pool, 2, "moved")
     owner = pool.view().find_owner("node2")
@@ -79,7 +79,7 @@ def test_a_brick_that_is_there_is_found_by_a_former_name_until_another_peer_has_
         ("x", "10.9.9.9", "node2"),
     ],
 )
-def test_bricks_follow_a_new_name_also_when_their_peer_was_probed_by_address(
+def test_bricks_follow_a_new_name_even_if_their_peer_was_probed_by_address(
     calls_itself: str, new: str, told: str
 ) -> None:
     pool, key = Pool(), model.peer_key(peer_id(2))
@@ -112,7 +112,9 @@ def test_a_new_brick_is_never_placed_by_a_former_name() -> None:
         pool.plan("volume-create", name="v", bricks=["node2:/b/1"])
 
 
-def test_a_peer_that_moves_to_and_fro_remembers_a_limited_number_of_names_and_not_its_own() -> None:
+def test_a_peer_that_moves_repeatedly_keeps_a_limited_list_of_former_names_without_its_current_one() -> (
+    None
+):
     pool = Pool()
     for number in range(12):
         peer = move(pool, 2, f"h{number}")
@@ -121,7 +123,7 @@ def test_a_peer_that_moves_to_and_fro_remembers_a_limited_number_of_names_and_no
     assert peer.former[:2] == ("h11", "h9") and "h10" not in peer.former and len(peer.former) == 8
 
 
-def test_a_change_of_a_port_alone_is_no_change_of_the_name() -> None:
+def test_changing_only_the_port_does_not_change_the_name() -> None:
     pool = Pool()
     pool.do("peer-edit", None, peer=peer_id(2), address="node2", found=at(2, "node2", 25008, 25007))
     peer = pool.view().peer(peer_id(2))
@@ -139,7 +141,7 @@ def test_the_address_of_another_peer_is_refused(host: str) -> None:
     assert error.code == "address-taken" and error.http == 409 and peer_id(3) in error.message
 
 
-def test_two_peers_that_have_traded_addresses_are_changed_at_once() -> None:
+def test_two_peers_that_swapped_addresses_are_changed_together() -> None:
     pool = Pool()
     for number in (2, 3):
         move(pool, number, f"h{number}")
@@ -155,7 +157,7 @@ def test_two_peers_that_have_traded_addresses_are_changed_at_once() -> None:
     assert (two.former[0], three.former[0]) == ("h2", "h3")
 
 
-def test_a_new_address_that_no_volfile_can_carry_is_refused() -> None:
+def test_a_new_address_that_is_invalid_in_a_volfile_is_refused() -> None:
     assert (
         refused(Pool(), "peer-edit", peer=peer_id(2), address="x", found=at(2, "a b")).code
         == "bad-host"

@@ -1,4 +1,4 @@
-"""Peers that join, one or many at once, as plans."""
+"""The plans for probing one peer or many at once."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from gd2raft.daemon import registry
 pytestmark = pytest.mark.fast
 
 
-def test_a_peer_joins_and_is_known_by_what_it_said() -> None:
+def test_a_probed_peer_is_recorded_as_it_described_itself() -> None:
     pool = Pool()
     world = World(pool.state)
     assert (
@@ -35,7 +35,7 @@ def test_a_peer_joins_and_is_known_by_what_it_said() -> None:
     ) in world.members
 
 
-def test_the_zone_of_the_request_is_stronger_than_that_of_the_peer() -> None:
+def test_the_zone_in_the_request_overrides_that_of_the_peer() -> None:
     pool = Pool()
     pool.do("peer-add", None, **add(pool, zone="mine"))
     pool.do("peer-add", None, **(add(pool, number=8) | {"found": found(8, zone="theirs")}))
@@ -66,7 +66,7 @@ def test_probing_a_member_by_another_name_gives_it_that_name() -> None:
 
 
 def known_by_address(level: int) -> Pool:
-    """Peer 2 is, in a pool of this feature level."""
+    """Return a pool of this feature level in which peer 2 is known by its address."""
     pool = Pool()
     pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
     known = peer_record(2, hostname="10.8.0.2", name="10.8.0.2", client_addresses=("10.8.0.2:1",))
@@ -74,14 +74,14 @@ def known_by_address(level: int) -> Pool:
     return pool
 
 
-def test_a_name_is_one_more_while_older_daemons_know_bricks_by_the_address_only() -> None:
+def test_a_name_is_only_an_alias_while_older_daemons_know_bricks_by_address() -> None:
     pool = known_by_address(level=1)
     pool.do("peer-add", None, **add(pool, number=2, client_address="node2:1"))
     peer = pool.view().peer(peer_id(2))
     assert peer is not None and (peer.hostname, peer.other_names) == ("10.8.0.2", ("node2",))
 
 
-def test_a_name_takes_the_place_of_an_address_that_a_member_was_known_by() -> None:
+def test_a_name_replaces_the_address_that_a_member_was_known_by() -> None:
     pool = known_by_address(level=2)
     pool.do("peer-add", None, **add(pool, number=2, client_address="node2:1"))
     peer = pool.view().peer(peer_id(2))
@@ -90,7 +90,7 @@ def test_a_name_takes_the_place_of_an_address_that_a_member_was_known_by() -> No
     assert pool.view().find_peer("10.8.0.2") == peer
 
 
-def test_a_name_of_round_robin_dns_is_given_to_no_member() -> None:
+def test_a_round_robin_dns_name_is_given_to_no_member() -> None:
     pool = known_by_address(level=2)
     request = pool.request("peer-add", **add(pool, number=2, hostname="All"))
     view = pool.view()
@@ -114,7 +114,9 @@ def test_a_name_of_another_member_is_not_given_to_a_second_one() -> None:
         (0, 0),
     ],
 )
-def test_a_peer_of_another_op_version_is_refused_and_the_pools_stays(low: int, high: int) -> None:
+def test_a_peer_with_another_op_version_is_refused_and_the_pools_op_version_stays(
+    low: int, high: int
+) -> None:
     pool = Pool()
     error = refused(pool, "peer-add", **add(pool, op_version_min=low, op_version_max=high))
     assert error.code == "incompatible-version" and str(model.OP_VERSION) in error.message
@@ -126,7 +128,10 @@ OLD = ("storage.make", "brick.prepare")
 
 
 def cloned(*origins: str) -> Pool:
-    """With a volume for each; "" for one that is no clone."""
+    """Return a pool with one volume per argument.
+
+    An empty string gives a volume that is not a clone.
+    """
     pool = Pool()
     for number, origin in enumerate(origins):
         volume = pool.volume(f"v{number}", f"node1:/b/{number}")
@@ -157,7 +162,7 @@ def test_a_peer_that_would_give_clients_the_wrong_names_of_a_clones_bricks_is_re
     assert pool.do(command, None, **fields(pool, steps=OLD)).outcome == "done"
 
 
-def test_a_newer_peer_that_can_still_do_what_the_pool_does_joins() -> None:
+def test_a_newer_peer_that_is_compatible_with_the_pool_joins() -> None:
     pool = Pool()
     assert (
         pool.do("peer-add", None, **add(pool, op_version_max=model.OP_VERSION + 5)).outcome
@@ -176,7 +181,7 @@ def test_another_daemon_at_the_address_of_a_member_is_refused() -> None:
 
 
 @pytest.mark.parametrize("metadata", [{"_x": "1"}, {"k": "v" * 5000}])
-def test_metadata_of_peers_has_the_rules_of_that_of_volumes(metadata: dict[str, str]) -> None:
+def test_peer_metadata_follows_the_same_rules_as_volume_metadata(metadata: dict[str, str]) -> None:
     assert refused(Pool(), "peer-add", **add(Pool(), metadata=metadata)).code == "bad-metadata"
     assert refused(Pool(), "peer-edit", peer="node2", metadata=metadata).code == "bad-metadata"
 
@@ -185,18 +190,18 @@ def test_metadata_of_peers_has_the_rules_of_that_of_volumes(metadata: dict[str, 
     "bad",
     [{"hostname": "a`b`"}, {"hostname": "a b"}, {"hostname": ""}, {"client_address": '"x":24007'}],
 )
-def test_a_name_that_no_volfile_can_carry_is_refused(bad: dict[str, str]) -> None:
+def test_a_name_that_is_invalid_in_a_volfile_is_refused(bad: dict[str, str]) -> None:
     assert refused(Pool(), "peer-add", **add(Pool(), **bad)).code == "bad-host"
 
 
-def test_a_peer_that_does_not_accept_the_invitation_is_no_member() -> None:
+def test_a_peer_that_does_not_accept_the_invitation_does_not_become_a_member() -> None:
     pool = Pool()
     before = pool.contents()
     world = World(pool.state, lambda step, undo: None if undo else broken(step))
     assert pool.do("peer-add", world, **add(pool)).outcome == "failed" and pool.contents() == before
 
 
-def test_a_welcome_that_takes_long_leaves_the_peer_a_member() -> None:
+def test_a_slow_welcome_leaves_the_peer_a_member() -> None:
     pool = Pool()
     world = World(
         pool.state, lambda step, undo: unreachable(step) if step.kind == "peer.welcome" else None
@@ -217,7 +222,7 @@ def add_many(*newcomers: dict[str, Any], zone: str = "") -> dict[str, Any]:
     }
 
 
-def test_many_join_in_one_transaction() -> None:
+def test_many_peers_join_in_one_transaction() -> None:
     pool = Pool()
     world = World(pool.state)
     assert (
@@ -232,7 +237,7 @@ def test_many_join_in_one_transaction() -> None:
     assert sorted(kind for kind, *_ in world.ran) == ["peer.invite"] * 3 + ["peer.welcome"] * 3
 
 
-def test_who_is_a_member_already_is_passed_over() -> None:
+def test_existing_members_are_skipped() -> None:
     pool = Pool()
     assert pool.do("peers-add", None, **add_many(found(9))).outcome == "done"
     world = World(pool.state)
@@ -250,7 +255,7 @@ def test_who_is_a_member_already_is_passed_over() -> None:
     }
 
 
-def test_one_that_cant_join_keeps_all_out_and_every_reason_is_told() -> None:
+def test_one_unsuitable_peer_fails_the_whole_probe_and_every_reason_is_reported() -> None:
     pool = Pool()
     error = refused(
         pool,
@@ -267,12 +272,12 @@ def test_one_that_cant_join_keeps_all_out_and_every_reason_is_told() -> None:
     assert "leave them out" in error.hint
 
 
-def test_two_daemons_that_say_they_have_one_address_are_refused() -> None:
+def test_two_daemons_that_report_the_same_address_are_refused() -> None:
     error = refused(Pool(), "peers-add", **add_many(found(8), found(9, address="10.0.0.8:24008")))
     assert error.code == "address-taken" and peer_id(8) in error.message
 
 
-def test_an_invitation_that_fails_keeps_all_out() -> None:
+def test_one_failed_invitation_fails_the_whole_probe() -> None:
     pool = Pool()
     before = pool.contents()
     world = World(

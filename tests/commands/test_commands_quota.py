@@ -1,6 +1,4 @@
-"""Quota and bitrot as plans: what is refused and why, what the state holds of limits, and what new
-bricks are told.
-"""
+"""The plans of quota and bitrot: refusals, stored limits, and the limits that new bricks get."""
 
 from __future__ import annotations
 
@@ -64,7 +62,7 @@ def test_features_with_daemons_are_enabled_on_started_volumes_only(command: str)
     assert refusal(pool, command) == "not-started"
 
 
-def test_each_enable_counts_anew_and_nothing_of_the_time_before_comes_back() -> None:
+def test_each_enable_starts_a_new_count_and_restores_no_old_limits() -> None:
     pool = pool_with("quota-enable")
     limit(pool, size="1GB")
     done(pool, "quota-edit", soft_timeout="10")
@@ -93,12 +91,12 @@ def test_a_directory_may_have_both_limits_and_loses_them_one_by_one() -> None:
     assert known.usage is not None
 
 
-def test_a_directory_that_is_gone_loses_its_limit_by_the_path_that_it_had() -> None:
+def test_the_limit_of_a_deleted_directory_is_removed_by_its_former_path() -> None:
     pool = pool_with("quota-enable")
     limit(pool, size="1GB")
     with pytest.raises(NotFound):
         pool.plan("quota-remove", volume="v", path="/other", gfid="")
-    # nothing there, or another directory by now
+    # The path is missing, or is another directory by now.
     for gfid in ("", "11111111-fe82-4b68-abd1-f5ce10f68c2b"):
         (step,) = pool.plan("quota-remove", volume="v", path="/d", gfid=gfid).before[0]
         assert (step.arguments["gfid"], step.arguments["gone"]) == (DIRECTORY, True)
@@ -106,7 +104,7 @@ def test_a_directory_that_is_gone_loses_its_limit_by_the_path_that_it_had() -> N
     assert quotas.limits(pool.view(), "v") == []
 
 
-def test_a_full_bucket_takes_no_further_directory_but_changes_of_those_it_has() -> None:
+def test_a_full_bucket_accepts_no_new_directory_but_allows_changes_to_existing_ones() -> None:
     pool = pool_with("quota-enable")
     for number in range(quotas.BUCKET_MAX):
         limit(pool, f"/{number}", f"8f000000-0000-4000-8000-{number:012}", size="1GB")
@@ -114,7 +112,7 @@ def test_a_full_bucket_takes_no_further_directory_but_changes_of_those_it_has() 
     limit(pool, "/0", "8f000000-0000-4000-8000-000000000000", size="2GB")
 
 
-def test_limits_go_with_their_volume() -> None:
+def test_limits_are_deleted_with_their_volume() -> None:
     pool = pool_with("quota-enable")
     limit(pool, size="1GB")
     for command in ("volume-stop", "volume-delete"):
@@ -130,7 +128,7 @@ def test_reset_keeps_df_showing_limits_while_quota_is_on() -> None:
     assert now(pool).options["features.quota"] == "on"
 
 
-def test_new_bricks_are_told_the_limits_of_the_root_before_they_run() -> None:
+def test_new_bricks_get_the_limits_of_the_root_before_they_start() -> None:
     pool = pool_with("quota-enable")
     more = {"bricks": ["node1:/b/3", "node2:/b/4"], "force": True}
     assert "quota.root" not in [

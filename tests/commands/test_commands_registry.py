@@ -1,6 +1,4 @@
-"""What other packages bring: refused when it can't work or has a name twice, in words by which
-whoever installed a package knows which to take away.
-"""
+"""Broken or duplicate extensions are refused, with a message that identifies the package to remove."""
 
 from __future__ import annotations
 
@@ -143,7 +141,7 @@ KIND = StepKind(
         ),
     ],
 )
-def test_a_command_of_a_package_that_cannot_work_is_refused_at_the_start(
+def test_a_broken_command_of_a_package_is_refused_at_startup(
     wrong: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     install(monkeypatch, THEIRS)
@@ -168,7 +166,7 @@ def test_a_command_of_a_package_that_cannot_work_is_refused_at_the_start(
         ({}, {"undo": None}, "has no undo"),
     ],
 )
-def test_a_step_of_a_package_that_cannot_work_is_refused_at_the_start(
+def test_a_broken_step_of_a_package_is_refused_at_startup(
     wrong: dict[str, Any], code: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs: StepCode[Any] = StepCode(KIND, do_of_a_package, do_of_a_package)
@@ -198,7 +196,7 @@ def test_a_route_that_fits_neither_its_request_nor_any_reply_is_refused(
         endpoint_of(msgspec.structs.replace(THEIRS, route=route), REPLIES)
 
 
-def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_both() -> None:
+def test_two_routes_that_differ_only_in_a_field_name_are_refused_with_both_named() -> None:
     theirs = msgspec.structs.replace(THEIRS, route=Route("POST", "/v1/volumes/{volume}/start"))
     ours = msgspec.structs.replace(
         THEIRS, name="ours", route=Route("POST", "/v1/volumes/{volume}/start")
@@ -209,7 +207,7 @@ def test_two_routes_that_differ_in_the_name_of_a_field_only_are_refused_with_bot
         Router(endpoint_of(command, REPLIES) for command in (ours, theirs))
 
 
-def test_what_the_user_is_told_of_a_step_names_only_arguments_that_it_has() -> None:
+def test_the_description_of_a_step_may_name_only_its_own_arguments() -> None:
     for name, code in registry.steps().items():
         kind = code.kind
         fields = {field.name: "x" for field in msgspec.structs.fields(kind.arguments)}
@@ -237,7 +235,7 @@ def test_what_the_user_is_told_of_a_step_names_only_arguments_that_it_has() -> N
         ({"gluster_cli": {8: registry.registry().procedures[9]}}, "procedure 8 is defined twice"),
     ],
 )
-def test_a_feature_that_cannot_work_is_refused_at_the_start(
+def test_a_broken_feature_is_refused_at_startup(
     fields: dict[str, Any], why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     install(monkeypatch, Feature(**{"name": "theirs", **fields}))
@@ -253,7 +251,9 @@ def test_a_feature_may_replace_a_procedure_that_only_refuses(
     assert loaded().procedures[ganesha] is theirs
 
 
-def test_an_amendment_may_not_move_the_steps_before(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_amendment_may_not_move_the_steps_before_the_commit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def prepend(view: View, request: Any, plan: Plan) -> Plan:
         step = KIND.at("peer", TheirArguments(path="/b"))
         return msgspec.structs.replace(plan, before=((step,), *plan.before))

@@ -1,6 +1,4 @@
-"""replace-brick, reset-brick, option groups and profile as plans: what is refused and why, the
-order of steps, and what is left.
-"""
+"""The plans of replace-brick, reset-brick, option groups and profile."""
 
 from __future__ import annotations
 
@@ -69,9 +67,7 @@ def test_the_new_brick_keeps_the_client_index_and_the_place_of_the_old_one() -> 
     assert pool.view().brick_claims(peer_id(4))["/new/1"].brick == bricks[1].id
 
 
-def test_the_old_brick_is_stopped_and_marked_pending_before_any_client_hears_of_the_new_one() -> (
-    None
-):
+def test_the_old_brick_is_stopped_and_marked_pending_before_clients_learn_of_the_new_one() -> None:
     plan = replicated().plan("volume-replace-brick", **change(2, 4))
     assert names(plan) == [
         [("brick.redundant", peer_id(1))],
@@ -89,7 +85,7 @@ def test_the_old_brick_is_stopped_and_marked_pending_before_any_client_hears_of_
     assert prepare.arguments["empty"], "self-heal would trust what it finds on the new brick"
 
 
-def test_a_dead_peers_brick_is_replaced_without_asking_it() -> None:
+def test_a_dead_peers_brick_is_replaced_without_contacting_the_peer() -> None:
     pool = replicated()
     pool.online.discard(peer_id(3))
     plan = pool.plan("volume-replace-brick", **change(3, 4))
@@ -99,7 +95,7 @@ def test_a_dead_peers_brick_is_replaced_without_asking_it() -> None:
     assert all(not s.must for barrier in plan.after for s in barrier)
 
 
-def test_an_arbiter_is_replaced_by_an_arbiter_and_is_no_source() -> None:
+def test_an_arbiter_is_replaced_by_an_arbiter_and_is_not_a_heal_source() -> None:
     pool = replicated(replica=2, arbiter=1)
     plan = pool.plan("volume-replace-brick", **change(1, 4))
     assert plan.before[3][0].arguments["others"] == [1], (
@@ -113,7 +109,7 @@ def test_an_arbiter_is_replaced_by_an_arbiter_and_is_no_source() -> None:
     ]
 
 
-def test_an_erasure_coded_brick_needs_as_many_others_as_make_the_data() -> None:
+def test_an_erasure_coded_brick_needs_as_many_other_bricks_as_the_data_count() -> None:
     pool = Pool(4)
     started(pool, *(f"{host(n)}:/b/{n}" for n in (1, 2, 3)), disperse=3, disperse_redundancy=1)
     assert (
@@ -136,7 +132,7 @@ def test_an_erasure_coded_brick_needs_as_many_others_as_make_the_data() -> None:
         (change(2, 4, flags={"magic": True}), "bad-flag"),
     ],
 )
-def test_replacements_that_make_no_sense_are_refused(fields: dict[str, Any], code: str) -> None:
+def test_invalid_replacements_are_refused(fields: dict[str, Any], code: str) -> None:
     assert refusal(replicated(), "volume-replace-brick", **fields) == code
 
 
@@ -205,8 +201,8 @@ def test_the_last_copy_is_never_reset() -> None:
     )
 
 
-def test_nothing_is_replaced_or_reset_while_files_are_moved() -> None:
-    """As with glusterd."""
+def test_nothing_is_replaced_or_reset_while_files_are_migrated() -> None:
+    """glusterd has the same rule."""
     pool = Pool(4)
     started(pool, *(f"{host(n)}:/b/{n}" for n in (1, 2, 3, 4)), replica=2)
     assert pool.do("rebalance-start", volume="v").outcome == "done"
@@ -245,7 +241,7 @@ def test_a_group_sets_all_its_options_or_none() -> None:
     assert now(pool).options == before
 
 
-def test_groups_are_found_made_and_forgotten_by_name() -> None:
+def test_groups_are_found_created_and_deleted_by_name() -> None:
     pool = replicated()
     with pytest.raises(NotFound):
         pool.plan("volume-set", volume="v", group="nonsense")
@@ -279,13 +275,13 @@ def test_groups_are_found_made_and_forgotten_by_name() -> None:
         ),
     ],
 )
-def test_groups_that_make_no_sense_are_refused(fields: dict[str, Any], code: str) -> None:
+def test_invalid_groups_are_refused(fields: dict[str, Any], code: str) -> None:
     assert refusal(replicated(), "option-group-create", **fields) == code
     assert refusal(replicated(), "option-group-delete", group="virt") == "builtin-group"
 
 
 @pytest.mark.parametrize("stopped", [False, True])
-def test_profile_sets_its_options_and_takes_them_back(stopped: bool) -> None:
+def test_profile_sets_and_resets_its_options(stopped: bool) -> None:
     pool = replicated()
     if stopped:
         assert pool.do("volume-stop", None, volume="v").outcome == "done"

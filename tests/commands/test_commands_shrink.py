@@ -1,4 +1,4 @@
-"""remove-brick as plans: what is refused and why, what becomes of a volume, and in which order."""
+"""The plans of remove-brick: refusals, resulting volumes and the order of steps."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def pool() -> Pool:
 # remove-brick
 
 
-def test_only_the_peers_of_the_bricks_that_go_empty_them(pool: Pool) -> None:
+def test_only_the_peers_of_the_removed_bricks_migrate_files(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3))
     plan = pool.plan("remove-brick-start", volume="v", bricks=bricks(2))
     assert kinds(plan) == ["brick.online", "!", "volume.follow"]
@@ -90,7 +90,7 @@ def test_nothing_else_is_started_while_a_removal_is_pending_even_when_its_files_
     assert pool.do(command, volume="v", **fields).outcome == "done"
 
 
-def test_a_brick_is_replaced_while_another_set_waits_for_its_commit_and_none_of_that_set(
+def test_a_pending_removal_blocks_replacing_bricks_only_in_its_own_set(
     pool: Pool,
 ) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
@@ -150,7 +150,9 @@ def test_a_commit_is_refused_while_files_are_found_on_the_brick(pool: Pool) -> N
     assert pool.contents() == before
 
 
-def test_clients_are_told_before_a_brick_ends_and_its_path_is_free_after(pool: Pool) -> None:
+def test_clients_are_notified_before_a_brick_stops_and_its_path_is_freed_afterwards(
+    pool: Pool,
+) -> None:
     started(pool, *bricks(1, 2, 3))
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
     ended(pool)
@@ -170,7 +172,7 @@ def test_all_bricks_that_were_started_must_be_committed_together(pool: Pool) -> 
         pool.plan("remove-brick-commit", volume="v", bricks=bricks(2))
 
 
-def test_beside_a_pending_removal_no_other_brick_goes_even_with_force(pool: Pool) -> None:
+def test_no_other_brick_is_removed_during_a_pending_removal_even_with_force(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4))
     pool.do("remove-brick-start", volume="v", bricks=bricks(2))
     ended(pool)
@@ -186,7 +188,7 @@ def test_beside_a_pending_removal_no_other_brick_goes_even_with_force(pool: Pool
     )
 
 
-def test_all_bricks_of_a_volume_are_not_removed(pool: Pool) -> None:
+def test_removing_all_bricks_of_a_volume_is_refused(pool: Pool) -> None:
     started(pool, *bricks(1, 2))
     with pytest.raises(Refused, match="all the bricks"):
         pool.plan("remove-brick-commit", volume="v", bricks=bricks(1, 2), force=True)
@@ -198,7 +200,7 @@ def test_the_same_brick_twice_is_refused(pool: Pool) -> None:
         pool.plan("remove-brick-start", volume="v", bricks=["node2:/b/2", "node2:/b//2/"])
 
 
-def test_a_set_goes_as_a_whole(pool: Pool) -> None:
+def test_a_set_is_removed_as_a_whole(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     with pytest.raises(Refused, match="1 of the 2 bricks of set 2"):
         pool.plan("remove-brick-start", volume="v", bricks=bricks(3))
@@ -241,7 +243,7 @@ def test_a_replicate_volume_becomes_a_distribute_one(pool: Pool) -> None:
     assert now(pool).options["performance.client-io-threads"] == "on"
 
 
-def test_arbiters_go_before_data_bricks(pool: Pool) -> None:
+def test_arbiters_are_removed_before_data_bricks(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3), replica=2, arbiter=1)
     with pytest.raises(Refused, match="arbiter"):
         pool.plan("remove-brick-commit", volume="v", bricks=bricks(2), replica=2, force=True)
@@ -261,7 +263,7 @@ def test_a_stopped_removal_leaves_the_volume_as_it_was(pool: Pool) -> None:
         pool.plan("remove-brick-stop", volume="v")
 
 
-def test_a_whole_set_goes_when_the_replica_count_is_only_repeated(pool: Pool) -> None:
+def test_a_whole_set_is_removed_when_the_current_replica_count_is_repeated(pool: Pool) -> None:
     started(pool, *bricks(1, 2, 3, 4), replica=2)
     with pytest.raises(Refused, match="as a whole"):
         pool.plan("remove-brick-commit", volume="v", bricks=bricks(2, 4), replica=2, force=True)

@@ -29,12 +29,12 @@ def stuck(pool: Pool) -> str:
 @pytest.mark.parametrize(
     "command", ["transaction-resume", "transaction-abort", "transaction-forget"]
 )
-def test_a_transaction_that_is_not_there_is_not_found(command: str) -> None:
+def test_an_unknown_transaction_is_not_found(command: str) -> None:
     for name in ("nope", "", "x" * 100_000):
         assert refused(Pool(), command, transaction=name).http == 404
 
 
-def test_what_an_ended_one_left_is_forgotten_and_nothing_of_another() -> None:
+def test_forget_drops_only_the_leftovers_of_the_given_finished_transaction() -> None:
     pool = Pool()
     for identity in ("one", "another"):
         for number in (1, 2):
@@ -47,13 +47,13 @@ def test_what_an_ended_one_left_is_forgotten_and_nothing_of_another() -> None:
     assert refused(pool, "transaction-forget", transaction="one").http == 404
 
 
-def test_one_that_has_not_ended_is_not_forgotten() -> None:
+def test_an_unfinished_transaction_cannot_be_forgotten() -> None:
     pool = Pool()
     error = refused(pool, "transaction-forget", transaction=stuck(pool))
     assert "has not ended; its phase is stuck" in error.message and "abort" in error.hint
 
 
-def test_a_stuck_one_can_be_resumed() -> None:
+def test_a_stuck_transaction_can_be_resumed() -> None:
     pool = Pool()
     identity = stuck(pool)
     assert pool.do("transaction-resume", None, transaction=identity).outcome == "done"
@@ -61,7 +61,7 @@ def test_a_stuck_one_can_be_resumed() -> None:
     assert resumed is not None and resumed[0].record.phase.value == "undoing"
 
 
-def test_one_that_is_being_worked_on_is_not_resumed() -> None:
+def test_a_running_transaction_cannot_be_resumed() -> None:
     pool = Pool()
     life = pool.life("volume-create", "t", name="v", bricks=["node2:/b/1"])
     pool.commit(life.start().commit)  # type: ignore[union-attr]

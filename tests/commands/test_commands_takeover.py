@@ -1,4 +1,4 @@
-"""A cluster on its way from glusterd to gd2raft: what is refused meanwhile, and how it ends."""
+"""A pool during a takeover from glusterd: what is refused meanwhile, and how the takeover ends."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def going(*glusterds: str, back: bool = False) -> Pool:
     return pool
 
 
-def test_nothing_is_changed_while_a_peer_is_glusterds() -> None:
+def test_nothing_is_changed_while_a_peer_still_runs_glusterd() -> None:
     pool = going(peer_id(2))
     with pytest.raises(Refused, match="glusterd runs on 1 peer: node2") as caught:
         takeover.check(pool.view(), "volume-create")
@@ -25,15 +25,15 @@ def test_nothing_is_changed_while_a_peer_is_glusterds() -> None:
 
 
 @pytest.mark.parametrize("command", ["takeover-back", "peer-edit", "transaction-abort"])
-def test_what_helps_it_along_is_allowed(command: str) -> None:
+def test_commands_that_advance_the_takeover_are_allowed(command: str) -> None:
     takeover.check(going(peer_id(2)).view(), command)
 
 
-def test_once_all_are_over_everything_is_as_ever() -> None:
+def test_all_commands_work_again_once_every_peer_has_migrated() -> None:
     takeover.check(going().view(), "volume-create")
 
 
-def test_from_the_first_that_goes_back_on_the_state_stays_as_it_is() -> None:
+def test_the_state_is_frozen_once_the_first_peer_returns_to_glusterd() -> None:
     pool = going()
     pool.do("takeover-back", None, peer="node1")
     found = takeover.of(pool.view().reader)
@@ -42,19 +42,19 @@ def test_from_the_first_that_goes_back_on_the_state_stays_as_it_is() -> None:
         takeover.check(pool.view(), "volume-set")
 
 
-def test_the_way_back_can_not_be_given_up_half_way() -> None:
+def test_an_undo_cannot_be_abandoned_halfway() -> None:
     with pytest.raises(Refused, match="some peers are still managed by glusterd: node2"):
         going(peer_id(2)).plan("takeover-finish")
 
 
-def test_a_quorum_that_is_lost_on_the_way_back_is_explained_by_the_undo() -> None:
+def test_a_quorum_lost_during_an_undo_is_attributed_to_the_undo() -> None:
     takeover.explain(going().view().reader, Unavailable("no quorum"))
     with pytest.raises(Unavailable, match="back to glusterd") as caught:
         takeover.explain(going(peer_id(2), back=True).view().reader, Unavailable("no quorum"))
     assert caught.value.code == "no-quorum" and "gd2 takeover undo" in caught.value.hint
 
 
-def test_without_a_takeover_there_is_no_way_back() -> None:
+def test_an_undo_without_a_takeover_is_refused() -> None:
     with pytest.raises(Refused, match="was not taken over from glusterd"):
         Pool().plan("takeover-back", peer="node1")
 

@@ -1,4 +1,4 @@
-"""volume tls as a plan: which bricks change next, and who has to stop first."""
+"""The plan of `volume tls`: which bricks change next, and what must be stopped first."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def current(view: model.View) -> str:
 
 
 def change(pool: Pool, tls: str) -> str:
-    """What each brick speaks after one more request."""
+    """Make one more request and return the protocol of each brick."""
     assert pool.do("volume-tls", None, volume="v", tls=tls).outcome == "done"
     volume = pool.view().volume("v")
     assert volume is not None and not any(brick.reset for brick in volume.bricks())
@@ -46,7 +46,7 @@ def test_one_brick_of_each_set_changes_at_a_time_and_the_volume_last() -> None:
     assert not any(brick.tls for brick in volume.bricks())
 
 
-def test_half_way_there_is_a_way_back() -> None:
+def test_a_half_finished_change_can_be_reverted() -> None:
     pool = made(replica=3)
     change(pool, "on")
     assert [change(pool, "off") for _ in range(2)] == ["fff fff", "fff fff"]
@@ -55,13 +55,13 @@ def test_half_way_there_is_a_way_back() -> None:
     assert not current(pool.view()), "who has left knows it"
 
 
-def test_without_copies_a_volume_is_stopped_first() -> None:
+def test_a_volume_without_copies_must_be_stopped_first() -> None:
     with pytest.raises(Refused, match="no redundant copies"):
         made(replica=0).plan("volume-tls", volume="v", tls="on")
     assert change(made(replica=0, started=False), "on") == "nnnnnn"
 
 
-def test_certificates_of_ones_own_are_left_alone() -> None:
+def test_the_administrators_own_certificates_are_left_alone() -> None:
     pool = made(replica=3, started=False)
     own = {"client.ssl": "on", "server.ssl": "on"}
     assert pool.do("volume-set", None, volume="v", options=own).outcome == "done"
@@ -69,12 +69,12 @@ def test_certificates_of_ones_own_are_left_alone() -> None:
         pool.plan("volume-tls", volume="v", tls="on")
 
 
-def test_old_daemons_in_the_pool_keep_it_away() -> None:
+def test_volume_tls_is_refused_while_the_pool_has_old_daemons() -> None:
     with pytest.raises(Refused, match="some peers run a daemon"):
         made(replica=3, feature_level=1).plan("volume-tls", volume="v", tls="on")
 
 
-def test_tls_options_of_a_started_volume_count_from_its_next_start() -> None:
+def test_tls_options_of_a_started_volume_apply_from_its_next_start() -> None:
     pool, own = made(replica=0), {"client.ssl": "on", "server.ssl": "on"}
 
     def after(command: str, **words: object) -> list[str | None]:

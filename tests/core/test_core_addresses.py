@@ -1,4 +1,4 @@
-"""Whatever means a machine finds its peer."""
+"""A peer is found by any name or address of its machine."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ pytestmark = pytest.mark.fast
 
 
 def pool() -> Pool:
-    """Machines as they are: known by an address of the servers' network, each with names of its
-    own, one of IPv6, and a bridge for containers that all have.
+    """Return a pool of realistic machines.
+
+    Each is known by an address in the server network. It also has its own names, an IPv6 address,
+    and a container bridge whose address all machines share.
     """
     made = Pool(0)
     own = ("storage1.example.org", "storage1", "192.168.7.1", "fd00:7::1", "172.17.0.1")
@@ -67,7 +69,7 @@ def test_a_peer_is_found_by_every_name_and_address_of_its_machine(text: str, num
 
 
 @pytest.mark.parametrize("text", ["storage1:1", "storage", "storage1.example.com", "fe80::1"])
-def test_what_is_no_name_of_a_machine_finds_none(text: str) -> None:
+def test_an_unknown_name_finds_no_peer(text: str) -> None:
     assert view().find_peers(text) == []
 
 
@@ -75,19 +77,19 @@ def test_an_address_that_several_machines_have_is_not_guessed() -> None:
     assert [p.id for p in view().find_peers("172.17.0.1")] == [peer_id(n) for n in (1, 2, 3)]
 
 
-def test_a_name_that_nobody_has_means_the_machine_at_its_address() -> None:
+def test_an_unrecorded_name_resolves_to_the_machine_at_its_address() -> None:
     looked_up = view({"files.example.org": ("10.0.0.9", "192.168.7.1")})
     found = looked_up.find_peer("Files.Example.Org")
     assert found is not None and found.id == peer_id(1)
 
 
-def test_of_machines_with_one_host_name_the_one_at_its_address_is_meant() -> None:
+def test_a_shared_host_name_resolves_to_the_machine_at_its_address() -> None:
     assert len(view().find_peers("clone")) == 2
     found = view({"clone": ("fd00::2",)}).find_peer("clone")
     assert found is not None and found.id == peer_id(2)
 
 
-def test_a_name_that_is_an_address_of_loopback_here_means_this_machine() -> None:
+def test_a_name_that_resolves_to_loopback_means_this_machine() -> None:
     found = view({"mine": ("127.0.1.1",)}).find_peer("mine")
     assert found is not None and found.id == peer_id(3)
 
@@ -101,7 +103,7 @@ def test_peers_that_share_a_machine_have_no_localhost() -> None:
     assert View(shared.state, initiator=peer_id(1)).find_peer("localhost") is None
 
 
-def test_clients_are_told_the_chosen_name_while_the_peer_has_it() -> None:
+def test_clients_get_the_chosen_name_while_the_peer_has_it() -> None:
     peer = peer_record(1, hostname="node1", former=("old",), own_names=("192.168.7.1",))
     told = {name: told_host(peer, name) for name in ("", "files", "old", "192.168.7.1", "10.9.9.9")}
     assert told == {
@@ -113,7 +115,7 @@ def test_clients_are_told_the_chosen_name_while_the_peer_has_it() -> None:
     }
 
 
-def test_an_address_that_a_name_once_stood_for_belongs_to_who_has_it_now() -> None:
+def test_an_address_that_a_name_once_resolved_to_belongs_to_its_current_owner() -> None:
     made = pool()
     made.store(model.peer_key(peer_id(3)), peer_record(3, own_names=("fd00::2",)))
     assert [peer.id for peer in View(made.state).find_peers("fd00::2")] == [peer_id(3)]

@@ -1,5 +1,5 @@
-"""Who is let in by auth.allow and auth.reject: exactly the clients that are meant, also where
-GlusterFS itself reads a list otherwise.
+"""auth.allow and auth.reject admit exactly the intended clients, even where GlusterFS misreads
+lists.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ Address = IPv4Address | IPv6Address
 
 
 def glusterfs_10(entries: str, client: str, directory: str) -> bool:
-    """What xlators/protocol/auth/addr of GlusterFS 9 to 11 does with a list."""
+    """Model how xlators/protocol/auth/addr of GlusterFS 9 to 11 evaluates a list."""
     if entries.startswith("/"):
         of = {part.split("(")[0]: part.split("(")[1] for part in entries.split(",")}
         return directory in of and compared(of[directory].rstrip(")").split("|"), client)
@@ -51,7 +51,7 @@ def compared(entries: list[str], client: str) -> bool:
 
 @functools.cache
 def real_glusterfs() -> Callable[[str, str, str], bool]:
-    """The module itself, in this process."""
+    """Load the real module into this process."""
     library = ctypes.CDLL("libglusterfs.so.0", mode=ctypes.RTLD_GLOBAL)
     library.glusterfs_ctx_new.restype = ctypes.c_void_p
     library.glusterfs_globals_init(ctypes.c_void_p(library.glusterfs_ctx_new()))
@@ -88,7 +88,7 @@ def lets_in(
     directory: str = "/",
     lists: Callable[[str, str, str], bool] = glusterfs_10,
 ) -> bool:
-    """As a brick decides for a client without a password."""
+    """Return whether a brick admits a client without a password."""
     written = written_for(*options.items())
     if "auth.reject" in written and lists(written["auth.reject"], str(client), directory):
         return False
@@ -96,7 +96,7 @@ def lets_in(
 
 
 def around(address: Address, bits: int) -> list[Address]:
-    """Addresses that share more and more bits with this one, and some with rows of zeros."""
+    """Return addresses that share ever longer prefixes with this one, and some with runs of zeros."""
     width = address.max_prefixlen
     near = [int(address) ^ (1 << bit) for bit in range(width)]
     zeros = [
@@ -120,7 +120,7 @@ def around(address: Address, bits: int) -> list[Address]:
 @example(ip_address("10.0.0.4"), 32, False)
 @example(ip_address("10.0.0.128"), 25, True)
 @example(ip_address("0.0.0.0"), 0, False)
-def test_a_network_of_ipv4_lets_in_who_is_inside(
+def test_an_ipv4_network_admits_the_clients_inside_it(
     address: IPv4Address, bits: int, netmask: bool
 ) -> None:
     network = ip_network((address, bits), strict=False)
@@ -142,7 +142,7 @@ SPARSE = st.lists(st.sampled_from([0, 0, 0, 1, 0xA, 0xFD00, 0x2001]), min_size=8
 @example(ip_address("fd00:0:0:1::5"), 64)
 @example(ip_address("2001:db8::"), 32)
 @example(ip_address("fe80::"), 10)
-def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
+def test_an_ipv6_network_admits_the_clients_inside_it_or_is_refused(
     address: IPv6Address, bits: int
 ) -> None:
     network = ip_network((address, bits), strict=False)
@@ -172,14 +172,14 @@ def test_a_network_of_ipv6_lets_in_who_is_inside_or_is_refused(
         ("10.0.0.0/31,*", "10.0.0.1 1.2.3.4 ::1", ""),
     ],
 )
-def test_lists_let_in_who_is_on_them(value: str, clients: str, outsiders: str) -> None:
+def test_lists_admit_the_clients_that_they_name(value: str, clients: str, outsiders: str) -> None:
     check(value)
     assert [c for c in clients.split() if not lets_in({"auth.allow": value}, c)] == []
     assert [c for c in outsiders.split() if lets_in({"auth.allow": value}, c)] == []
 
 
 @pytest.mark.fast
-def test_a_directory_has_clients_of_its_own() -> None:
+def test_a_directory_has_its_own_client_list() -> None:
     options = {"auth.allow": "/(10.0.0.1),/a/(10.0.0.0/30,10.0.0.9/32)"}
     assert lets_in(options, "10.0.0.1") and not lets_in(options, "10.0.0.2")
     assert lets_in(options, "10.0.0.2", "/a") and lets_in(options, "10.0.0.9", "/a")
@@ -210,19 +210,21 @@ def test_a_directory_has_clients_of_its_own() -> None:
         ("/a(web|any)", "'any'"),
     ],
 )
-def test_what_glusterfs_would_misread_is_refused_with_the_reason(value: str, why: str) -> None:
+def test_a_list_that_glusterfs_would_misread_is_refused_with_the_reason(
+    value: str, why: str
+) -> None:
     with pytest.raises(AddressRefused, match=why):
         check(value)
 
 
 @pytest.mark.fast
-def test_a_stored_word_for_everybody_lets_in_no_more_than_it_did() -> None:
+def test_a_stored_word_for_everybody_admits_no_more_clients_than_before() -> None:
     check("all.example.com,ally")
     assert as_glusterfs_reads({"auth.allow": "all"}) == {"auth.allow": "all"}
 
 
 @pytest.mark.fast
-def test_a_network_to_reject_must_be_told_exactly() -> None:
+def test_a_rejected_network_must_be_expressed_exactly() -> None:
     check("fd00::/48", rejects=True)
     with pytest.raises(AddressRefused, match="reject a larger network"):
         check("fd00::/64", rejects=True)
@@ -232,7 +234,7 @@ def test_a_network_to_reject_must_be_told_exactly() -> None:
 @pytest.mark.parametrize(
     "value", ["10.0.0.0/24", "10.*", "node1,10.0.0.1", "fe80::1", "10.0.0.0/8,"]
 )
-def test_what_glusterfs_reads_rightly_stays_as_it_is(value: str) -> None:
+def test_a_list_that_glusterfs_reads_correctly_is_unchanged(value: str) -> None:
     assert as_glusterfs_reads({"auth.allow": value}) == {"auth.allow": value}
 
 

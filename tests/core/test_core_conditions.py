@@ -1,4 +1,7 @@
-"""What begins and ends becomes an event, once; and how much of a webhook's events is gone."""
+"""A condition produces one event when it begins and one when it ends.
+
+Lost webhook events are counted.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ def names(changed: conditions.Update) -> list[str]:
     return [name for _, name in changed.events]
 
 
-def test_a_condition_is_told_when_it_begins_and_when_it_ends_and_keeps_its_time() -> None:
+def test_a_condition_is_reported_when_it_begins_and_ends_and_keeps_its_start_time() -> None:
     begun = update(Conditions(), [DOWN], set(), 10.0)
     assert names(begun) == ["BRICK_DISCONNECTED"]
     assert [c.since for c in begun.now.found] == [10.0]
@@ -29,12 +32,12 @@ def test_a_condition_is_told_when_it_begins_and_when_it_ends_and_keeps_its_time(
     assert (names(ended), ended.now) == (["BRICK_CONNECTED"], Conditions())
 
 
-def test_a_brick_that_is_gone_with_its_volume_is_not_told_to_be_back() -> None:
+def test_a_brick_deleted_with_its_volume_is_not_reported_as_back() -> None:
     begun = update(Conditions(), [DOWN], set(), 10.0)
     assert update(begun.now, [], set(), 20.0) == (Conditions(), [])
 
 
-def test_every_condition_has_events_and_every_one_of_those_a_text() -> None:
+def test_every_condition_has_events_and_every_event_has_a_text() -> None:
     view = model.View(kv.KeyValueState())
     for code, found in conditions.EVENTS.items():
         for name in found:
@@ -43,7 +46,7 @@ def test_every_condition_has_events_and_every_one_of_those_a_text() -> None:
             assert "{" not in text and text[0].islower(), text
 
 
-def test_many_alike_are_one_and_few_stay_as_they_are() -> None:
+def test_many_similar_conditions_are_merged_and_a_few_are_kept_separate() -> None:
     few = [Event(name="A", at=float(n), data={"host": f"n{n}"}) for n in range(5)]
     assert events.folded(few) == few
     (one,) = events.folded([*few, *few])
@@ -51,7 +54,7 @@ def test_many_alike_are_one_and_few_stay_as_they_are() -> None:
     assert events.text_of(one).endswith("(10 times)")
 
 
-def test_a_webhook_that_was_away_too_long_is_told_how_many_events_are_gone() -> None:
+def test_a_webhook_that_was_offline_too_long_gets_the_number_of_lost_events() -> None:
     gone = [Listed(Place(n), Event(name="A", at=0.0)) for n in range(1, 11)]
     first = webhooks.without(Reached(revision=4), gone)
     assert (first.place, first.missed) == (Place(10), 6)
@@ -63,7 +66,7 @@ def test_a_webhook_that_was_away_too_long_is_told_how_many_events_are_gone() -> 
     assert (body["event"], body["message"]) == ("EVENTS_MISSED", {"count": "6"})
 
 
-def test_a_body_is_glustereventsds_with_an_id() -> None:
+def test_a_body_has_glustereventsds_format_plus_an_id() -> None:
     event = Event(name="VOLUME_START", at=7.9, peer_id="p", volume="v1", data={"volume": "v1"})
     assert webhooks.body_of("c" * 36, Listed(Place(1), event)) == {
         "id": Place(1).identity("c" * 36),

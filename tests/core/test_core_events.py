@@ -1,4 +1,4 @@
-"""Events as records: their places, their ids, how many are kept, what is told of a command."""
+"""Event records: their order, ids and retention, and the events of commands."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ POOL = "cccccccc-cccc-4ccc-8ccc-cccccccccccc"
 
 
 def add(state: kv.KeyValueState, *names: str) -> None:
-    """All at one revision."""
+    """Add the events at one revision."""
     puts = tuple(
         kv.Put(f"{model.EVENTS}{name}", events.encoded(Event(name=name, at=1.0))) for name in names
     )
     state.apply(kv.Operation(commit=kv.Commit(put=puts)))
 
 
-def test_events_are_listed_as_they_came_whatever_their_keys() -> None:
+def test_events_are_listed_in_arrival_order_whatever_their_keys() -> None:
     state = kv.KeyValueState()
     add(state, "Z")
     add(state, "B", "A")
@@ -36,7 +36,7 @@ def test_events_are_listed_as_they_came_whatever_their_keys() -> None:
     assert [e.event.name for e in events.listed(model.View(state), found[1].place)] == ["B", "C"]
 
 
-def test_ids_grow_with_time_and_tell_the_place() -> None:
+def test_ids_increase_with_time_and_encode_the_position() -> None:
     places = [Place(1), Place(1, 1), Place(4095, 16383), Place(4096), Place(1 << 59)]
     ids = [place.identity(POOL) for place in places]
     assert ids == sorted(ids)
@@ -44,18 +44,18 @@ def test_ids_grow_with_time_and_tell_the_place() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "x" * 36, POOL, "12", "2026-01-31T12:00:00Z"])
-def test_what_is_no_id_of_an_event_has_no_place(text: str) -> None:
+def test_an_invalid_event_id_has_no_position(text: str) -> None:
     assert place_of(text) is None
 
 
-def test_the_oldest_go_when_there_are_too_many() -> None:
+def test_the_oldest_events_are_dropped_when_there_are_too_many() -> None:
     found = [events.Listed(Place(n), Event(name="A", at=0.0)) for n in range(events.KEPT)]
     more = [events.Listed(Place(events.KEPT + n), Event(name="A", at=0.0)) for n in range(200)]
     assert events.outdated(found + more[: events.SLACK]) == []
     assert events.outdated(found + more) == found[:200]
 
 
-def test_events_of_one_revision_are_forgotten_together_so_that_ids_stay() -> None:
+def test_events_of_one_revision_are_dropped_together_so_that_ids_stay_stable() -> None:
     found = [events.Listed(Place(*divmod(n, 7)), Event(name="A", at=0.0)) for n in range(2200)]
     assert events.outdated(found) == found[:196]
 
@@ -67,7 +67,7 @@ def test_a_join_of_several_peers_names_them(count: int, ending: str) -> None:
     assert told["host"].endswith(ending) and told["count"] == str(count)
 
 
-def test_a_change_of_options_is_told_without_the_secrets_of_the_volume() -> None:
+def test_an_option_change_is_reported_without_the_volumes_secrets() -> None:
     state = kv.KeyValueState()
     volume = model.Volume(
         id="v", name="v1", state=model.VolumeState.STARTED, username="u", password="s3cret",
@@ -79,7 +79,7 @@ def test_a_change_of_options_is_told_without_the_secrets_of_the_volume() -> None
     assert told == {"volume": "v1", "options": "a.b=3 c.d reset"}
 
 
-def test_the_end_of_a_command_says_who_did_it_and_how_it_went() -> None:
+def test_the_end_of_a_command_reports_its_user_and_outcome() -> None:
     record = Transaction(
         id="t", command="volume-start", phase=Phase.COMPLETING, initiator="p1", started=1.0,
         user="ann", request_id="r1", about={"volume": "v1"},

@@ -23,7 +23,7 @@ def waits(cluster: model.Cluster, *steps: tuple[str, ...], online: int = 9) -> s
     return "; ".join(feature_levels.waiting_for(cluster, peers, {p.id for p in peers[:online]}))
 
 
-def test_a_pool_goes_as_far_as_its_oldest_daemon():
+def test_a_pools_level_is_limited_by_its_oldest_daemon():
     assert feature_levels.possible_level([peer("a", NEW), peer("b", OLD)]) == 1
     assert (
         feature_levels.possible_level([peer("a", NEW), peer("b", NEW)])
@@ -31,7 +31,7 @@ def test_a_pool_goes_as_far_as_its_oldest_daemon():
     )
 
 
-def test_what_an_upgrade_waits_for_is_said():
+def test_an_upgrade_reports_what_it_waits_for():
     begun = model.Cluster(id="c")
     assert waits(begun, OLD, OLD) == ""
     assert waits(begun, NEW, OLD) == "peer n1 runs 0.1.0"

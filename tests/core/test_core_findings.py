@@ -1,4 +1,4 @@
-"""What health finds: from records and from what is seen of the peers, nothing else."""
+"""Health findings, which are computed only from records and from the observed state of peers."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def replicated(**options: str) -> Volume:
 
 
 def pool(**more: model.Record) -> model.View:
-    """Three peers, the volume v1, and more records by key."""
+    """Return three peers, the volume v1, and more records by key."""
     state = kv.KeyValueState()
     records: dict[str, model.Record] = {
         model.peer_key(p): model.Peer(
@@ -54,11 +54,11 @@ def seen(**changes: object) -> Seen:
     return msgspec.structs.replace(WELL, **changes)
 
 
-def test_nothing_is_found_in_a_pool_that_is_well() -> None:
+def test_a_healthy_pool_has_no_findings() -> None:
     assert findings(pool(), WELL) == []
 
 
-def test_a_brick_is_named_as_its_volume_was_made() -> None:
+def test_a_brick_is_named_as_it_was_given_at_creation() -> None:
     volume = replicated()
     bricks = tuple(msgspec.structs.replace(b, host=f"store{b.index}") for b in volume.bricks())
     subvols = (msgspec.structs.replace(volume.subvols[0], bricks=bricks),)
@@ -66,11 +66,11 @@ def test_a_brick_is_named_as_its_volume_was_made() -> None:
     assert [f.name for f in findings(view, seen(bricks_down={"b1": ""}))] == ["store0:/b", "v1"]
 
 
-def test_every_error_says_what_to_type() -> None:
+def test_every_error_suggests_a_command() -> None:
     assert not [code.name for code in CODES if code.severity.value == "error" and not code.command]
 
 
-def test_the_worst_come_first() -> None:
+def test_the_most_severe_findings_come_first() -> None:
     down = dict.fromkeys(("b1", "b2", "b3"), "exited with code 1")
     found = findings(pool(), seen(quorum=False, online={"p1", "p3"}, bricks_down=down))
     assert codes(found) == ["NO_QUORUM", "VOLUME_OFFLINE", "PEER_OFFLINE", *["BRICK_OFFLINE"] * 3]
@@ -78,7 +78,7 @@ def test_the_worst_come_first() -> None:
     assert (found[3].name, found[3].peer_id, found[3].volume) == ("node1:/b", "p1", "v1")
 
 
-def test_a_volume_is_offline_when_its_clients_miss_their_quorum() -> None:
+def test_a_volume_is_offline_when_its_clients_lack_quorum() -> None:
     assert codes(findings(pool(), seen(bricks_down={"b1": ""}))) == [
         "BRICK_OFFLINE",
         "VOLUME_DEGRADED",
@@ -87,7 +87,7 @@ def test_a_volume_is_offline_when_its_clients_miss_their_quorum() -> None:
     assert two == ["VOLUME_OFFLINE", "BRICK_OFFLINE", "BRICK_OFFLINE"]
 
 
-def test_the_quorum_of_clients_is_that_of_the_options() -> None:
+def test_the_client_quorum_follows_the_options() -> None:
     one_left = {"b1", "b2"}
     assert usable(replicated(cluster__quorum_type="none"), one_left)
     fixed = {"cluster__quorum_type": "fixed", "cluster__quorum_count": "1"}
@@ -96,7 +96,7 @@ def test_the_quorum_of_clients_is_that_of_the_options() -> None:
     assert not usable(replicated(cluster__quorum_type="none"), {"b1", "b2", "b3"})
 
 
-def test_of_two_copies_one_is_enough_and_with_quorum_the_first() -> None:
+def test_one_of_two_copies_is_enough_and_with_quorum_it_must_be_the_first() -> None:
     volume = replicated()
     pair = msgspec.structs.replace(volume.subvols[0], bricks=volume.subvols[0].bricks[:2])
     volume = msgspec.structs.replace(volume, subvols=(pair,))
@@ -120,7 +120,7 @@ def test_an_arbiter_alone_has_no_data() -> None:
     assert not usable(msgspec.structs.replace(volume, subvols=(subvol,)), {"b1", "b2"})
 
 
-def test_plain_http_for_the_whole_network_is_told_and_no_trouble() -> None:
+def test_plain_http_on_all_addresses_is_reported_but_is_not_a_problem() -> None:
     def at_level(level: int) -> model.View:
         cluster = model.Cluster(id="c", op_version=100000, feature_level=level)
         return pool(**{model.GLOBAL_OPTIONS: model.GlobalOptions(), model.CLUSTER: cluster})
@@ -136,7 +136,7 @@ def test_a_stopped_volume_has_no_bricks_offline() -> None:
     assert findings(view, seen(bricks_down={"b1": ""})) == []
 
 
-def test_what_the_leader_says_of_peers_is_found_but_no_code_of_a_newer_daemon() -> None:
+def test_the_leaders_notices_become_findings_except_for_unknown_codes() -> None:
     told = [
         Notice("LOG_LOST", "p2", "peer node2 had lost entries"),
         Notice("PEER_STRANGER", "p2", "node2:24008 answers as another"),
@@ -145,13 +145,13 @@ def test_what_the_leader_says_of_peers_is_found_but_no_code_of_a_newer_daemon() 
     assert codes(findings(pool(), seen(notices=told))) == ["PEER_STRANGER", "LOG_LOST"]
 
 
-def test_full_disks_and_a_missing_leader_are_told() -> None:
+def test_full_disks_and_a_missing_leader_are_reported() -> None:
     found = findings(pool(), seen(leader="", disks_full={"p2"}))
     assert codes(found) == ["DISK_FULL", "NO_LEADER"]
     assert found[0].what.endswith("full on peer node2")
 
 
-def test_a_job_whose_process_dies_again_and_again_is_named() -> None:
+def test_a_job_whose_process_keeps_dying_is_named() -> None:
     job = jobs.Job(
         id="j", kind=jobs.Kind.REMOVE_BRICK, volume="v1", volume_id="v", how=jobs.How.PLAIN,
         commit_hash=1, peers=("p2",), started=5.0,
@@ -161,7 +161,7 @@ def test_a_job_whose_process_dies_again_and_again_is_named() -> None:
     assert found.what == "the remove-brick of volume v1 on peer node2: exited with code 1"
 
 
-def test_what_is_stuck_or_left_to_undo_says_since_when() -> None:
+def test_stuck_transactions_and_leftovers_are_reported_with_their_age() -> None:
     stuck = Transaction(
         id="t", command="volume-create", phase=Phase.STUCK, initiator="p1", started=7.0
     )
@@ -174,7 +174,7 @@ def test_what_is_stuck_or_left_to_undo_says_since_when() -> None:
     )
 
 
-def test_devices_that_should_have_no_bricks_and_have_some_are_found() -> None:
+def test_devices_that_should_be_empty_but_have_bricks_are_reported() -> None:
     def device(name: str, **more: object) -> devices.Device:
         made = devices.Device(id=name, peer_id="p1", path=f"/srv/{name}", provisioner="loop")
         return msgspec.structs.replace(made, size=8 << 30, **more)

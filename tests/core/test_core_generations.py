@@ -1,4 +1,4 @@
-"""Brick generations tell a rollback from a crash, however the brick continues afterwards."""
+"""Brick generations distinguish a rollback from a crash, however the brick continues afterwards."""
 
 from __future__ import annotations
 

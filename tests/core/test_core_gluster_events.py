@@ -1,4 +1,4 @@
-"""Datagrams of GlusterFS's processes: what they say, and what is the same thing."""
+"""Datagrams from GlusterFS's processes: parsing and deduplication."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ def taken(text: str, now: float = 600.0) -> Taken:
     return found
 
 
-def test_a_split_brain_is_read_with_the_blank_in_afrs_key() -> None:
+def test_a_split_brain_is_parsed_despite_the_space_in_afrs_key() -> None:
     event = taken("1 110 client-pid=-6; subvol=v-1-replicate-0;type=data;file=<gfid:a>").event
     assert (event.name, event.volume, event.at) == ("AFR_SPLIT_BRAIN", "v-1", 600.0)
     assert event.data["subvol"] == "v-1-replicate-0"
 
 
-def test_what_a_thousand_notice_within_a_minute_is_one_thing() -> None:
+def test_a_thousand_identical_reports_within_a_minute_are_one_event() -> None:
     text = "1 110 client-pid={}; subvol=v1-replicate-0;type=data;file=<gfid:{}>"
     assert len({taken(text.format(n, "a"), 600.0 + n / 20).key for n in range(1000)}) == 1
     assert taken(text.format(1, "a")).key != taken(text.format(1, "b")).key
     assert taken(text.format(1, "a")).key != taken(text.format(1, "a"), 660.0).key
 
 
-def test_a_name_with_signs_in_it_stays_in_its_value() -> None:
+def test_a_name_with_special_characters_stays_in_its_value() -> None:
     data = taken("1 96 gfid=x;path=/a;b=c;d\x1b[2J;brick=/b").event.data
     assert data == {"gfid": "x", "path": "/a", "b": "c;d?[2J", "brick": "/b"}
     assert taken("1 100 gfid=(null)").event.data == {"gfid": ""}
@@ -46,7 +46,7 @@ def test_a_name_with_signs_in_it_stays_in_its_value() -> None:
     "data",
     [b"", b"\xff\xfe", b"1 3 name=v1", b"1 x a=b", b"1 99999 a=b", b"1 110 " + b"a" * DATAGRAM_BYTES_MAX],
 )  # fmt: skip
-def test_what_is_no_event_or_is_told_by_ourselves_is_passed_over(data: bytes) -> None:
+def test_non_events_and_events_that_the_daemon_reports_itself_are_skipped(data: bytes) -> None:
     assert parse(data, "p", 0.0) is None
 
 
@@ -68,8 +68,10 @@ def test_what_is_no_event_or_is_told_by_ourselves_is_passed_over(data: bytes) ->
         ("down down exit .", "down"),
     ],
 )
-def test_an_outage_is_told_but_not_the_end_of_a_clients_graph(happens: str, told: str) -> None:
-    """At each full stop it has settled."""
+def test_an_outage_is_reported_but_the_teardown_of_a_clients_graph_is_not(
+    happens: str, told: str
+) -> None:
+    """Each full stop lets the events settle."""
     settling, now, stored = Settling(), 0.0, {}
     for sentence in happens.split(".")[:-1]:
         for word in sentence.split():
@@ -104,7 +106,7 @@ def test_bricks_confirm_an_explained_down_unless_it_is_over(said: list[int], tol
     assert settling.confirmed() is None
 
 
-def test_the_up_of_one_machine_says_nothing_of_another() -> None:
+def test_an_up_event_from_one_machine_says_nothing_about_another() -> None:
     up, down, other = (taken(f"1 {n} subvol=v1-replicate-0").event for n in (108, 109, 110))
     assert subject_of(up, "a") == subject_of(down, "a") != subject_of(down, "b")
     assert subject_of(other, "a") is None

@@ -1,4 +1,4 @@
-"""Words of hook scripts, as glusterd 10.3 was seen to give them; and the files that scripts read."""
+"""Hook scripts get the arguments that glusterd 10.3 gives them, and the files that they read."""
 
 from __future__ import annotations
 
@@ -38,13 +38,13 @@ SEEN: list[tuple[str, When, list[str], list[str]]] = [
 
 
 @pytest.mark.parametrize(("operation", "when", "started", "wanted"), SEEN)
-def test_a_script_is_called_with_the_words_that_glusterd_gives_it(
+def test_a_script_gets_the_same_arguments_as_under_glusterd(
     operation: str, when: When, started: list[str], wanted: list[str]
 ) -> None:
     assert words(Hook(operation=operation, volume="v1"), when, started, "/w") == wanted
 
 
-def test_a_set_names_all_its_options_after_one_dash_o_as_they_were_given() -> None:
+def test_a_set_passes_all_options_verbatim_after_one_dash_o() -> None:
     hook = Hook(
         operation="set",
         volume="v1",
@@ -85,14 +85,14 @@ def test_scripts_find_state_options_and_bricks_where_glusterd_has_them_and_no_cr
     assert not any("secret" in text for text in files.values())
 
 
-def test_an_options_value_cannot_bring_a_line_of_its_own_into_the_files_that_scripts_read() -> None:
+def test_an_options_value_cannot_inject_a_line_into_the_files_that_scripts_read() -> None:
     files = workdir.files(volume_with(user_note="a\nstatus=0"), lambda peer: peer)
     assert [line for line in files["info"].splitlines() if line.startswith("status=")] == [
         "status=1"
     ]
 
 
-def test_a_brick_whose_path_is_longer_than_a_files_name_may_be_has_no_file() -> None:
+def test_a_brick_whose_path_is_too_long_for_a_file_name_has_no_file() -> None:
     volume = volume_with()
     long = model.Brick(id="b", peer_id="p", path="/" + "x" * 300, index=0)
     first = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=(long,))

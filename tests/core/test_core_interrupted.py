@@ -1,9 +1,9 @@
-"""Real plans under every schedule: leaders that die, leaders that don't know that they are deposed,
-steps that arrive late.
+"""Real plans under arbitrary schedules: dying leaders, deposed leaders that keep running, late
+steps.
 
-tests/transactions interrupts one leader after the other at every point; here several drive the same
-transaction at once, as far as the state lets them, in an order that hypothesis chooses. At the end
-one of them finishes it, and everything is done or undone.
+tests/transactions interrupts one leader at a time. Here several leaders drive the same transaction
+at once, as far as the state allows, in an order that hypothesis chooses. One of them finally
+finishes it, and it must be completed or undone.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ CASES: dict[str, tuple[Callable[[], Pool], str, dict[str, Any]]] = {
 
 
 class Drama:
-    """One transaction, all who drive it, and what is still on its way."""
+    """One transaction, the leaders that drive it, and the steps in transit."""
 
     def __init__(self, case: str, choose: Callable[[str, int], int]) -> None:
         make, self.command, self.fields = CASES[case]
@@ -109,7 +109,7 @@ class Drama:
 
     def fails(self, step: Step, undo: bool) -> Any:
         def lost(step: Step) -> Any:
-            self.world.effect(step, undo)  # it ran, only its answer is lost
+            self.world.effect(step, undo)  # the step ran, but its response is lost
             return unreachable(step)
 
         made = [None, None, None, unreachable, lost, lambda s: unreachable(s, begun=False), broken]
@@ -117,10 +117,10 @@ class Drama:
         return problem(step) if problem else None
 
     def act(self) -> None:
-        """Something happens."""
+        """Carry out one event of the schedule."""
         what = self.choose("what", 6)
         if what == 0 and (found := self.pool.resumed()) is not None:
-            self.drivers.append(found)  # a new leader, and the others don't know
+            self.drivers.append(found)  # a new leader that the others do not know of
         elif what == 1 and self.late:
             life, run, step = self.late.pop(self.choose("late", len(self.late)))
             self.world.run(life.record.id, step, undo=run.undo, revision=run.revision)
@@ -133,8 +133,9 @@ class Drama:
                 self.go_on(life, instruction)
 
     def die(self, life: TransactionMachine, instruction: Instruction) -> None:
-        """In the middle of what it was about to do: the commit may happen, steps may be on their
-        way.
+        """Kill a leader during its next instruction.
+
+        The commit may apply and steps may be in transit.
         """
         if isinstance(instruction, Propose) and self.choose("committed", 2):
             self.pool.commit(instruction.commit)
@@ -164,8 +165,9 @@ class Drama:
             self.drivers.append((life, following))
 
     def end(self) -> None:
-        """All is well again: the last leader finishes it, the peers undo what was left to them, the
-        rest arrives too late.
+        """Let the last leader finish and the peers undo their leftovers.
+
+        Remaining steps arrive too late.
         """
         self.world.fails = lambda step, undo: None
         for _ in range(5):
@@ -187,7 +189,10 @@ class Drama:
         self.world.tidy(self.pool)
 
     def judge(self) -> bool:
-        """True: done. False: undone. Anything else is a failure."""
+        """Return True if the transaction is completed and False if it is undone.
+
+        Anything else fails.
+        """
         check_invariants(self.pool)
         assert not self.pool.state.list(model.LOCKS) and not self.pool.state.list(
             model.TRANSACTIONS
@@ -224,7 +229,7 @@ class Drama:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_whoever_drives_it_and_whenever_they_die_it_ends_done_or_undone(case: str) -> None:
+def test_a_transaction_is_completed_or_undone_under_any_schedule_of_leaders(case: str) -> None:
     @sample_of(40)
     @given(st.data())
     def play(data: st.DataObject) -> None:
@@ -240,7 +245,7 @@ def test_whoever_drives_it_and_whenever_they_die_it_ends_done_or_undone(case: st
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_both_ends_are_told_apart(case: str) -> None:
+def test_the_check_distinguishes_completed_from_undone(case: str) -> None:
     calm, short = (Drama(case, lambda what, options: 0) for _ in range(2))
     calm.go_on(*calm.drivers.pop())
     while calm.drivers:
@@ -252,7 +257,7 @@ def test_both_ends_are_told_apart(case: str) -> None:
 
 
 def points(case: str) -> int:
-    """How many instructions an undisturbed run has."""
+    """Return the number of instructions in a run without faults."""
     drama = Drama(case, lambda what, options: 0)
     count, instruction = 0, drama.drivers[0][1]
     while not isinstance(instruction, Finish):
@@ -262,9 +267,9 @@ def points(case: str) -> int:
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_leader_that_stops_at_any_point_while_it_is_replaced_is_fenced(case: str) -> None:
-    """Exhaustive: the old leader pauses before each instruction, the next one ends the transaction,
-    the old one wakes up.
+def test_a_leader_that_pauses_at_any_point_and_is_replaced_is_fenced(case: str) -> None:
+    """The old leader pauses before each instruction in turn, and resumes after the next has
+    finished.
     """
     for at in range(points(case)):
         drama = Drama(case, lambda what, options: 0)
@@ -275,7 +280,7 @@ def test_a_leader_that_stops_at_any_point_while_it_is_replaced_is_fenced(case: s
             instruction = following
         found = drama.pool.resumed()
         if found is None:
-            continue  # nothing was begun: it still may
+            continue  # nothing has begun, so it still may
         assert drive(drama.pool, *found, drama.world).outcome in ("done", "failed")
         revision = drama.pool.state.revision
         assert drive(drama.pool, life, instruction, drama.world).outcome == "lost"

@@ -1,4 +1,4 @@
-"""A token is good for one machine, in its pool, for a while; else it says why not."""
+"""A token is valid for one machine, one pool and a limited time. A refusal gives the reason."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FRESH = Invitation(secret="5e" * 20, until=1000.0)
         (FRESH, 1600.0, "the join token expired 10 minutes ago"),
     ],
 )
-def test_each_way_of_being_no_good_has_its_message(
+def test_each_kind_of_invalid_token_has_its_own_message(
     invitation: Invitation | None, now: float, said: str
 ) -> None:
     with pytest.raises(CommandError, match=said) as refused:
@@ -31,13 +31,13 @@ def test_each_way_of_being_no_good_has_its_message(
     assert check(FRESH, 999.0) is FRESH
 
 
-def test_a_token_that_has_ended_may_be_the_fault_of_a_clock() -> None:
+def test_an_expired_token_may_be_caused_by_a_wrong_clock() -> None:
     with pytest.raises(CommandError) as refused:
         check(FRESH, 7200.0)
     assert "the peers' clocks differ" in refused.value.hint
 
 
-def test_a_token_survives_a_broken_line_but_no_missing_part() -> None:
+def test_a_token_survives_a_line_break_but_not_truncation() -> None:
     token = Token(b"s" * invitations.SECRET_BYTES, b"a" * 32, ("10.0.0.1:24008", "node2:24008"))
     word = token.word()
     assert token_of(f"{word[:40]}\n  {word[40:]}") == token

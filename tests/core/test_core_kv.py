@@ -1,6 +1,4 @@
-"""The key-value state machine against a naive one: whatever is applied, both hold and answer the
-same.
-"""
+"""The key-value state machine matches a naive implementation for any sequence of operations."""
 
 from __future__ import annotations
 
@@ -51,7 +49,7 @@ OPERATIONS = st.builds(
 
 
 class Naive:
-    """The same, as plainly as it can be said."""
+    """The simplest possible implementation of the state machine."""
 
     def __init__(self) -> None:
         self.items: dict[str, Versioned] = {}
@@ -117,7 +115,7 @@ def put(**items: str) -> Operation:
 
 @sample_of(100)
 @given(st.lists(OPERATIONS, max_size=40))
-def test_it_holds_and_answers_what_a_naive_one_does(operations: list[Operation]) -> None:
+def test_state_and_results_match_the_naive_implementation(operations: list[Operation]) -> None:
     state, naive = KeyValueState(), Naive()
     for operation in operations:
         result, events = state.apply(operation)
@@ -133,7 +131,7 @@ def test_it_holds_and_answers_what_a_naive_one_does(operations: list[Operation])
 
 @sample_of(100)
 @given(st.lists(OPERATIONS, max_size=20), st.lists(OPERATIONS, max_size=20))
-def test_a_thawed_state_goes_on_as_if_it_had_never_been_frozen(
+def test_a_thawed_state_behaves_as_if_it_had_never_been_frozen(
     before: list[Operation], after: list[Operation]
 ) -> None:
     state = state_of(*before)
@@ -145,9 +143,7 @@ def test_a_thawed_state_goes_on_as_if_it_had_never_been_frozen(
 
 @sample_of(100)
 @given(st.lists(OPERATIONS, max_size=20), st.lists(OPERATIONS, min_size=1, max_size=20))
-def test_what_is_frozen_does_not_change_any_more(
-    before: list[Operation], after: list[Operation]
-) -> None:
+def test_a_frozen_state_does_not_change(before: list[Operation], after: list[Operation]) -> None:
     state = state_of(*before)
     frozen = state.freeze()
     copy = msgspec.msgpack.encode(frozen)
@@ -163,7 +159,7 @@ def test_what_is_frozen_does_not_change_any_more(
     KEYS | st.just(""),
     st.none() | st.integers(0, 4),
 )
-def test_a_prefix_is_listed_in_order_from_where_it_was_left(
+def test_a_prefix_listing_resumes_in_order(
     keys: list[str], prefix: str, after: str, limit: int | None
 ) -> None:
     state = state_of(Operation(commit=Commit(put=tuple(Put(k, b"") for k in keys))))
@@ -184,7 +180,7 @@ def test_pages_add_up_to_the_whole(keys: list[str], size: int) -> None:
     assert seen == state.list("a")
 
 
-def test_new_keys_are_in_order_whether_few_or_many_came_and_went_since_somebody_looked() -> None:
+def test_new_keys_are_in_order_after_few_or_many_changes_since_the_last_listing() -> None:
     for many in (kv.FEW_KEYS, 5 * kv.FEW_KEYS):
         items = Items({"m": Versioned(b"", 1, 1)})
         keys = [f"{(n * 7) % many:03}" for n in range(many)]
@@ -200,7 +196,7 @@ def test_new_keys_are_in_order_whether_few_or_many_came_and_went_since_somebody_
         items.check()
 
 
-def test_a_failed_expectation_changes_nothing_and_names_what_moved() -> None:
+def test_a_failed_expectation_changes_nothing_and_names_the_changed_keys() -> None:
     state = state_of(put(a="1"))
     commit = Commit((Expect("a", 7), Expect("a", 1), Expect("b", 3)), (Put("c", b""),), ("a",))
     result, events = state.apply(Operation(commit=commit))
@@ -212,18 +208,18 @@ def test_a_failed_expectation_changes_nothing_and_names_what_moved() -> None:
     )
 
 
-def test_absent_can_be_expected() -> None:
+def test_a_keys_absence_can_be_expected() -> None:
     state = state_of(put(a="1"))
     assert state.apply(Operation(commit=Commit((Expect("b", ABSENT),))))[0].outcome == "done"
     assert state.apply(Operation(commit=Commit((Expect("a", ABSENT),))))[0].moved == ("a",)
 
 
-def test_a_key_that_comes_back_was_created_anew() -> None:
+def test_a_recreated_key_gets_a_new_creation_revision() -> None:
     state = state_of(put(a="1"), Operation(commit=Commit(delete=("a",))), put(a="2"))
     assert state.get("a") == Versioned(b"2", 3, 3)
 
 
-def test_deleting_what_is_not_there_is_no_event() -> None:
+def test_deleting_a_missing_key_causes_no_event() -> None:
     result, events = KeyValueState().apply(Operation(commit=Commit(delete=("x",))))
     assert (result.outcome, list(events)) == ("done", [])
 
@@ -238,7 +234,7 @@ def in_session(sequence: int, *, acked: int = 0, key: str = "k") -> Operation:
 OPEN = Operation("s")
 
 
-def test_a_repeated_operation_gets_its_answer_and_changes_nothing() -> None:
+def test_a_repeated_operation_gets_the_same_result_and_changes_nothing() -> None:
     state = state_of(OPEN)
     first, _ = state.apply(in_session(1))
     state.apply(in_session(2))
@@ -258,13 +254,13 @@ def test_an_operation_of_a_session_that_was_never_opened_is_refused() -> None:
     assert KeyValueState().apply(in_session(1))[0].outcome == "no-session"
 
 
-def test_opening_a_session_again_keeps_its_answers() -> None:
+def test_reopening_a_session_keeps_its_results() -> None:
     state = state_of(OPEN, in_session(1))
     state.apply(OPEN)
     assert state.apply(in_session(1))[0].revision == 1 and state.revision == 1
 
 
-def test_an_answer_that_nobody_needs_any_more_is_forgotten_and_said_so() -> None:
+def test_a_result_that_is_no_longer_needed_is_dropped_and_reported_as_forgotten() -> None:
     state = state_of(OPEN, in_session(1), in_session(2), in_session(3, acked=2))
     assert [state.apply(in_session(s))[0].outcome for s in (1, 2, 3)] == [
         "forgotten",
@@ -274,7 +270,7 @@ def test_an_answer_that_nobody_needs_any_more_is_forgotten_and_said_so() -> None
     assert state.revision == 3
 
 
-def test_an_answer_is_not_kept_for_a_client_that_says_beforehand_that_it_needs_none() -> None:
+def test_a_result_is_not_kept_for_a_client_that_declares_it_needs_none() -> None:
     state = state_of(OPEN, in_session(1, acked=3), in_session(4, acked=4))
     assert [state.apply(in_session(s))[0].outcome for s in (1, 4)] == ["forgotten", "forgotten"]
     assert state.revision == 2
@@ -298,7 +294,7 @@ def test_a_session_remembers_no_more_than_its_limit(monkeypatch: pytest.MonkeyPa
     assert state.revision == 6
 
 
-def test_the_session_unused_for_longest_is_forgotten_when_there_are_too_many(
+def test_the_least_recently_used_session_is_dropped_when_there_are_too_many(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(kv, "SESSIONS_MAX", 3)
@@ -340,12 +336,12 @@ def test_limits_hold_and_replicas_agree_whatever_is_applied(
         Commit(delete=("ü" * kv.KEY_BYTES_MAX,)),
     ],
 )
-def test_a_commit_past_the_limits_is_told_before_it_is_proposed(commit: Commit) -> None:
+def test_a_commit_over_the_limits_is_refused_before_it_is_proposed(commit: Commit) -> None:
     with pytest.raises(TooLarge, match=r"the limit is|must have"):
         check_limits(commit)
 
 
-def test_a_commit_at_the_limits_is_fine() -> None:
+def test_a_commit_at_the_limits_is_accepted() -> None:
     check_limits(Commit(put=tuple(Put(f"{i:05}", b"") for i in range(kv.COMMIT_ITEMS_MAX))))
     check_limits(Commit(put=(Put("k" * kv.KEY_BYTES_MAX, b"x" * kv.VALUE_BYTES_MAX),)))
 
@@ -358,7 +354,7 @@ def test_a_commit_at_the_limits_is_fine() -> None:
         Commit(delete=("a", "a")),
     ],
 )
-def test_a_commit_that_changes_a_key_twice_is_our_bug(commit: Commit) -> None:
+def test_a_commit_that_changes_a_key_twice_is_a_programming_error(commit: Commit) -> None:
     with pytest.raises(ValueError, match="a key twice"):
         check_limits(commit)
 

@@ -1,4 +1,4 @@
-"""Who is online: leases, and how long somebody has been there or gone."""
+"""Which peers are online: leases, and how long a peer has been online or offline."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ def test_a_follower_is_online_for_as_long_as_its_lease() -> None:
     assert seen.online(LEASE_S) == {"me"}
 
 
-def test_a_lease_of_an_earlier_leadership_does_not_hide_what_the_last_leader_saw() -> None:
+def test_a_lease_from_an_earlier_term_does_not_hide_what_the_last_leader_saw() -> None:
     seen = liveness("a")  # it followed us, then it led itself, and now we lead again
     seen.seed({"a"}, 100.0)
     assert seen.online(100.0) == {"me", "a"}
 
 
-def test_a_follower_brings_the_peers_below_it_and_takes_them_with_it() -> None:
+def test_the_peers_below_a_follower_go_online_and_offline_with_it() -> None:
     seen = Liveness("me")
     seen.lease("a", ["b", "c"], 0.0)
     seen.lease("a", None, 4.0)
@@ -58,7 +58,7 @@ def test_a_relay_that_has_exited_is_offline_at_once_but_not_the_peers_below_it()
     assert seen.online(1.2) == {"me", "a", "b"}
 
 
-def test_a_follower_whose_connection_broke_has_a_moment_to_come_back_another_way() -> None:
+def test_a_follower_whose_connection_broke_has_a_short_time_to_reconnect() -> None:
     seen = liveness("a")
     seen.lost("a", 1.0)
     assert "a" in seen.online(1.0 + LOST_GRACE_S - 0.1) and "a" not in seen.online(
@@ -72,7 +72,7 @@ def test_a_broken_connection_never_lengthens_a_lease() -> None:
     assert "a" not in seen.online(LEASE_S)
 
 
-def test_the_loss_of_an_outsider_is_no_matter() -> None:
+def test_the_loss_of_an_outsider_is_ignored() -> None:
     seen = liveness("a")
     seen.lost("b", 0.0)
     assert seen.online(0.0) == {"me", "a"}
@@ -86,15 +86,15 @@ def test_a_new_leader_trusts_the_last_one_for_one_lease() -> None:
     assert seen.online(4.0 + LEASE_S) == {"me"}
 
 
-def test_who_follows_again_when_this_peer_leads_again_counts_from_then() -> None:
+def test_a_follower_that_returns_in_a_later_term_of_this_peer_counts_from_then() -> None:
     seen = liveness("a")
     seen.online(0.0)
-    seen.seed({"a"}, 100.0)  # nobody looked meanwhile
+    seen.seed({"a"}, 100.0)  # no query in between
     seen.online(100.0)
     assert seen.seen_s("a", 101.0) == 1.0
 
 
-def test_one_that_joined_is_unbroken_until_it_is_offline_for_the_first_time() -> None:
+def test_a_joined_peer_counts_as_uninterrupted_until_it_first_goes_offline() -> None:
     seen = liveness("a")
     seen.joined(frozenset({"b", "c"}), 1.0)
     seen.online(1.0)
@@ -111,7 +111,7 @@ def test_one_that_joined_is_unbroken_until_it_is_offline_for_the_first_time() ->
     assert not seen.unbroken("b")
 
 
-def test_it_knows_for_how_long_somebody_has_been_online_or_gone() -> None:
+def test_the_time_that_a_peer_has_been_online_or_offline_is_tracked() -> None:
     seen = liveness("a")
     seen.online(0.0)
     assert (seen.seen_s("a", 3.0), seen.gone_s("a", 3.0, 0.0)) == (3.0, 0.0)
@@ -122,12 +122,12 @@ def test_it_knows_for_how_long_somebody_has_been_online_or_gone() -> None:
     assert (seen.seen_s("a", 21.0), seen.gone_s("a", 21.0, 0.0)) == (1.0, 0.0)
 
 
-def test_somebody_who_was_never_seen_is_gone_since_it_is_known() -> None:
+def test_a_peer_that_was_never_seen_is_offline_since_it_became_known() -> None:
     assert Liveness("me").gone_s("x", 50.0, 20.0) == 30.0
     assert Liveness("me").gone_s("x", 20.0, 20.0) > 0, "never 0: that would mean online"
 
 
-def test_what_is_known_of_former_members_is_dropped() -> None:
+def test_the_records_of_former_members_are_dropped() -> None:
     seen = liveness("a", "b")
     seen.online(0.0)
     seen.forget(frozenset({"me", "a"}))
@@ -146,7 +146,7 @@ EVENTS = st.lists(
 
 @sample_of(100)
 @given(EVENTS)
-def test_nobody_is_online_without_a_word_within_a_lease_and_nobody_is_both_seen_and_gone(
+def test_no_peer_is_online_without_a_recent_lease_or_both_online_and_offline(
     events: list[Any],
 ) -> None:
     seen, now = Liveness("me"), 0.0
@@ -174,9 +174,9 @@ def test_nobody_is_online_without_a_word_within_a_lease_and_nobody_is_both_seen_
             )
 
 
-def test_a_peer_that_heard_nothing_for_a_while_does_not_forget_what_it_was_told() -> None:
-    """A short cut: it saw nobody itself meanwhile, its connection held, and upstream nothing had
-    changed.
+def test_a_peer_that_received_nothing_for_a_while_keeps_its_last_online_list() -> None:
+    """During a short partition it saw no peer, its connection survived, and nothing changed
+    upstream.
     """
     told = Told()
     told.hear(["a", "b", "c"], (), ())
@@ -188,8 +188,11 @@ def test_a_peer_that_heard_nothing_for_a_while_does_not_forget_what_it_was_told(
     assert told.online == {"a"}
 
 
-def test_the_peers_below_a_relay_that_asks_anew_stay_online_but_do_not_come_back_with_it():
-    """As when it gets a vote: a command in that moment would find them offline."""
+def test_the_peers_below_a_resubscribing_relay_stay_online_but_do_not_return_with_it():
+    """This happens when the relay is promoted.
+
+    A command at that moment would find the peers offline.
+    """
     liveness = Liveness("leader")
     liveness.lease("relay", ["below"], 100.0)
     liveness.follows("relay", 101.0)

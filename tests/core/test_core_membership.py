@@ -1,4 +1,4 @@
-"""Who votes and whom a learner follows: tables, and properties for every pool."""
+"""Choosing voters and upstreams: example tables, and properties of every pool."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_the_number_of_voters_follows_the_size_of_the_pool(peers: int, voters: i
         (9, 1, 1),
     ],
 )
-def test_a_configured_number_of_voters_counts_as_far_as_there_are_peers(
+def test_a_configured_number_of_voters_is_limited_by_the_number_of_peers(
     peers: int, configured: int, voters: int
 ) -> None:
     assert voters_wanted(peers, configured) == voters
@@ -86,7 +86,7 @@ def test_the_number_of_voters_is_always_odd_and_never_too_large(
 # ---- who
 
 
-def test_a_pool_that_grows_gets_voters_one_by_one_as_soon_as_they_are_there() -> None:
+def test_a_growing_pool_gets_voters_one_by_one_as_peers_arrive() -> None:
     assert change([up("a"), new("b")], "a") is None
     peers = [up("a"), new("b"), new("c")]
     assert change(peers, "a") == ("add", "b")
@@ -94,21 +94,19 @@ def test_a_pool_that_grows_gets_voters_one_by_one_as_soon_as_they_are_there() ->
     assert change(peers, "abc") is None
 
 
-def test_a_peer_offline_is_not_made_a_voter() -> None:
+def test_an_offline_peer_is_not_made_a_voter() -> None:
     assert change([up("a"), down("b"), up("c")], "a") == ("add", "c")
     assert change([up("a"), down("b", 0.1), down("c")], "a") is None
 
 
-def test_a_peer_that_comes_and_goes_is_not_made_a_voter_before_it_stays_even_where_voters_are_missing() -> (
-    None
-):
+def test_a_flapping_peer_is_not_promoted_until_it_is_stable_even_if_voters_are_missing() -> None:
     came_back = up("b", seen_s=STABLE_S - 1)
     assert change([up("a"), came_back, down("c")], "a") is None
     assert change([up("a"), came_back, new("c")], "a") == ("add", "c")
     assert change([up("a"), up("b", seen_s=STABLE_S), down("c")], "a") == ("add", "b")
 
 
-def test_of_a_stable_learner_and_one_that_has_just_joined_the_stable_one_votes_first() -> None:
+def test_a_stable_learner_is_promoted_before_one_that_has_just_joined() -> None:
     assert change([up("a", "z1"), new("b", "z2"), up("c", "z1")], "a") == ("add", "c")
 
 
@@ -124,7 +122,7 @@ def test_a_dead_voter_is_not_replaced_by_one_that_is_not_stable(learner: Candida
     assert change([up("a"), up("b"), down("c"), learner], "abc") is None
 
 
-def test_a_voter_that_is_gone_for_a_moment_stays() -> None:
+def test_a_briefly_offline_voter_is_kept() -> None:
     assert change([up("a"), up("b"), down("c", DEAD_S - 1), up("d")], "abc") is None
 
 
@@ -138,7 +136,7 @@ def test_a_dead_voters_zone_counts_as_empty_for_the_one_that_replaces_it() -> No
     assert change(peers, "abc") == ("add", "e")
 
 
-def test_voters_of_one_zone_give_way_to_stable_learners_of_others_one_at_a_time() -> None:
+def test_voters_of_one_zone_are_replaced_one_at_a_time_by_stable_learners_of_other_zones() -> None:
     peers = [up("a", "z1"), up("b", "z1"), up("c", "z1"), up("d", "z2"), up("e", "z3")]
     assert change(peers, "abc") == ("add", "d")
     assert change(peers, "abcd") == ("remove", "b")
@@ -155,17 +153,17 @@ def test_voters_that_differ_by_one_between_zones_stay() -> None:
 @pytest.mark.parametrize(
     "learner", [new("d", "z2"), up("d", "z2", STABLE_S - 1), down("d", 1.0, "z2")]
 )
-def test_the_spread_is_not_mended_by_one_that_is_not_stable(learner: Candidate) -> None:
+def test_an_unstable_learner_is_not_used_to_balance_zones(learner: Candidate) -> None:
     assert change([up("a", "z1"), up("b", "z1"), up("c", "z1"), learner], "abc") is None
 
 
-def test_the_spread_is_not_mended_while_a_voter_is_offline() -> None:
+def test_zones_are_not_balanced_while_a_voter_is_offline() -> None:
     assert (
         change([up("a", "z1"), up("b", "z1"), down("c", 1.0, "z1"), up("d", "z2")], "abc") is None
     )
 
 
-def test_of_too_many_voters_the_dead_one_goes_then_one_of_the_crowded_zone() -> None:
+def test_excess_voters_are_removed_dead_ones_first_and_then_from_the_crowded_zone() -> None:
     peers = [up("a", "z1"), up("b", "z1"), up("c", "z2"), up("d", "z1")]
     assert change([*peers[:2], down("c", 5.0, "z2"), peers[3]], "abcd") == ("remove", "c")
     assert change(peers, "abcd") == ("remove", "b")
@@ -177,15 +175,15 @@ def test_two_peers_shrink_to_the_leader_alone() -> None:
     assert change([up("a"), down("b")], "ab") == ("remove", "b")
 
 
-def test_a_voter_that_left_the_pool_goes_first() -> None:
+def test_a_voter_that_left_the_pool_is_removed_first() -> None:
     assert change([up("a"), up("b"), up("c")], "abx") == ("remove", "x")
 
 
-def test_a_dead_voter_goes_before_one_that_left_when_a_majority_hangs_on_it() -> None:
+def test_a_dead_voter_is_removed_before_a_detached_one_when_the_majority_depends_on_it() -> None:
     assert change([up("a"), down("b", 20.0)], "abx") == ("remove", "b")
 
 
-def test_a_leader_that_is_no_member_any_more_changes_nothing_by_itself() -> None:
+def test_a_leader_that_is_no_longer_a_member_changes_nothing() -> None:
     found = next_voter_change([up("b"), up("c")], frozenset("abc"), "a")
     assert found is None or found.peer_id != "a"
 
@@ -217,7 +215,7 @@ def pools(draw: Any) -> tuple[list[Candidate], frozenset[str], str, int]:
 
 
 def alive_of(candidates: list[Candidate], voters: frozenset[str]) -> set[str]:
-    """Voters that answer: members online, and those that left but still run."""
+    """Return the voters that respond: online members, and detached peers that still run."""
     known = {c.id: c for c in candidates}
     return {v for v in voters if v not in known or known[v].gone_s == 0}
 
@@ -232,7 +230,7 @@ def majority(alive: set[str], voters: frozenset[str]) -> bool:
 
 @sample_of(300)
 @given(pools())
-def test_a_change_is_always_a_sound_one(
+def test_every_change_is_safe(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
     candidates, voters, leader, configured = pool
@@ -260,7 +258,7 @@ def test_a_change_is_always_a_sound_one(
 
 @sample_of(300)
 @given(pools())
-def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
+def test_changes_converge_on_the_desired_number_of_voters(
     pool: tuple[list[Candidate], frozenset[str], str, int],
 ) -> None:
     candidates, voters, leader, configured = pool
@@ -282,7 +280,7 @@ def test_changes_come_to_an_end_with_the_wanted_number_of_voters(
 
 @sample_of(500)
 @given(pools(), st.text("xyzw", min_size=12, max_size=12))
-def test_with_everybody_online_the_voters_end_up_spread_as_evenly_as_the_zones_allow_and_then_rest(
+def test_with_all_peers_online_the_voters_converge_on_an_even_spread_over_zones(
     pool: tuple[list[Candidate], frozenset[str], str, int], zones: str
 ) -> None:
     candidates, voters, leader, configured = pool
@@ -303,7 +301,7 @@ def test_with_everybody_online_the_voters_end_up_spread_as_evenly_as_the_zones_a
 
 
 def evenly(room: Counter[str], wanted: int) -> list[int]:
-    """How many voters each zone that has some gets when each next one goes where there are fewest."""
+    """Return the voters per zone if each voter is placed in the zone that has the fewest."""
     voters: Counter[str] = Counter()
     for _ in range(wanted):
         voters[min((z for z in room if voters[z] < room[z]), key=lambda z: voters[z])] += 1
@@ -326,7 +324,8 @@ def test_the_tree_of_followers_has_no_cycles_a_bounded_fan_out_and_reaches_the_v
     voting = set(peers[:: max(1, count // voters)][:voters])
     ranked = sorted(set(peers) - voting)
     place = {peer: i for i, peer in enumerate(ranked)}
-    # upstreams() sorts all peers: ask all of a small pool, every 37th of a large one, and the ends
+    # upstreams() sorts all peers. Query every peer of a small pool, and every 37th peer and both
+    # ends of a large one.
     asked = ranked if count <= 500 else [*ranked[:60], *ranked[60:-60:37], *ranked[-60:]]
     followers: Counter[str] = Counter()
     for peer in asked:
@@ -358,7 +357,7 @@ def test_learners_spread_over_the_voters() -> None:
     assert set(first.values()) == {10}
 
 
-def test_those_who_join_spread_over_the_voters() -> None:
+def test_joining_peers_spread_over_the_voters() -> None:
     first = Counter(first_upstreams(p, {"a", "b", "c", "d", "e"})[0] for p in names(1000))
     assert len(first) == 5 and max(first.values()) < 250
     assert sorted(first_upstreams("p", {"b", "a"})) == ["a", "b"]
@@ -374,7 +373,7 @@ def test_a_voter_follows_the_other_voters_and_nobody_follows_itself() -> None:
 
 @sample_of(20)
 @given(st.permutations(names(40)))
-def test_every_peer_computes_the_same_tree_whatever_order_it_knows_them_in(
+def test_every_peer_computes_the_same_tree_whatever_the_order_of_its_peer_list(
     order: list[str],
 ) -> None:
     voters = {"p00003", "p00017"}

@@ -1,4 +1,4 @@
-"""Records: written by one version, rewritten by another, found by whatever a user calls them."""
+"""Records survive rewriting by another version, and are found by any name that a user gives."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.fast
 def volume(
     *sets: tuple[int, ...], kind: SubvolumeType = SubvolumeType.REPLICATE, **more: Any
 ) -> Volume:
-    """Bricks by number, set after set."""
+    """Return a volume with numbered bricks, set by set."""
     subvols = tuple(
         Subvolume(
             type=kind,
@@ -47,7 +47,7 @@ LATER = st.sampled_from([0, "", False, None, [], {}, 1, "x", True, {"a": 0}, [1]
 
 
 def later(old: Volume, value: Any = "kept") -> bytes:
-    """The volume as a newer daemon has stored it: a key more in every record."""
+    """Return the volume as a newer daemon would store it, with an extra key in every record."""
     data = msgspec.to_builtins(old)
     data["later"] = value
     for subvol in data["subvols"]:
@@ -74,7 +74,7 @@ def test_keys_of_a_newer_daemon_survive_at_every_depth_whatever_their_value(valu
 
 @sample_of(100)
 @given(st.lists(st.integers(0, 7), min_size=1, max_size=8, unique=True), st.integers(1, 3))
-def test_a_bricks_unknown_keys_go_where_the_brick_goes(bricks: list[int], size: int) -> None:
+def test_a_bricks_unknown_keys_move_with_the_brick(bricks: list[int], size: int) -> None:
     old = volume((0, 1, 2), (3, 4, 5))
     sets = [tuple(bricks[i : i + size]) for i in range(0, len(bricks), size)]
     new = rewritten(volume(*sets), later(old))
@@ -93,7 +93,7 @@ def test_bricks_that_are_joining_keep_their_unknown_keys_too() -> None:
     assert [b.get("later") for s in new["joining"] for b in s["bricks"]] == ["b0", "b1", None, None]
 
 
-def test_a_key_that_this_daemon_knows_is_gone_when_it_was_removed() -> None:
+def test_a_known_key_stays_removed() -> None:
     old = volume((0,), options={"a": "1", "b": "2"}, metadata={"k": "v"}, starts=3)
     new = rewritten(
         msgspec.structs.replace(old, options={"b": "2"}, metadata={}, starts=0), later(old)
@@ -176,11 +176,11 @@ def test_a_peer_is_found_by_id_name_or_any_address(text: str, number: int) -> No
     "text",
     ["", "node3", "node", "10.0.0.1:1", "10.0.0", "24008", ":24008", "peers", "../" + peer_id(1)],
 )
-def test_what_names_no_peer_finds_none(text: str) -> None:
+def test_an_unknown_name_finds_no_peer(text: str) -> None:
     assert finding().view().find_peer(text) is None
 
 
-def test_a_name_is_stronger_than_the_address_of_another() -> None:
+def test_a_name_takes_precedence_over_another_peers_address() -> None:
     pool = finding()
     pool.store("peers/" + peer_id(3), peer_record(3, name="10.0.0.1"))
     found = pool.view().find_peer("10.0.0.1")
@@ -211,7 +211,7 @@ def test_every_listed_prefix_has_a_guard_key_that_is_not_under_it(
     assert model.guard_of(key) == guard
 
 
-def test_a_change_under_a_prefix_moves_what_a_listing_relied_on() -> None:
+def test_a_change_under_a_prefix_invalidates_a_listing_of_it() -> None:
     pool = Pool()
     view: PlanView = pool.view()
     view.peers()
@@ -260,7 +260,7 @@ NAMES = st.lists(st.sampled_from(["a", "a-b", "a!", "b"]), min_size=1, max_size=
 
 @sample_of(100)
 @given(st.lists(NAMES, max_size=8, unique=True), NAMES)
-def test_the_bricks_near_a_folder_are_those_that_are_it_or_above_or_below_it(
+def test_the_bricks_near_a_directory_are_those_at_above_or_below_it(
     paths: list[str], folder: str
 ) -> None:
     pool = Pool(2)
@@ -273,7 +273,7 @@ def test_the_bricks_near_a_folder_are_those_that_are_it_or_above_or_below_it(
     assert pool.view().bricks_near(peer_id(2), folder) == []
 
 
-def test_what_is_remembered_of_a_peers_bricks_is_as_they_are() -> None:
+def test_the_cached_bricks_of_a_peer_match_the_state() -> None:
     pool, cache = Pool(2), dict[str, tuple[int, Any]]()
     view = View(pool.state, cache)
     assert view.bricks_of(peer_id(1)) == ({}, frozenset(), ())

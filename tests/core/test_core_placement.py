@@ -1,5 +1,5 @@
-"""The planner of bricks: what it places may be placed, what it refuses it explains, and it gives up
-only where there is no way.
+"""The brick planner follows every rule, explains each refusal, and fails only if no placement
+exists.
 """
 
 from __future__ import annotations
@@ -49,12 +49,12 @@ def candidate(number: int, peer: int, zone: int, free: int, **more: object) -> C
 
 
 def spread(*free: int) -> list[Candidate]:
-    """A device on each peer, each peer a zone of its own."""
+    """Return one device per peer, with each peer in its own zone."""
     return [candidate(i, i, i, size) for i, size in enumerate(free)]
 
 
 def checked(candidates: list[Candidate], wanted: Wanted, seed: int = 0) -> placement.Sets:
-    """Placed, with everything that must hold of it."""
+    """Place the bricks and check all rules."""
     sets = place(candidates, wanted, ids(seed))
     zones = {c.device.id: c.zone for c in candidates}
     taken: dict[str, int] = {}
@@ -105,7 +105,7 @@ SHAPES = st.sampled_from(
 
 @sample_of(100)
 @given(POOLS, SHAPES, st.integers(2, 20), st.booleans(), st.integers(0, 5))
-def test_what_is_placed_keeps_every_rule_and_what_is_refused_is_explained(
+def test_every_placement_follows_the_rules_and_every_refusal_is_explained(
     pool: list[Candidate], shape: tuple[int, int, bool], size: int, strict: bool, seed: int
 ) -> None:
     pool = [
@@ -135,12 +135,12 @@ def test_what_is_placed_keeps_every_rule_and_what_is_refused_is_explained(
 
 @sample_of(100)
 @given(st.lists(st.integers(0, 4), min_size=1, max_size=5), st.integers(1, 3), st.integers(1, 4))
-def test_bricks_of_one_size_are_refused_only_when_no_way_exists(
+def test_bricks_of_one_size_are_refused_only_when_no_placement_exists(
     rooms: list[int], set_size: int, sets: int
 ) -> None:
-    """`rooms`: for how many bricks each peer has room.
+    """`rooms` is the number of bricks that fit on each peer.
 
-    K sets of n different peers exist just if min(room, K) sum up to K x n.
+    K sets of n different peers exist if and only if the sum of min(room, K) is at least K x n.
     """
     possible = sum(min(room, sets) for room in rooms) >= sets * set_size
     wanted = Wanted(size=sets * GIB, set_size=set_size, sets=sets)
@@ -152,7 +152,7 @@ def test_bricks_of_one_size_are_refused_only_when_no_way_exists(
         assert possible
 
 
-def test_a_set_is_in_different_zones_where_that_is_possible_and_elsewhere_where_it_is_not() -> None:
+def test_a_set_spans_different_zones_where_possible() -> None:
     two_zones = [candidate(i, i, i % 2, 9 * GIB) for i in range(4)]
     for seed in range(8):
         (spots,) = checked(two_zones, Wanted(size=GIB, set_size=2), seed)
@@ -172,7 +172,7 @@ def test_bricks_are_spread_over_devices_by_their_ids() -> None:
     assert len(used) == 5
 
 
-def test_a_size_is_cut_into_sets_until_bricks_fit() -> None:
+def test_a_size_is_split_into_sets_until_the_bricks_fit() -> None:
     assert [
         len(s) for s in checked(spread(*[10 * GIB] * 3), Wanted(size=10 * GIB, set_size=3, sets=2))
     ] == [3, 3]
@@ -194,17 +194,16 @@ def test_a_size_is_cut_into_sets_until_bricks_fit() -> None:
         (Wanted(size=GIB, set_size=3, bricks_max=2), "bad-size"),
     ],
 )
-def test_a_size_for_which_there_are_no_bricks_is_refused_with_what_is_possible(
-    wanted: Wanted, code: str
-) -> None:
+def test_an_impossible_size_is_refused_with_the_possible_sizes(wanted: Wanted, code: str) -> None:
     with pytest.raises(Refused) as refused:
         place(spread(*[300 * TIB] * 40), wanted, ids())
     assert refused.value.code == code and refused.value.hint
 
 
-def test_ten_thousand_devices_are_planned_with_in_a_moment_also_when_nothing_fits() -> None:
-    """On the event loop of the leader: bricks of 32 sets, by the ring and by a refusal that tries
-    every size.
+def test_planning_with_ten_thousand_devices_is_quick_even_when_nothing_fits() -> None:
+    """Planning runs on the leader's event loop.
+
+    The test places 32 sets, and provokes a refusal that tries every size.
     """
     pool = [candidate(i, i // 10, i // 100, 3 * GIB) for i in range(10_000)]
     began = time.process_time()
@@ -218,7 +217,7 @@ def test_ten_thousand_devices_are_planned_with_in_a_moment_also_when_nothing_fit
     )
 
 
-def test_too_few_peers_is_said_as_that() -> None:
+def test_too_few_peers_are_reported_as_such() -> None:
     pool = [candidate(1, 1, 1, 9 * GIB), candidate(2, 1, 1, 9 * GIB), candidate(3, 2, 2, 9 * GIB)]
     with pytest.raises(NoSpace) as refused:
         place(pool, Wanted(size=2 * GIB, set_size=3), ids())
@@ -229,7 +228,7 @@ def test_too_few_peers_is_said_as_that() -> None:
     )
 
 
-def test_an_arbiter_is_small_and_goes_where_tags_let_it() -> None:
+def test_an_arbiter_is_small_and_is_placed_according_to_tags() -> None:
     tagged = [
         *spread(9 * GIB, 9 * GIB, 9 * GIB),
         candidate(7, 7, 7, GIB, tags={"arbiter": "required"}),
@@ -247,7 +246,7 @@ def test_an_arbiter_is_small_and_goes_where_tags_let_it() -> None:
     assert placement.arbiter_bytes(4 * TIB, 64 * 1024) == 64 * GIB
 
 
-def test_a_thin_pool_takes_its_factor_and_its_metadata_in_whole_extents() -> None:
+def test_a_thin_pool_rounds_its_factor_and_metadata_to_whole_extents() -> None:
     lvm = Device(
         id="1" * 32, peer_id="p", path="/dev/sdb", provisioner="lvm", size=100 * GIB, extent=4 * MIB
     )
@@ -256,7 +255,7 @@ def test_a_thin_pool_takes_its_factor_and_its_metadata_in_whole_extents() -> Non
     assert placement.cost(lvm, GIB + 1, 1.0)[0] == GIB + 4 * MIB
 
 
-def test_a_brick_that_takes_anothers_place_avoids_the_others_of_its_set() -> None:
+def test_a_replacement_brick_avoids_the_other_peers_of_its_set() -> None:
     pool = [candidate(i, i, i % 2, 9 * GIB) for i in range(4)]
     wanted = Wanted(size=GIB)
     for seed in range(5):

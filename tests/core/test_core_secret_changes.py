@@ -1,4 +1,4 @@
-"""The pool's secret changes, and who was away follows; a copy of the state has no secret."""
+"""A peer that was offline catches up with changes of the pool's secret. A state copy has no secret."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ def test_more_than_half_of_the_peers_are_needed_or_the_ratio_rounded_up(
     assert needed(peers, ratio) == wanted
 
 
-def test_an_election_of_some_seconds_stops_no_brick() -> None:
+def test_an_election_of_a_few_seconds_stops_no_brick() -> None:
     judge = Judge()
     seen = [
         judge.note(met, now)
@@ -51,7 +51,7 @@ def test_an_election_of_some_seconds_stops_no_brick() -> None:
     assert set(seen) == {Standing.HELD}
 
 
-def test_quorum_is_lost_after_the_grace_and_back_at_once() -> None:
+def test_quorum_is_lost_after_the_grace_period_and_regained_at_once() -> None:
     judge = Judge()
     judge.note(True, 0.0)
     judge.note(False, 1.0)
@@ -61,9 +61,7 @@ def test_quorum_is_lost_after_the_grace_and_back_at_once() -> None:
     assert judge.note(False, 502.0) is Standing.HELD, "the grace counts anew"
 
 
-def test_a_daemon_that_begins_without_peers_leaves_what_runs_and_starts_nothing_until_the_grace_is_over() -> (
-    None
-):
+def test_a_daemon_that_starts_without_peers_changes_no_process_during_the_grace_period() -> None:
     judge = Judge()
     assert judge.note(False, 0.0) is Standing.UNKNOWN
     assert judge.note(False, GRACE_S - 0.1) is Standing.UNKNOWN
@@ -137,7 +135,7 @@ CHANGES: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("command", CHANGES)
-def test_without_quorum_a_volume_that_asks_for_it_is_not_changed(command: str) -> None:
+def test_a_volume_with_server_quorum_is_not_changed_without_quorum(command: str) -> None:
     state = state_with(ASKING, started=command != "volume-delete")
     with pytest.raises(
         Refused,
@@ -147,12 +145,12 @@ def test_without_quorum_a_volume_that_asks_for_it_is_not_changed(command: str) -
     assert refused.value.code == "no-server-quorum"
 
 
-def test_a_volume_that_does_not_ask_is_changed_as_ever() -> None:
+def test_a_volume_without_server_quorum_is_changed_as_usual() -> None:
     planned(state_with({}), "volume-stop", {"volume": "v1"}, ("p1",))
     planned(state_with({TYPE: "none"}), "volume-stop", {"volume": "v1"}, ("p1",))
 
 
-def test_with_quorum_a_volume_that_asks_is_changed() -> None:
+def test_a_volume_with_server_quorum_is_changed_with_quorum() -> None:
     planned(state_with(ASKING), "volume-stop", {"volume": "v1"}, ("p1", "p2"))
 
 
@@ -162,7 +160,7 @@ def test_the_ratio_of_the_pool_decides_how_many_are_needed() -> None:
     planned(state_with(ASKING, {RATIO: "30%"}), "volume-stop", {"volume": "v1"}, ("p1",))
 
 
-def test_whether_a_volume_asks_can_be_changed_without_quorum_and_nothing_beside_it() -> None:
+def test_only_the_quorum_setting_itself_can_be_changed_without_quorum() -> None:
     planned(state_with(ASKING), "volume-set", {"volume": "v1", "options": {TYPE: "none"}}, ("p1",))
     usual = {**restored_on_reset("replicate", True), **ASKING}
     planned(state_with(usual), "volume-reset", {"volume": "v1", "options": [TYPE]}, ("p1",))

@@ -1,4 +1,4 @@
-"""Files as Windows, editors and web pages leave them are read as what they say."""
+"""Text files saved by Windows, editors or web pages are read as intended."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ def test_a_configuration_is_read_however_it_was_saved(tmp_path: Path, data: byte
     assert (config.zone, config.loglevel) == ("köln", "WARNING")
 
 
-def test_letters_that_nobody_can_know_are_refused_with_their_line(tmp_path: Path) -> None:
+def test_undecodable_characters_are_refused_with_their_line(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"gd2raft\.toml is not UTF-8 in line 2: save it as"):
         loaded(tmp_path / "gd2raft.toml", b"# caf\xc3\xa9\n" + 'zone = "köln"'.encode("latin-1"))
 
 
-def test_the_levels_of_glusterd2_mean_ours(tmp_path: Path) -> None:
+def test_glusterd2s_log_levels_map_to_ours(tmp_path: Path) -> None:
     for given, meant in {"WARN": "WARNING", "panic": "ERROR", "Info": "INFO"}.items():
         text = f'loglevel = "{given}"'
         assert loaded(tmp_path / "a.toml", text.encode()).loglevel == meant
@@ -46,6 +46,6 @@ def test_the_levels_of_glusterd2_mean_ours(tmp_path: Path) -> None:
         loaded(tmp_path / "a.toml", b'loglevel = "loud"')
 
 
-def test_the_guard_of_joins_is_a_flag_in_both_spellings() -> None:
+def test_the_join_guard_flag_has_two_spellings() -> None:
     for flag in ("--join-needs-token", "--joinneedstoken"):
         assert load([flag, "true"])[0].joinneedstoken is True

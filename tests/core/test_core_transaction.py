@@ -1,6 +1,4 @@
-"""The life of a transaction, driven by hand: every shape of plan, every way it can go, one world
-that obeys the fence.
-"""
+"""The transaction state machine, driven step by step for every shape of plan and every outcome."""
 
 from __future__ import annotations
 
@@ -81,7 +79,7 @@ def life(
 
 
 class Trace:
-    """Drives a life and writes down what it does: "commit PHASE", "do 1 2", "undo 2"."""
+    """Drives a transaction and records its actions: "commit PHASE", "do 1 2", "undo 2"."""
 
     def __init__(self, pool: Pool, world: World) -> None:
         self.pool = pool
@@ -131,7 +129,7 @@ def free(pool: Pool) -> bool:
 
 
 def on(number: int, *, undo: bool, how: Any = broken) -> Any:
-    """Steps on that peer fail, either when they are done or when they are undone."""
+    """Make the steps on that peer fail, either when they run or when they are undone."""
     return lambda step, undoing: (
         how(step) if step.peer_id == peer_id(number) and undoing == undo else None
     )
@@ -152,7 +150,7 @@ def test_a_plan_without_steps_is_one_commit() -> None:
     assert done(pool) and free(pool) and remembered(pool).result == {"thing": "x"}
 
 
-def test_a_plan_with_steps_before_begins_runs_and_changes() -> None:
+def test_a_plan_with_steps_before_begins_runs_them_and_commits() -> None:
     pool, lines, _ = trace(plan(before=(barrier(1, 2),)))
     assert lines == ["commit preparing", "do 1 2", "commit the end", "done"]
     assert done(pool) and free(pool)
@@ -183,7 +181,7 @@ def test_a_plan_with_both_takes_three_commits_and_runs_its_barriers_in_order() -
     assert done(pool) and free(pool)
 
 
-def test_the_last_changes_come_with_the_end_only() -> None:
+def test_the_final_changes_are_committed_only_at_the_end() -> None:
     last = (Change("options/global", {"options": {"a": "2"}}),)
     pool = Pool()
     it = life(pool, plan(after=(barrier(1, kind=FOLLOW),), last=last))
@@ -208,7 +206,7 @@ def test_locks_and_claims_are_held_while_steps_run() -> None:
     assert pool.state.get("bricks/p//b") is not None and not done(pool)
 
 
-def test_what_a_step_found_out_is_written_with_the_changes() -> None:
+def test_the_facts_from_a_step_are_written_with_the_changes() -> None:
     pool = Pool()
     found = World(pool.state)
     found.effect = lambda step, undo: {"fsid": int(step.peer_id[:8])}  # type: ignore[method-assign]
@@ -222,7 +220,7 @@ def test_what_a_step_found_out_is_written_with_the_changes() -> None:
 # ---- failing
 
 
-def test_a_failed_step_is_undone_with_all_that_were_done_last_first() -> None:
+def test_a_failed_step_and_all_earlier_steps_are_undone_in_reverse_order() -> None:
     pool, lines, finish = trace(
         plan(before=(barrier(1), barrier(2, 3), barrier(1, name="never"))), on(3, undo=False)
     )
@@ -249,7 +247,7 @@ def test_a_failed_step_is_undone_with_all_that_were_done_last_first() -> None:
     }
 
 
-def test_a_step_that_only_looks_is_not_undone() -> None:
+def test_a_read_only_step_is_not_undone() -> None:
     _, lines, _ = trace(plan(before=(barrier(1, kind=LOOK), barrier(2))), on(2, undo=False))
     assert lines == [
         "commit preparing",
@@ -268,7 +266,7 @@ def test_when_nothing_needs_an_undo_the_end_follows_at_once() -> None:
     assert free(pool) and pool.state.get("bricks/p//b") is None
 
 
-def test_a_step_that_surely_never_began_is_not_undone() -> None:
+def test_a_step_that_certainly_never_started_is_not_undone() -> None:
     fails = on(2, undo=False, how=lambda s: unreachable(s, begun=False))
     _, lines, _ = trace(plan(before=(barrier(1, 2),)), fails)
     assert lines == [
@@ -281,12 +279,12 @@ def test_a_step_that_surely_never_began_is_not_undone() -> None:
     ]
 
 
-def test_a_peer_that_may_have_begun_is_undone_although_it_was_not_reached() -> None:
+def test_a_step_that_may_have_started_is_undone_although_its_peer_was_unreachable() -> None:
     _, lines, _ = trace(plan(before=(barrier(1, 2),)), on(2, undo=False, how=unreachable))
     assert "undo 2 1" in lines
 
 
-def test_a_peer_that_need_not_be_there_is_passed_over() -> None:
+def test_an_offline_optional_peer_is_skipped() -> None:
     before = ((step(1), step(2, must=False)),)
     pool, lines, finish = trace(plan(before=before), on(2, undo=False, how=unreachable))
     assert lines[-1] == "done" and done(pool) and free(pool)
@@ -294,12 +292,12 @@ def test_a_peer_that_need_not_be_there_is_passed_over() -> None:
     assert "can't be reached" in remembered(pool).warnings[0] and remembered(pool).error is None
 
 
-def test_a_peer_that_need_not_be_there_but_fails_fails_all() -> None:
+def test_a_failure_on_an_optional_peer_fails_the_transaction() -> None:
     pool, lines, _ = trace(plan(before=((step(1, must=False),),)), on(1, undo=False))
     assert lines[-1] == "failed" and not done(pool)
 
 
-def test_after_the_commit_a_failure_is_told_but_nothing_is_undone() -> None:
+def test_after_the_commit_a_failure_is_reported_but_nothing_is_undone() -> None:
     pool, lines, finish = trace(
         plan(before=(barrier(1),), after=(barrier(2, kind=FOLLOW), barrier(3, kind=FOLLOW))),
         on(2, undo=False),
@@ -343,7 +341,7 @@ def test_a_failed_undo_keeps_locks_and_claims_and_says_why() -> None:
     )
 
 
-def test_a_stuck_one_that_is_resumed_undoes_only_what_is_left_and_tells_the_first_cause() -> None:
+def test_a_resumed_transaction_undoes_only_the_remainder_and_reports_the_first_cause() -> None:
     pool, _, _ = trace(plan(before=(barrier(1, 2),)), anyway(on(2, undo=False), on(1, undo=True)))
     record = model.load("", pool.state.get("txn/t").value, Transaction)  # type: ignore[union-attr]
     again = TransactionMachine(record, record.decoded_plan(), (), pool.state, owner="next")
@@ -365,7 +363,7 @@ def test_an_undo_that_is_stuck_stays_stuck_when_it_fails_again() -> None:
 
 
 @pytest.mark.parametrize("must", [True, False])
-def test_an_undo_on_a_peer_that_is_out_of_reach_is_left_to_it_and_nothing_stays_locked(
+def test_an_undo_on_an_unreachable_peer_becomes_a_leftover_and_releases_the_locks(
     must: bool,
 ) -> None:
     before = ((step(1), step(2, must=must)),)
@@ -389,7 +387,7 @@ def test_an_undo_on_a_peer_that_is_out_of_reach_is_left_to_it_and_nothing_stays_
     assert pool.state.get(f"leftovers/{peer_id(2)}") is not None, "the guard key"
 
 
-def test_the_user_is_told_of_a_peer_by_its_name_and_in_words_what_is_so_there() -> None:
+def test_the_error_names_the_peer_and_describes_its_state_in_words() -> None:
     after = (barrier(2, 3, kind=FOLLOW, name="v"),)
     pool, _, _ = trace(plan(after=after), on(2, undo=False, how=unreachable))
     assert remembered(pool).warnings == (
@@ -407,7 +405,7 @@ def test_the_user_is_told_of_a_peer_by_its_name_and_in_words_what_is_so_there() 
     assert remembered(pool).warnings[-1] == f"peer {hostname(2)}: {told}"
 
 
-def test_words_that_want_an_argument_which_the_step_has_not_are_left_out() -> None:
+def test_a_description_that_needs_a_missing_argument_is_omitted() -> None:
     assert (
         filled_in("brick {path} is {path}", Step("k", "p", {"path": "/{b}"}))
         == "brick /{b} is /{b}"
@@ -420,7 +418,7 @@ def hostname(number: int) -> str:
 
 
 def on_bricks(number: int, *others: int) -> tuple[Barrier, ...]:
-    """One step on each peer, the first of them on a brick's path."""
+    """Return one step per peer. The first step has a brick path."""
     return ((Step(DO.name, peer_id(number), {"path": "/d/b1"}), *(step(n) for n in others)),)
 
 
@@ -428,7 +426,7 @@ def disk_away(step: Step) -> StepProblem:
     return StepProblem(peer_id=step.peer_id, step=step.kind, error="its disk is away", away=True)
 
 
-def test_an_undo_on_a_disk_that_is_away_is_left_to_its_peer_and_holds_only_the_same_step_on_that_brick() -> (
+def test_an_undo_on_a_missing_disk_becomes_a_leftover_that_blocks_only_that_step_on_that_brick() -> (
     None
 ):
     fails = anyway(on(1, undo=False), on(2, undo=True, how=disk_away))
@@ -454,7 +452,7 @@ def test_an_undo_on_a_disk_that_is_away_is_left_to_its_peer_and_holds_only_the_s
     )
 
 
-def test_nothing_is_left_to_a_peer_that_is_no_member_any_more() -> None:
+def test_a_detached_peer_gets_no_leftovers() -> None:
     before = ((step(1), step(9, must=False)),)
     pool, lines, _ = trace(
         plan(before=before), anyway(on(1, undo=False), on(9, undo=True, how=unreachable))
@@ -463,7 +461,7 @@ def test_nothing_is_left_to_a_peer_that_is_no_member_any_more() -> None:
 
 
 def given_up(pool: Pool) -> None:
-    """An administrator aborts the transaction."""
+    """Abort the transaction as an administrator would."""
     from gd2raft.commands.transaction_abort import TransactionAbort, plan_abort
     from gd2raft.core.plan import make_commit
 
@@ -476,7 +474,7 @@ def given_up(pool: Pool) -> None:
     assert pool.commit(commit).outcome == "done"
 
 
-def test_an_abort_of_a_stuck_one_leaves_the_rest_to_its_peer_and_frees_the_locks() -> None:
+def test_aborting_a_stuck_transaction_leaves_the_rest_to_its_peer_and_frees_the_locks() -> None:
     fails = anyway(on(2, undo=False), on(1, undo=True))
     pool, _, _ = trace(plan(before=(barrier(1, 2),)), fails)
     given_up(pool)
@@ -489,7 +487,7 @@ def test_an_abort_of_a_stuck_one_leaves_the_rest_to_its_peer_and_frees_the_locks
     assert remembered(pool).error["error"] == "the disk is on fire"  # type: ignore[index]
 
 
-def test_an_abort_while_steps_before_run_takes_the_transaction_from_its_leader() -> None:
+def test_an_abort_before_the_commit_takes_the_transaction_from_its_leader() -> None:
     pool = Pool()
     it = life(pool, plan(before=(barrier(1),)))
     world = World(pool.state)
@@ -506,7 +504,7 @@ def test_an_abort_while_steps_before_run_takes_the_transaction_from_its_leader()
     assert free(pool) and "administrator" in remembered(pool).error["error"]  # type: ignore[index]
 
 
-def test_an_abort_after_the_changes_only_ends_the_waiting() -> None:
+def test_an_abort_after_the_commit_only_ends_the_waiting() -> None:
     pool = Pool()
     it = life(
         pool, plan(after=(barrier(1, kind=FOLLOW),), last=(Change("options/x", {"options": {}}),))
@@ -529,7 +527,7 @@ def test_an_abort_after_the_changes_only_ends_the_waiting() -> None:
 # ---- interrupted
 
 
-def test_an_interrupted_one_says_so_even_when_an_undo_is_left_to_a_peer() -> None:
+def test_an_interruption_is_reported_even_when_an_undo_is_left_to_a_peer() -> None:
     pool = Pool()
     it = life(pool, plan(before=((step(2, must=False),),)))
     answer(pool, it, it.start(), World(pool.state))  # type: ignore[arg-type]
@@ -542,7 +540,7 @@ def test_an_interrupted_one_says_so_even_when_an_undo_is_left_to_a_peer() -> Non
 # ---- relying on the state
 
 
-def test_a_moved_expectation_at_the_begin_means_that_nothing_happened() -> None:
+def test_a_stale_expectation_at_the_start_means_that_nothing_happened() -> None:
     pool = Pool()
     it = life(pool, plan(before=(barrier(1),)), (Expect("cluster", 999),))
     finish = drive(pool, it, it.start(), World(pool.state))
@@ -572,7 +570,7 @@ def test_the_same_transaction_is_never_run_twice(shape: dict[str, Any]) -> None:
     assert drive(pool, second, second.start(), world).moved == ("results/t",)
 
 
-def test_the_table_of_moves_is_what_a_life_obeys() -> None:
+def test_a_transaction_follows_the_table_of_moves() -> None:
     it = life(Pool(), plan(before=(barrier(1),)))
     assert (Phase.COMPLETING, Phase.UNDOING) not in POSSIBLE
     it._phase = Phase.COMPLETING
@@ -593,7 +591,7 @@ def test_the_table_of_moves_is_what_a_life_obeys() -> None:
         ({"claims": (Change("a"),)}, "plain put"),
     ],
 )
-def test_a_plan_that_makes_no_sense_is_our_bug(bad: dict[str, Any], why: str) -> None:
+def test_an_invalid_plan_is_a_programming_error(bad: dict[str, Any], why: str) -> None:
     with pytest.raises(AssertionError, match=why):
         plan(**bad).check()
 
@@ -601,7 +599,7 @@ def test_a_plan_that_makes_no_sense_is_our_bug(bad: dict[str, Any], why: str) ->
 @pytest.mark.parametrize("undo", [False, True])
 @pytest.mark.parametrize("phase", [None, *Phase])
 @pytest.mark.parametrize("moved", [False, True])
-def test_a_step_runs_only_while_the_record_is_where_its_leader_says(
+def test_a_step_runs_only_while_the_record_is_in_the_phase_that_its_leader_expects(
     phase: Phase | None, undo: bool, moved: bool
 ) -> None:
     item = None

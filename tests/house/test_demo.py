@@ -1,6 +1,6 @@
-"""What `./dev clean` ends and what it leaves alone.
+"""Which processes `./dev clean` stops and which it leaves alone.
 
-The processes are stand-ins with the names and arguments of the real ones.
+The processes are fakes with the names and arguments of the real ones.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Start = Callable[..., "subprocess.Popen[bytes]"]
 
 @pytest.fixture
 def start() -> Iterator[Start]:
-    """start(program, argument): a process of that name that stays until it is ended."""
+    """start(program, argument) starts a process with that name, which runs until it is killed."""
     started: list[subprocess.Popen[bytes]] = []
 
     def one(program: Path, argument: Path | str) -> subprocess.Popen[bytes]:
@@ -54,7 +54,9 @@ def clean(tmp_path: Path) -> subprocess.CompletedProcess[str]:
 @pytest.mark.parametrize(
     ("name", "owner"), [("gd2raft-demo-old", "demo.pid"), ("gd2-peers-old", "bench.pid")]
 )
-def test_what_a_killed_demo_or_bench_left_behind_is_ended_and_removed(tmp_path, start, name, owner):
+def test_the_leftovers_of_a_killed_demo_or_benchmark_are_stopped_and_removed(
+    tmp_path, start, name, owner
+):
     folder = tmp_path / name
     (folder / "peer1").mkdir(parents=True)
     (folder / owner).write_text("4194999\n")  # above any pid_max
@@ -69,7 +71,7 @@ def test_what_a_killed_demo_or_bench_left_behind_is_ended_and_removed(tmp_path, 
     assert not folder.exists()
 
 
-def test_other_programs_and_other_folders_are_left_alone(tmp_path, start):
+def test_other_programs_and_other_directories_are_left_alone(tmp_path, start):
     folder = tmp_path / "gd2raft-demo-old"
     folder.mkdir()
     reader = start(tmp_path / "bin" / "tail", folder / "daemon.log")
@@ -83,7 +85,7 @@ def test_other_programs_and_other_folders_are_left_alone(tmp_path, start):
     ("name", "file", "program"),
     [("gd2raft-demo-live", "demo.pid", "demo.py"), ("gd2-peers-live", "bench.pid", "python")],
 )
-def test_one_that_still_runs_is_named_and_left_alone(tmp_path, start, name, file, program):
+def test_a_run_that_is_still_active_is_named_and_left_alone(tmp_path, start, name, file, program):
     folder = tmp_path / name
     folder.mkdir()
     owner = start(tmp_path / "bin" / program, "bench")
@@ -96,13 +98,15 @@ def test_one_that_still_runs_is_named_and_left_alone(tmp_path, start, name, file
     assert (owner.poll(), brick.poll()) == (None, None)
 
 
-def test_with_nothing_left_behind_it_says_so(tmp_path):
+def test_clean_reports_when_there_are_no_leftovers(tmp_path):
     assert clean(tmp_path).stdout == "no demo or benchmark left anything behind\n"
 
 
 @pytest.mark.parametrize("another_runs", [False, True])
-def test_what_a_killed_bench_had_set_is_set_back(another_runs, tmp_path, monkeypatch, capsys):
-    """Unless another benchmark needs it, which then does so itself."""
+def test_settings_changed_by_a_killed_benchmark_are_restored(
+    another_runs, tmp_path, monkeypatch, capsys
+):
+    """If another benchmark still needs the setting, that benchmark restores it."""
     setting, board, folder = (
         tmp_path / "setting",
         tmp_path / "gd2raft-bench-4194999",

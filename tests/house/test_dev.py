@@ -1,6 +1,4 @@
-"""`./dev` from outside: it starts with nothing installed, its help is whole, the docs know it, and
-set-up is locked.
-"""
+"""`./dev` as a user runs it: it starts with nothing installed, is documented, and locks its setup."""
 
 from __future__ import annotations
 
@@ -38,9 +36,7 @@ COMMANDS = (
 
 
 def bare_python() -> str:
-    """Debian's own python3 where there is one, else the one that .venv was made from: without our
-    packages either way.
-    """
+    """Return a Python without our packages: Debian's python3, or else the base of .venv."""
     debian = Path("/usr/bin/python3")
     return str(debian) if debian.exists() else str(Path(sys.base_prefix) / "bin" / "python3")
 
@@ -57,7 +53,7 @@ def dev(*words: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.fixture
 def module(monkeypatch, tmp_path) -> ModuleType:
-    """`./dev` as a module whose root is an empty folder."""
+    """`./dev` as a module whose root is an empty directory."""
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     loader = importlib.machinery.SourceFileLoader("dev", str(ROOT / "dev"))
     spec = importlib.util.spec_from_loader("dev", loader)
@@ -95,7 +91,7 @@ def test_an_unknown_command_is_a_usage_error_that_names_it():
     assert "dmeo" in result.stderr
 
 
-def test_a_command_that_takes_nothing_refuses_arguments():
+def test_a_command_without_parameters_refuses_arguments():
     result = dev("clean", "everything")
     assert result.returncode == 1
     assert result.stderr == "dev: ./dev clean takes no arguments, got: everything\n"
@@ -189,7 +185,7 @@ def test_a_later_command_installs_only_what_is_missing_and_says_so(module, insta
     assert f"into .venv: {' '.join(installed)}\n" in capsys.readouterr().err
 
 
-def test_only_what_has_changed_is_installed_again(module, installed):
+def test_only_changed_packages_are_installed_again(module, installed):
     module.LOCK_FILE.write_text(re.sub(r"\nyarl==\S+", "\nyarl==99", module.LOCK_FILE.read_text()))
     module.ensure_python_packages(module.VENV, "")
     assert installed == ["yarl"]
@@ -260,7 +256,7 @@ def test_the_administrators_own_service_policy_is_left_alone(module, monkeypatch
     assert module.POLICY.exists()
 
 
-def test_a_python_that_can_not_make_a_venv_is_one_clear_line(module, monkeypatch):
+def test_a_python_that_cannot_create_a_venv_gives_a_one_line_error(module, monkeypatch):
     monkeypatch.setattr(module, "SYSTEM_PYTHON", module.ROOT / "not there")
     monkeypatch.setattr(module.importlib.util, "find_spec", lambda name: None)
     monkeypatch.setattr(module.os, "geteuid", lambda: 1000)
@@ -287,7 +283,7 @@ def test_the_systems_own_python_makes_the_venv_unless_another_is_named(
     assert module.python_for_venv() == {"the system's": system, "this one": sys.executable}[chosen]
 
 
-def test_set_up_is_done_by_one_at_a_time(module):
+def test_only_one_setup_runs_at_a_time(module):
     with module.one_at_a_time():
         second = subprocess.run(
             ["flock", "-n", module.ROOT / ".dev" / "setup.lock", "true"], timeout=60
@@ -301,7 +297,7 @@ def test_set_up_is_done_by_one_at_a_time(module):
     )
 
 
-def test_a_checkout_of_another_user_is_one_clear_line(
+def test_a_checkout_of_another_user_gives_a_one_line_error(
     module: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def denied(path: Path, *_: object, **__: object) -> None:
@@ -320,10 +316,10 @@ def test_a_checkout_of_another_user_is_one_clear_line(
 @pytest.mark.parametrize(
     ("free", "available", "chosen"), [(9, 9, True), (7, 9, False), (9, 7, False)]
 )
-def test_tests_keep_their_folders_in_memory_where_there_is_room_and_nobody_said_where(
+def test_tests_keep_their_directories_in_memory_by_default_if_there_is_room(
     module: ModuleType, monkeypatch: pytest.MonkeyPatch, free: int, available: int, chosen: bool
 ) -> None:
-    # noted as it was, so that it is that again afterwards
+    # Record the current value so that it is restored afterwards.
     monkeypatch.setenv("PYTEST_DEBUG_TEMPROOT", "")
     monkeypatch.delenv("PYTEST_DEBUG_TEMPROOT")
     monkeypatch.setattr(module.os, "geteuid", lambda: 0)
@@ -337,13 +333,13 @@ def test_tests_keep_their_folders_in_memory_where_there_is_room_and_nobody_said_
     assert module.os.environ["PYTEST_DEBUG_TEMPROOT"] == "/elsewhere"
 
 
-def test_a_memory_without_extended_attributes_is_left_alone(
+def test_a_tmpfs_without_extended_attributes_is_not_used(
     module: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def none(path: object, name: str, value: bytes) -> None:
         raise OSError(95, "Operation not supported")
 
-    # noted as it was, so that it is that again afterwards
+    # Record the current value so that it is restored afterwards.
     monkeypatch.setenv("PYTEST_DEBUG_TEMPROOT", "")
     monkeypatch.delenv("PYTEST_DEBUG_TEMPROOT")
     monkeypatch.setattr(module.os, "geteuid", lambda: 0)

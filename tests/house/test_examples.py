@@ -1,4 +1,4 @@
-"""The examples in docstrings are true."""
+"""The examples in docstrings are correct."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def modules_with_examples() -> list[str]:
     )
 
 
-def test_every_example_gives_what_it_shows() -> None:
+def test_every_example_gives_the_output_that_it_shows() -> None:
     results = {
         name: doctest.testmod(importlib.import_module(name)) for name in modules_with_examples()
     }

@@ -1,5 +1,5 @@
-"""Import rules: the arrows (import-linter, pyproject.toml), who may use which third-party package,
-and what pure code may not call.
+"""Import rules: the layers in pyproject.toml, third-party packages, and calls forbidden in pure
+code.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.fast
 ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
 
-# Package -> the only folders whose files may import it.
+# Package -> the only directories whose files may import it.
 ONLY_IN = {
     "pysyncobj": ("gd2raft/store/raft",),
     "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd"),
@@ -35,11 +35,11 @@ ONLY_IN = {
 }
 
 PURE = ("gd2raft/core", "gd2raft/commands", "gd2raft/features/*/commands")
-# What needs no import, or an import that is fine for types (uuid), but reads the world: the caller
-# hands the value in.
+# Calls that read the environment although they need no import, or only one that is allowed for
+# types (uuid). The caller must pass in their values.
 IMPURE_CALLS = {"open", "print", "input", "exec", "eval", "__import__", "uuid1", "uuid4"}
 
-# One file per arrow that must not be there: where, and the line that breaks it.
+# One file per forbidden dependency: its path, and the offending line.
 PLANTED = {
     "gd2raft/core/planted.py": "import gd2raft.commands",
     "gd2raft/core/planted_clock.py": "import time",
@@ -59,7 +59,7 @@ PLANTED = {
 
 
 def lint_imports(root: Path) -> subprocess.CompletedProcess[str]:
-    """import-linter on the packages under root, not on the installed ones."""
+    """Run import-linter on the packages under root, not on the installed ones."""
     command = [
         sys.executable,
         "-c",
@@ -75,7 +75,7 @@ def lint_imports(root: Path) -> subprocess.CompletedProcess[str]:
 
 
 def imported(tree: ast.AST) -> Iterator[str]:
-    """Top-level names that a file imports, also inside functions."""
+    """Return the top-level names that a file imports, including inside functions."""
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name.partition(".")[0] for alias in node.names)
@@ -84,7 +84,7 @@ def imported(tree: ast.AST) -> Iterator[str]:
 
 
 def wrong_packages(name: str, source: str) -> list[str]:
-    """Packages that the file of this name (relative to the root) imports and may not."""
+    """Return the forbidden packages that this file imports. The name is relative to the root."""
     named = {
         package
         for package, folders in ONLY_IN.items()
@@ -110,8 +110,8 @@ def sources(folders: tuple[str, ...]) -> dict[str, str]:
     }
 
 
-def test_every_arrow_against_the_grain_is_found(tmp_path):
-    """That the tree has none is a part of `./dev check`."""
+def test_every_forbidden_dependency_between_layers_is_found(tmp_path):
+    """`./dev check` verifies that the real tree has none."""
     for folder in FOLDERS:
         shutil.copytree(
             ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("__pycache__")
@@ -185,5 +185,5 @@ def test_pure_code_reads_nothing_but_its_arguments():
 
 
 @pytest.mark.parametrize("line", ["x = open('/etc/hosts')", "import uuid\nx = uuid.uuid4()"])
-def test_a_call_that_reads_the_world_is_found(line):
+def test_a_call_that_reads_the_environment_is_found(line):
     assert impure_calls(line) != []

@@ -1,4 +1,4 @@
-"""The daemon loads only what it uses: every peer pays for it in memory and at each start."""
+"""The daemon loads only what it uses, because every import costs each peer memory and startup time."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name f
 """
 
 
-def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path: Path) -> None:
-    """It is stopped by a state folder that can't be made, after its imports."""
+def test_a_starting_daemon_loads_no_library_for_unused_features(tmp_path: Path) -> None:
+    """A state directory that cannot be created stops the daemon after its imports."""
     (tmp_path / "state").write_text("a file, no folder")
     words = [
         "--localstatedir",
@@ -72,10 +72,10 @@ def test_a_daemon_that_starts_loads_no_library_for_what_it_does_not_do(tmp_path:
     assert not unused & set(loaded)
 
 
-def test_a_daemon_that_is_up_collects_garbage_but_not_in_what_it_started_with(
+def test_a_running_daemon_collects_garbage_but_skips_objects_from_startup(
     tmp_path: Path,
 ) -> None:
-    """While it starts it collects none."""
+    """It collects no garbage during startup."""
     words = [
         "--localstatedir",
         tmp_path / "state",

@@ -1,6 +1,4 @@
-"""Rules for every source file that a reader relies on and no tool checks: its docstring and its
-length.
-"""
+"""Rules for source files that no other tool checks, such as their docstrings and lengths."""
 
 from __future__ import annotations
 
@@ -30,8 +28,8 @@ TOP = {
     "requirements.lock",
     "Vagrantfile",
 }
-LINES_MAX = 800  # 400 is the aim: past it a file mostly has two jobs; a protocol core may be long
-TEST_LINES_MAX = 800  # a list of sentences may be long
+LINES_MAX = 800  # The aim is 400. A longer file usually has two jobs.
+TEST_LINES_MAX = 800  # a list of independent tests may be long
 PURPOSE = re.compile(r'(#.*\n|\n)*(r?"""\s*[^"\s]|\Z)')
 """After comments a docstring, as the formatter writes it; or no code at all."""
 
@@ -69,7 +67,7 @@ ONLY_LOOK = {
     ("brick_emptied.py", "search"),
     ("brick_leave.py", "_listed"),
     ("replica_mark.py", "_begun"),
-    ("notes.py", "work"),  # of transactions that are over
+    ("notes.py", "work"),  # of finished transactions
 }
 
 
@@ -84,7 +82,7 @@ def test_a_step_leaves_no_thread_behind_that_may_still_write_while_its_undo_runs
     assert left == ONLY_LOOK, "others use gd2raft.steps.threads.in_thread"
 
 
-def test_the_top_level_has_what_its_owner_fixed_and_no_more():
+def test_the_top_level_has_only_the_agreed_entries():
     if shutil.which("git") is None or not (ROOT / ".git").exists():
         pytest.skip("not a clone, or git is not installed")
     found = subprocess.run(
@@ -93,5 +91,5 @@ def test_the_top_level_has_what_its_owner_fixed_and_no_more():
     assert {name.partition("/")[0] for name in found} <= TOP
 
 
-def test_the_rules_look_at_the_whole_project():
+def test_the_rules_cover_the_whole_project():
     assert {p.relative_to(ROOT).parts[0] for p in sources()} == {"dev", *FOLDERS}
