@@ -23,7 +23,6 @@ from gd2raft.core.addresses import host_of, hosts_of
 from gd2raft.core.changes import Changes, Listener, Listeners, OwnVolumes, volumes_in
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.kv import Event
-from gd2raft.core.monitoring import throughput
 from gd2raft.core.security import secret_rotation
 from gd2raft.core.storage import heketi
 from gd2raft.daemon import heap
@@ -84,6 +83,7 @@ from gd2raft.peers.token_join import TokenJoin
 from gd2raft.peers.upgrade import is_too_old, too_old
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
+from gd2raft.queries.built_in import HISTORY
 from gd2raft.rest.heketi.tokens import Keys
 from gd2raft.rest.server import RestServer
 from gd2raft.rpc.errors import HelloRefused, RemoteError
@@ -388,7 +388,7 @@ class Parts:
             lambda: pool.member.superseded,
         )
         self.sunrpc.withhold(self.stale.withholds)
-        self.queries.add(Query(stale_volfiles.ASK, self.stale.answer))
+        self.queries.add(Query.of(stale_volfiles.QUERY, self.stale.answer))
         self.observer = Observer(
             pool,
             self.processes,
@@ -408,7 +408,7 @@ class Parts:
                 members_only=True,
             )
         )
-        self.queries.add(Query(throughput.ASK, self.observer.history.answer))
+        self.queries.add(Query.of(HISTORY, self.observer.history.answer))
 
     def _make_admission(
         self, config: Config, pool: PoolMembership, reach: Reach

@@ -12,8 +12,6 @@ import uuid
 from collections.abc import Sequence
 from typing import Any, NoReturn, cast
 
-import msgspec
-
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
 from gd2raft.core.transactions import effects
@@ -90,13 +88,13 @@ class DaemonSimulation:
             )
         if step.kind not in previews.CHECKS:
             return {}
-        question = msgspec.to_builtins(previews.Question(step.kind, step.arguments))
-        answers = await self._context.query_peers(
-            None, previews.QUERY.name, question, peers=[peer_id], timeout_s=CHECK_S
+        question = previews.Question(step.kind, step.arguments)
+        replies = await previews.QUERY.send(
+            self._context, None, question, peers=[peer_id], timeout_s=CHECK_S
         )
-        if answers[peer_id].error:  # The peer has not joined yet, or runs an older version.
+        if replies.failures:  # The peer has not joined yet, or runs an older version.
             return {}
-        if (verdict := answers[peer_id].read(previews.Verdict)).problem:
+        if (verdict := replies.values[peer_id]).problem:
             raise Refused(f"peer {host}: {verdict.problem}", hint=verdict.hint, code="step-failed")
         return verdict.facts
 

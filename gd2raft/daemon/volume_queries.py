@@ -20,11 +20,13 @@ from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import DiskQuery, PeerQuery, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
 from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.queries import built_in
+from gd2raft.queries.kind import UNSUPPORTED
 from gd2raft.rest.backend import Answered, BrickFacts
 from gd2raft.rpc import errors, methods
 from gd2raft.rpc.connection import Connection
@@ -49,25 +51,23 @@ class VolumeQueries:
         self._gluster = gluster
         self.context = context
         self._processes = context.processes
-        self._queries: dict[str, Query | PeerQuery | DiskQuery] = {
+        self._queries: dict[str, AnyQuery | DiskQuery[Any, Any]] = {
             q.name: q for q in (*DISK_QUERIES, previews.QUERY)
         }
         self.add(
-            Query(
+            Query.of(
                 volfile_delivery.QUERY,
                 partial(volfile_delivery.answer, gluster, self._wait_revision),
-                volfile_delivery.Wanted,
                 members_only=True,
             ),
-            Query(
-                client_statedump.QUERY,
+            Query.of(
+                built_in.CLIENT_STATEDUMP,
                 partial(client_statedump.answer, gluster),
-                client_statedump.Client,
                 members_only=True,
             ),
         )
 
-    def add(self, *queries: Query | PeerQuery) -> None:
+    def add(self, *queries: AnyQuery) -> None:
         """Answer these queries from now on. Raises BadExtension if a name is taken."""
         for query in queries:
             if self._queries.setdefault(query.name, query) is not query:
@@ -134,8 +134,10 @@ class VolumeQueries:
 
     async def launch_heal(self, volume: model.Volume, number: int, peers: Sequence[str]) -> None:
         """Start an index heal of subvolume `number` on these peers."""
-        arguments = {"type": "index", "sets": {peer: [number] for peer in peers}}
-        await self.ask(volume, "heal-launch", arguments, peers=peers, timeout_s=HEAL_S)
+        sets = {peer: [number] for peer in peers}
+        await built_in.HEAL_LAUNCH.send(
+            self.context, volume, {"type": "index", "sets": sets}, peers=peers, timeout_s=HEAL_S
+        )
 
     # Answers for this peer
 
@@ -148,9 +150,7 @@ class VolumeQueries:
 
     async def answer(self, name: str, ask: str, arguments: Mapping[str, Any]) -> Answered:
         if (query := self._queries.get(ask)) is None:
-            return Answered(
-                error=f"this peer's daemon does not support the query {ask!r}; upgrade it"
-            )
+            return Answered(error=f"this peer's daemon {UNSUPPORTED} {ask!r}; upgrade it")
         try:
             decoded = msgspec.convert(arguments, query.arguments)
         except msgspec.ValidationError as error:
@@ -167,7 +167,7 @@ class VolumeQueries:
                 reply = await query.answer(self.context, decoded)
             else:
                 reply = await query.answer(self.context, await self._volume(name), decoded)
-            return Answered(value=reply if isinstance(reply, dict) else msgspec.to_builtins(reply))
+            return Answered(value=msgspec.to_builtins(reply))
         except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}
             return Answered(value=hint, error=str(error))

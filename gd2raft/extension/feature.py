@@ -16,7 +16,7 @@ from gd2raft.core.pool_file import Section
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import PeerQuery, Query
+from gd2raft.gluster.diagnostics.query import AnyQuery
 from gd2raft.gluster.services import Service, Volfiles
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.rest.command_routes import ReplyKind
@@ -55,7 +55,7 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
 
     # These parts run on every peer.
     steps: Sequence[StepCode[Any]] = ()
-    queries: Sequence[Query | PeerQuery] = ()
+    queries: Sequence[AnyQuery] = ()
     services: Sequence[Service] = ()
     volfiles: Sequence[Volfiles] = ()
     controllers: Sequence[Controller] = ()

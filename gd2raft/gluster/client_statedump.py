@@ -7,31 +7,23 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from typing import Annotated
-
-import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.addresses import ip_address
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.queries.built_in import ClientsNotified, DumpedClient
 from gd2raft.sunrpc.addresses import is_local_address
 from gd2raft.sunrpc.backend import CLIENT_GROUP, ClientInfo
 
-QUERY = "client-statedump"
 RESOLVE_S = 5.0
 
 
-class Client(msgspec.Struct, frozen=True):
-    host: str
-    pid: Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
-
-
 async def answer(
-    gluster: Reconciler, _: FeatureContext, volume: model.Volume, client: Client
-) -> Answer:
-    """Return {"asked": the number of the host's connections that received the request}."""
+    gluster: Reconciler, _: FeatureContext, volume: model.Volume, client: DumpedClient
+) -> ClientsNotified:
+    """Send the request to each of the host's connections."""
     addresses = await _addresses(client.host)
     is_here = any(map(is_local_address, addresses))
 

@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from collections.abc import Set as AbstractSet
-from typing import Any, NamedTuple, Protocol
-
-import msgspec
+from typing import NamedTuple
 
 from gd2raft.core import model
 from gd2raft.core.volumes import brick_survey, suspect_copies
@@ -20,8 +18,9 @@ from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import BrickReport, Fault, Survey
 from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.brick_reports import BRICK_COPIES
-from gd2raft.rest.backend import Answered
+from gd2raft.gluster.diagnostics.brick_reports import BRICK_COPIES, Subvolumes
+from gd2raft.queries.built_in import HEAL_MARKS
+from gd2raft.queries.kind import Sender
 from gd2raft.rest.call import Call
 
 QUERY_S = 12.0
@@ -32,37 +31,24 @@ IN_FLIGHT_S = 0.2
 """The time that a write gets to reach all bricks of a disperse set."""
 
 
-class QueryPeers(Protocol):
-    async def __call__(
-        self,
-        volume: model.Volume,
-        query: str,
-        arguments: Mapping[str, Any],
-        /,
-        *,
-        peers: Sequence[str],
-        timeout_s: float,
-    ) -> Mapping[str, Answered]: ...
-
-
 class Surveyor(NamedTuple):
     """Surveys the pool on behalf of a REST request or of the daemon itself."""
 
     view: Callable[[], model.View]
     online: Callable[[], Collection[str]]
-    query: QueryPeers
+    sender: Sender
     voters: Sequence[str]
 
     @classmethod
     def of_call(cls, call: Call) -> Surveyor:
-        return cls(call.view, call.api.online, call.api.ask, call.api.cluster_status()["voters"])
+        return cls(call.view, call.api.online, call, call.api.cluster_status()["voters"])
 
     @classmethod
     def of_daemon(cls, context: FeatureContext) -> Surveyor:
         status = context.store.status()
         # A learner's log names the voters only once they have changed. In etcd, none is a peer.
         voters = [v for v in status.voters or (status.leader,) if context.view().peer(v)]
-        return cls(context.view, context.online, context.query_peers, voters)
+        return cls(context.view, context.online, context, voters)
 
     async def around_peers(self, peer_ids: AbstractSet[str]) -> Survey:
         """Examine every subvolume of a started volume that has a brick on one of the peers."""
@@ -103,14 +89,11 @@ class Surveyor(NamedTuple):
         self, volume: model.Volume, numbers: list[int], peers: Sequence[str]
     ) -> tuple[dict[str, BrickReport], dict[str, Fault]]:
         """Return the reports by brick id, and by peer id why the other bricks have none."""
-        answers = await self.query(
-            volume, BRICK_COPIES.name, {"numbers": numbers}, peers=peers, timeout_s=QUERY_S
+        replies = await BRICK_COPIES.send(
+            self.sender, volume, Subvolumes(numbers), peers=peers, timeout_s=QUERY_S
         )
-        reports: dict[str, BrickReport] = {}
-        for answer in answers.values():
-            if not answer.error:
-                reports |= msgspec.convert(answer.value, dict[str, BrickReport])
-        return reports, {peer: self._silence(peer, answers[peer].error) for peer in peers}
+        errors = replies.errors
+        return replies.merged(), {peer: self._silence(peer, errors.get(peer, "")) for peer in peers}
 
     def _silence(self, peer_id: str, error: str) -> Fault:
         peer = self.view().peer(peer_id)
@@ -157,10 +140,11 @@ class Surveyor(NamedTuple):
     async def _read_marks(
         self, volume: model.Volume, number: int, gfids: list[str], bricks: Sequence[model.Brick]
     ) -> Found:
-        peers, arguments = sorted({b.peer_id for b in bricks}), {"set": number, "gfids": gfids}
-        answers = await self.query(volume, "heal-marks", arguments, peers=peers, timeout_s=QUERY_S)
-        values = {b: m for a in answers.values() if not a.error for b, m in a.value.items()}
-        found = msgspec.convert(values, dict[str, Marks])
+        peers = sorted({brick.peer_id for brick in bricks})
+        replies = await HEAL_MARKS.send(
+            self.sender, volume, {"set": number, "gfids": gfids}, peers=peers, timeout_s=QUERY_S
+        )
+        found = replies.merged()
         stale = {brick.id for brick, _ in suspect_copies.of_volume(self.view(), volume)}
         return found | dict.fromkeys(stale & found.keys(), Marks(lost=True, stale=True))
 

@@ -11,9 +11,9 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.queries.kind import QueryKind
 from gd2raft.sunrpc.backend import CLIENT_GROUP
 
-QUERY = "await-volfiles"
 CATCH_UP_S = 3.0
 BRICKS_S = 5.0
 CLIENTS_S = 1.0
@@ -31,6 +31,9 @@ class Delivered(msgspec.Struct, frozen=True):
 
     late_bricks: int = 0
     late_clients: int = 0
+
+
+QUERY = QueryKind("await-volfiles", Wanted, Delivered)
 
 
 async def answer(

@@ -27,7 +27,7 @@ from gd2raft.gluster_cli.peers import names_of, other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
 from gd2raft.gluster_cli.services import own_services
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.rest.peer_queries import ASK_S
+from gd2raft.queries.built_in import BRICK_STATUS
 from gd2raft.rest.schemas import BrickStatus, VolumeInfo, brick_status, hosts_of_volume, volume_info
 from gd2raft.rest.v1.diagnostics import ServiceStatus
 from gd2raft.rest.v1.jobs import JobInfo
@@ -110,8 +110,8 @@ async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
     clients: Mapping[str, Mapping[str, Any]] = {}
     if detail and any(brick.online for brick in facts.values()):
         me = api.peer_id
-        told = await api.ask(volume, "brick-status", {"of": "clients"}, peers=[me], timeout_s=ASK_S)
-        clients = told[me].value
+        replies = await BRICK_STATUS.send(call, volume, {"of": "clients"}, peers=[me])
+        clients = replies.merged()
     job: JobInfo | None = None
     if jobs.of_volume(call.view(), volume) is not None:
         with contextlib.suppress(CommandError):  # Another job may have replaced it.

@@ -9,6 +9,7 @@ from __future__ import annotations
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import expected
 from gd2raft.gluster_cli.call import Call
+from gd2raft.queries.built_in import SERVICES
 from gd2raft.rest.v1.diagnostics import SERVICES_S, ServiceStatus, services_of
 
 BRICKLESS_MAX = 100
@@ -21,8 +22,8 @@ async def volume_services(call: Call, volume: model.Volume) -> list[ServiceStatu
 
 async def own_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
     me = call.api.peer_id
-    found = await call.api.ask(volume, "services", {}, peers=[me], timeout_s=SERVICES_S)
-    return services_of(me, call.view().host(me), found[me], [])
+    found = await SERVICES.send(call, volume, {}, peers=[me], timeout_s=SERVICES_S)
+    return services_of(me, call.view().host(me), found, [])
 
 
 async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStatus]:
@@ -31,14 +32,13 @@ async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStat
     Those peers are queried only if this peer was taken over since its machine last booted.
     """
     api = call.api
-    own = await api.ask(volume, "services", {}, peers=[api.peer_id], timeout_s=SERVICES_S)
-    if not (expected(volume, api.services) and own[api.peer_id].value.get("inherited")):
+    own = await SERVICES.send(call, volume, {}, peers=[api.peer_id], timeout_s=SERVICES_S)
+    inherited = any(reply.get("inherited") for reply in own.values.values())
+    if not (expected(volume, api.services) and inherited):
         return []
     others = sorted(api.online().keys() - set(volume.peer_ids()))[:BRICKLESS_MAX]
-    found = await api.ask(volume, "services", {}, peers=others, timeout_s=SERVICES_S)
+    found = await SERVICES.send(call, volume, {}, peers=others, timeout_s=SERVICES_S)
     view = call.view()
     return [
-        service
-        for peer, answered in found.items()
-        for service in services_of(peer, view.host(peer), answered, [])
+        service for peer in found.peers for service in services_of(peer, view.host(peer), found, [])
     ]

@@ -16,6 +16,7 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
 from gd2raft.membership import Membership
+from gd2raft.queries.built_in import PROFILE, History, ProfileWanted
 from gd2raft.rest.backend import Answered
 from gd2raft.tasks import Worker
 
@@ -51,8 +52,9 @@ class BrickHistory(Worker):
     def changed(self) -> None:
         self._wake.set()
 
-    async def answer(self, here: object, volume: model.Volume, arguments: object) -> dict[str, Any]:
-        """Answer the throughput.ASK query."""
+    async def answer(
+        self, here: object, volume: model.Volume, arguments: object
+    ) -> dict[str, History]:
         known = [brick.id for brick in volume.bricks() if brick.id in self._bricks]
         return {brick: {"slots": list(self._bricks[brick].slots)} for brick in known}
 
@@ -74,11 +76,12 @@ class BrickHistory(Worker):
         return [volume for volume in volumes if volume and throughput.is_profiled(volume)]
 
     async def _record(self, volume: model.Volume, slot: int) -> None:
-        answered = await self._ask(volume.name, "profile", {"option": "info-cumulative-peek"})
-        for brick, told in answered.value.items():
-            if answered.error or "cumulative" not in told:
+        wanted = ProfileWanted(option="info-cumulative-peek")
+        answered = await self._ask(volume.name, PROFILE.name, wanted)
+        for brick, profile in PROFILE.decode({"": answered}).merged().items():
+            if "cumulative" not in profile:
                 continue
-            counted = throughput.counted(told["cumulative"])
+            counted = throughput.counted(profile["cumulative"])
             if brick in self._bricks:
                 self._bricks[brick].record(slot, counted)
             else:

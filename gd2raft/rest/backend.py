@@ -22,6 +22,7 @@ from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
+from gd2raft.queries.kind import Answered as Answered
 from gd2raft.rest.recovery_backend import Recovery
 
 T = TypeVar("T")
@@ -108,25 +109,6 @@ class PeerReports(msgspec.Struct, frozen=True, kw_only=True):
     """The ids of the voters, and of this peer, if the disk of their log is full."""
     notices: Sequence[Mapping[str, str]]
     """Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`."""
-
-
-class Answered(msgspec.Struct, frozen=True, kw_only=True):
-    """A peer's reply to a query about a volume, or the reason why there was no reply.
-
-    `disconnected` means that there is no connection to the peer's daemon, as opposed to a slow one.
-    """
-
-    value: dict[str, Any] = {}
-    error: str = ""
-    disconnected: bool = False
-
-    def read(self, type_: type[T]) -> T:
-        """Return the answer as the struct that the query returned. Check `error` first."""
-        return msgspec.convert(self.value, type_)
-
-    def hint(self, volume: str) -> str:
-        """Return the peer's advice for `error`, or by default the command that shows the bricks."""
-        return str(self.value.get("hint") or f"gd2 volume status {volume}")
 
 
 class Watch(Protocol):

@@ -1,17 +1,17 @@
-"""Helpers that query a volume's peers (see gluster/diagnostics) and group the replies by brick."""
+"""Helpers that group the replies to a query (see gd2raft/queries) by brick."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, Refused
+from gd2raft.core.plan import Refused
+from gd2raft.queries.kind import QUERY_S, Answered, Replies
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
 
-ASK_S = 15.0
+T = TypeVar("T", bound=Mapping[str, object])
 
 
 async def query_peers(
@@ -19,45 +19,29 @@ async def query_peers(
     volume: model.Volume,
     name: str,
     arguments: Mapping[str, Any],
-    timeout_s: float = ASK_S,
+    timeout_s: float = QUERY_S,
 ) -> Mapping[str, Answered]:
-    """Query every peer of the volume and return the replies by peer id."""
+    """Query every peer of the volume by name, as extensions up to 0.8.0 do. Prefer `Query.send`."""
     return await call.api.ask(volume, name, arguments, peers=volume.peer_ids(), timeout_s=timeout_s)
 
 
-async def query_self(
-    call: Call,
-    volume: model.Volume,
-    name: str,
-    arguments: Mapping[str, Any],
-    timeout_s: float,
-    code: str,
-) -> dict[str, Any]:
-    """Query only this peer and return its result. Raise Failed with `code` on an error."""
-    me = call.api.peer_id
-    answered = (await call.api.ask(volume, name, arguments, peers=(me,), timeout_s=timeout_s))[me]
-    if answered.error:
-        raise Failed(answered.error, hint=answered.hint(volume.name), code=code)
-    return answered.value
-
-
-def of_brick(found: Mapping[str, Answered], brick: model.Brick) -> dict[str, Any]:
+def of_brick(replies: Replies[dict[str, T]], brick: model.Brick) -> T:
     """Return the result for one brick, or {"error": ...} if there is none."""
-    answered = found.get(brick.peer_id, Answered(error="the brick's peer was not queried"))
-    if answered.error:
-        return {"error": answered.error}
-    known: dict[str, Any] = answered.value.get(
-        brick.id, {"error": "the brick's peer does not know about this brick yet"}
-    )
-    return known
+    if (reply := replies.values.get(brick.peer_id)) is None:
+        error = replies.errors.get(brick.peer_id, "the brick's peer was not queried")
+    elif brick.id in reply:
+        return reply[brick.id]
+    else:
+        error = "the brick's peer does not know about this brick yet"
+    return cast(T, {"error": error})
 
 
 def by_brick(
-    call: Call, volume: model.Volume, found: Mapping[str, Answered], bricks: Iterable[model.Brick]
-) -> list[tuple[schemas.BrickInfo, dict[str, Any]]]:
+    call: Call, volume: model.Volume, replies: Replies[dict[str, T]], bricks: Iterable[model.Brick]
+) -> list[tuple[schemas.BrickInfo, T]]:
     """Pair the REST representation of each brick with its query result."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    return [(schemas.brick_info(volume, b, hosts), of_brick(found, b)) for b in bricks]
+    return [(schemas.brick_info(volume, b, hosts), of_brick(replies, b)) for b in bricks]
 
 
 def chosen_bricks(call: Call, volume: model.Volume, only: str) -> list[model.Brick]:

@@ -9,8 +9,6 @@ import asyncio
 import time
 from functools import partial
 
-import msgspec
-
 from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
     BRICK_RECOVERABLE,
@@ -24,6 +22,7 @@ from gd2raft.core.monitoring.conditions import stored
 from gd2raft.core.volumes import heal_sources, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.gluster.survey import Surveyor
+from gd2raft.queries.built_in import HEAL_LAUNCH, HEAL_MARKS, HealWanted, MarksWanted
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEAL_S, POLL_S = 10.0, 0.5
@@ -34,12 +33,10 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the volume is locked"
     number = arguments.subvolume
-    if isinstance(arguments, BrickRecoverable):
-        there = await marks_on(
-            context, [arguments.successor], volume, number, bricks=arguments.leaving
-        )
-        if there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values()):
-            return {}
+    if isinstance(arguments, BrickRecoverable) and await _successor_has_them(
+        context, volume, arguments
+    ):
+        return {}
     deadline = time.monotonic() + HEAL_S
     while True:
         last = volume.state is not model.VolumeState.STARTED or time.monotonic() > deadline
@@ -49,7 +46,8 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
         if last or any(marks.stale for marks in _of(behind, found)):
             raise _refusal(context.view(), volume, arguments, behind, found)
         sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
-        await context.ask(volume, "heal-launch", {"type": "index", "sets": sets}, list(sets))
+        wanted = HealWanted(type="index", sets=sets)
+        await HEAL_LAUNCH.send(context.features, volume, wanted, peers=list(sets))
         await asyncio.sleep(POLL_S)
 
 
@@ -57,16 +55,14 @@ def _of(bricks: list[model.Brick], found: Found) -> list[Marks]:
     return [found[brick.id] for brick in bricks if brick.id in found]
 
 
-async def marks_on(
-    context: StepContext, peers: list[str], volume: model.Volume, number: int, **more: list[str]
-) -> Found:
-    """Return the heal marks that the peers find on their bricks of set `number`.
-
-    The keyword argument `bricks` selects bricks (by id) that the peers do not own yet, and `gfids`
-    selects files.
-    """
-    answer = await context.ask(volume, "heal-marks", {"set": number, **more}, peers)
-    return msgspec.convert(answer, dict[str, Marks])
+async def _successor_has_them(
+    context: StepContext, volume: model.Volume, arguments: BrickRecoverable
+) -> bool:
+    """Return whether the new peer finds the leaving bricks on its disks."""
+    wanted = MarksWanted(set=arguments.subvolume, bricks=arguments.leaving)
+    replies = await HEAL_MARKS.send(context.features, volume, wanted, peers=[arguments.successor])
+    there = replies.merged()
+    return there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values())
 
 
 async def _behind(

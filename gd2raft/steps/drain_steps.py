@@ -11,8 +11,6 @@ import asyncio
 import itertools
 from collections.abc import Sequence
 
-import msgspec
-
 from gd2raft.commands import disk_copies as kinds
 from gd2raft.commands import lookup
 from gd2raft.commands.disk_copies import DrainedBrick, DrainVolume, MakeCopy
@@ -91,11 +89,11 @@ class _Coordinator:
         return "stuck" if "stuck" in states else "busy" if "busy" in states else "settled"
 
     async def _ask(self, action: Action, brick: DrainedBrick) -> State:
-        order = msgspec.to_builtins(Order(brick.copy, action, self._patience_s))
-        answers = await self._context.features.query_peers(
-            self._volume, brick_drain.QUERY.name, order, peers=[brick.peer_id], timeout_s=QUERY_S
+        order = Order(brick.copy, action, self._patience_s)
+        replies = await brick_drain.QUERY.send(
+            self._context.features, self._volume, order, peers=[brick.peer_id], timeout_s=QUERY_S
         )
-        if (answer := answers[brick.peer_id]).error:
+        if (answer := replies.failures.get(brick.peer_id)) is not None:
             raise StepFailed(
                 f"peer {self._context.view().host(brick.peer_id)}: {answer.error}",
                 hint=answer.value.get("hint", "check `gd2 peer status`, and try again"),

@@ -24,8 +24,8 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import pending_marks
+from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.brick_paths import explained, volume_id_of
-from gd2raft.steps.brick_redundant import marks_on
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
@@ -47,8 +47,9 @@ async def _is_heal_source(context: StepContext, arguments: MarkReplaced) -> bool
     assert volume is not None, "the volume is locked"
     for number, subvol in enumerate(volume.subvols):
         if bricks := [b.id for b in subvol.bricks if volume.pending_name(b) in arguments.clients]:
-            found = await marks_on(context, [arguments.successor], volume, number, bricks=bricks)
-            return any(marks.pending for marks in found.values())
+            wanted, peers = MarksWanted(set=number, bricks=bricks), [arguments.successor]
+            replies = await HEAL_MARKS.send(context.features, volume, wanted, peers=peers)
+            return any(marks.pending for marks in replies.merged().values())
     return False
 
 

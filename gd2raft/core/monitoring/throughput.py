@@ -14,7 +14,7 @@ from gd2raft.core.volumes.option_values import truth
 SLOT_S = 15.0
 SLOTS_KEPT = 240
 ASK = "history"
-"""The name of the query to a peer. The answer maps each brick id to {"slots": [[slot, Load]]}."""
+"""The name of the query HISTORY in gd2raft/queries/built_in.py."""
 OPTIONS = ("diagnostics.latency-measurement", "diagnostics.count-fop-hits")
 
 

@@ -17,8 +17,6 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import volfile_delivery
 
 QUERY_S = volfile_delivery.BRICKS_S + 1.0
-UNKNOWN_QUERY = "does not support the query"
-"""Part of the answer of a daemon before 0.7.0, which applies the change without confirming it."""
 
 Change = VolumeSet | VolumeReset | VolumeProfileStart | VolumeProfileStop
 
@@ -30,19 +28,15 @@ async def await_bricks(context: FeatureContext, request: Change) -> list[str]:
         return []
     online = context.online()
     peers = {context.peer_id, *(peer_id for peer_id in volume.peer_ids() if peer_id in online)}
-    answers = await context.query_peers(
-        volume,
-        volfile_delivery.QUERY,
-        {"revision": context.store.revision},
-        peers=sorted(peers),
-        timeout_s=QUERY_S,
+    wanted = volfile_delivery.Wanted(context.store.revision)
+    replies = await volfile_delivery.QUERY.send(
+        context, volume, wanted, peers=sorted(peers), timeout_s=QUERY_S
     )
-    late = [
-        view.host(peer_id)
-        for peer_id, answer in answers.items()
-        if not answer.disconnected  # It is offline, although the pool may not have noticed yet.
-        if answer.value.get("late_bricks") or (answer.error and UNKNOWN_QUERY not in answer.error)
-    ]
+    # A peer may be offline although the pool has not noticed yet. A daemon before 0.7.0 applies the
+    # change without confirming it.
+    silent = (p for p, why in replies.failures.items() if not (why.disconnected or why.unsupported))
+    slow = (peer_id for peer_id, delivered in replies.values.items() if delivered.late_bricks)
+    late = [view.host(peer_id) for peer_id in sorted({*silent, *slow})]
     if not late:
         return []
     return [

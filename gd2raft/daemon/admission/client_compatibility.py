@@ -19,6 +19,7 @@ from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.daemon.admission.volume_options import option_names
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
+from gd2raft.queries.built_in import BRICK_STATUS
 from gd2volgen.tables import option_table
 
 ASK_S = 10.0
@@ -94,14 +95,10 @@ def _newest(view: View, names: Iterable[str]) -> options.Option | None:
 
 async def _clients(context: FeatureContext, volume: model.Volume) -> set[tuple[str, int]]:
     """Return the address and op-version of each client of the bricks that answer."""
-    answers = await context.query_peers(
-        volume, "brick-status", {"of": "clients"}, peers=list(volume.peer_ids()), timeout_s=ASK_S
-    )
+    replies = await BRICK_STATUS.send(context, volume, {"of": "clients"}, timeout_s=ASK_S)
     return {
         (str(client.get("hostname", "")).rpartition(":")[0], int(client.get("opversion", 0)))
-        for answered in answers.values()
-        if not answered.error
-        for brick in answered.value.values()
+        for brick in replies.merged().values()
         for client in brick.get("client", ())
         if not is_service(client.get("name"), context.services)
     }

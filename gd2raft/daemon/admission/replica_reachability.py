@@ -10,8 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
+
+import msgspec
 
 from gd2raft.commands import layout, lookup, new_bricks
 from gd2raft.commands.volume_expand import VolumeExpand, as_it_is
@@ -25,11 +27,38 @@ from gd2raft.daemon.admission.runner import unknown_hosts
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer, Query
+from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.peers.names import Names
 from gd2raft.peers.reach import CHECK_S, why_no_brick
 from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
+from gd2raft.queries.kind import QueryKind
+
+
+class Newcomer(msgspec.Struct, frozen=True):
+    """The peers `by` are to reach the queried peer as `host`."""
+
+    host: str
+    by: list[str]
+
+
+class Reached(msgspec.Struct, frozen=True):
+    """Why each peer cannot reach the newcomer, or "" if it can."""
+
+    problems: dict[str, str]
+
+
+class Target(msgspec.Struct, frozen=True):
+    host: str
+    ports: list[int]
+
+
+class Attempt(msgspec.Struct, frozen=True):
+    problem: str
+
+
+BE_REACHED = QueryKind("be-reached", Newcomer, Reached)
+REACH = QueryKind("reach", Target, Attempt)
 
 
 class NewCopies:
@@ -37,11 +66,11 @@ class NewCopies:
 
     def __init__(self, config: Config, queries: VolumeQueries, names: Names) -> None:
         self._config = config
-        self._queries = queries
+        self._context = queries.context
         self._names = names
         queries.add(
-            Query("be-reached", self._be_reached, members_only=True),
-            Query("reach", self._reach, members_only=True),
+            Query.of(BE_REACHED, self._be_reached, members_only=True),
+            Query.of(REACH, self._reach, members_only=True),
         )
 
     def entries(self) -> list[Admission]:
@@ -71,11 +100,11 @@ class NewCopies:
         await asyncio.gather(*(self._check(view, volume, *each) for each in tried))
 
     async def _check(self, view: View, volume: model.Volume, host: str, peer_id: str) -> None:
-        arguments = {"host": host, "by": list(volume.peer_ids())[:MEMBERS_MAX]}
-        answers = await self._queries.ask(
-            volume, "be-reached", arguments, peers=[peer_id], timeout_s=2 * CHECK_S
+        newcomer = Newcomer(host, list(volume.peer_ids())[:MEMBERS_MAX])
+        replies = await BE_REACHED.send(
+            self._context, volume, newcomer, peers=[peer_id], timeout_s=2 * CHECK_S
         )
-        problems = answers[peer_id].value.get("problems", {})
+        problems = replies.values[peer_id].problems if replies.values else {}
         if problems and all(problems.values()):
             who = "; ".join(f"from {view.host(by)}: {why}" for by, why in problems.items())
             raise Refused(
@@ -86,22 +115,17 @@ class NewCopies:
             )
 
     async def _be_reached(
-        self, context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-    ) -> Answer:
-        """Return why each of the peers in `by` cannot reach this peer as `host`, or "" if it can."""
-        by = [peer for peer in arguments["by"] if peer != context.peer_id] or [context.peer_id]
+        self, context: FeatureContext, volume: model.Volume, newcomer: Newcomer
+    ) -> Reached:
+        by = [peer for peer in newcomer.by if peer != context.peer_id] or [context.peer_id]
         async with self._brick_port() as ports:
-            asked = {"host": arguments["host"], "ports": [self._config.client_port, *ports]}
-            answers = await self._queries.ask(volume, "reach", asked, peers=by, timeout_s=CHECK_S)
-        told = {peer: one.value["problem"] for peer, one in answers.items() if not one.error}
-        return {"problems": told}
+            target = Target(newcomer.host, [self._config.client_port, *ports])
+            replies = await REACH.send(context, volume, target, peers=by, timeout_s=CHECK_S)
+        return Reached({peer: attempt.problem for peer, attempt in replies.values.items()})
 
-    async def _reach(
-        self, _: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-    ) -> Answer:
+    async def _reach(self, _: FeatureContext, volume: model.Volume, target: Target) -> Attempt:
         family = volume.options.get(ADDRESS_FAMILY, "inet")
-        host, ports = arguments["host"], arguments["ports"]
-        return {"problem": await why_no_brick(self._names, host, family, ports)}
+        return Attempt(await why_no_brick(self._names, target.host, family, target.ports))
 
     @contextlib.asynccontextmanager
     async def _brick_port(self) -> AsyncIterator[Sequence[int]]:

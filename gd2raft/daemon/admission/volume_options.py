@@ -17,6 +17,7 @@ from gd2raft.core.volumes.options import user_xlators
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import option_groups
+from gd2raft.gluster.diagnostics import xlators
 from gd2volgen.tables import option_table
 
 QUERY_S = 10.0
@@ -55,12 +56,11 @@ async def _check_user_xlators(context: FeatureContext, request: VolumeSet) -> No
     volume = context.view().volume(request.volume) if options else None
     if volume is None or volume.state is not model.VolumeState.STARTED:
         return
-    peers = list(volume.peer_ids())
-    answers = await context.query_peers(
-        volume, "missing-xlators", {"options": options}, peers=peers, timeout_s=QUERY_S
+    replies = await xlators.MISSING.send(
+        context, volume, xlators.Options(options), timeout_s=QUERY_S
     )
-    for peer_id, answered in answers.items():
-        if not answered.error and (trouble := answered.value["trouble"]):
+    for peer_id, missing in replies.values.items():
+        if trouble := missing.trouble:
             raise Refused(
                 f"peer {lookup.peer(View(context.view().reader), peer_id).name}: {trouble}",
                 hint="install it on all peers of the volume first",

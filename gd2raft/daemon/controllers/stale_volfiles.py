@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+import msgspec
 import structlog
 
 from gd2raft.core import model
@@ -19,14 +20,24 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.volfile_server import is_of_mount, volume_of
 from gd2raft.membership import Membership
 from gd2raft.peers.peer_client import PeerClient
+from gd2raft.queries.built_in import Nothing
+from gd2raft.queries.kind import QueryKind
 from gd2raft.sunrpc.backend import CLIENT_GROUP
 from gd2raft.sunrpc.server import SunRpcServer
 
 NAME = "stale volfile check"
-ASK = "revision"
 ASK_S, LOOK_EVERY_S = 2.0, 2.0
 
 log = structlog.get_logger("gluster")
+
+
+class Revision(msgspec.Struct, frozen=True):
+    """The revision at which a volume last changed."""
+
+    revision: int
+
+
+QUERY = QueryKind("revision", Nothing, Revision)
 
 
 class StaleVolfiles:
@@ -55,11 +66,8 @@ class StaleVolfiles:
     def controller(self) -> Controller:
         return Controller(name=NAME, reconcile=self._reconcile, needs_current_state=False)
 
-    async def answer(
-        self, _here: object, volume: model.Volume, _: Mapping[str, Any]
-    ) -> dict[str, Any]:
-        """Answer the query for the revision at which the volume last changed."""
-        return {ASK: self._revision(volume.name)}
+    async def answer(self, _here: object, volume: model.Volume, _: Mapping[str, Any]) -> Revision:
+        return Revision(self._revision(volume.name))
 
     async def withholds(self, key: str) -> bool:
         """Return whether a client that requests this volfile must be disconnected."""
@@ -89,8 +97,10 @@ class StaleVolfiles:
         if not status.disk_full or status.leader in ("", self._membership.peer_id):
             self._logged.clear()
             return False
-        answered = await self._peers.ask(status.leader, name, ASK, {}, ASK_S)
-        if answered.value.get(ASK, 0) <= self._revision(name):
+        # With a full disk, this peer's list of the online peers may be out of date as well.
+        answered = await self._peers.ask(status.leader, name, QUERY.name, {}, ASK_S)
+        replies = QUERY.decode({status.leader: answered}).values.values()
+        if all(reply.revision <= self._revision(name) for reply in replies):
             return False
         if name not in self._logged:
             self._logged.add(name)

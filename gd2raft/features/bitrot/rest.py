@@ -8,10 +8,9 @@ from __future__ import annotations
 from gd2raft.core.plan import Failed, Refused, View
 from gd2raft.features.bitrot import queries
 from gd2raft.features.bitrot.commands import common as bitrot
+from gd2raft.queries.kind import Replies
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, TIMEOUT, Routes
 
@@ -83,7 +82,7 @@ async def get_status(call: Call) -> Reply:
     """Show the results of the last scrub for each peer."""
     view = call.view()
     volume = bitrot.bitrot_volume(View(view.reader), call.fields["volume"])
-    found = await query_peers(call, volume, queries.SCRUB_STATUS.name, {})
+    found = await queries.SCRUB_STATUS.send(call, volume, {})
     hosts = schemas.hosts_of_volume(view, volume)
     return Reply(
         body=ScrubStatus(
@@ -92,17 +91,16 @@ async def get_status(call: Call) -> Reply:
             frequency=bitrot.option(volume, bitrot.FREQUENCY),
             throttle=bitrot.option(volume, bitrot.THROTTLE),
             nodes=[
-                node_of(peer_id, hosts.get(peer_id, peer_id), found[peer_id])
+                node_of(peer_id, hosts.get(peer_id, peer_id), found)
                 for peer_id in volume.peer_ids()
             ],
         )
     )
 
 
-def node_of(peer_id: str, host: str, answered: Answered) -> ScrubNode:
-    if answered.error:
-        return ScrubNode(node=peer_id, name=host, error=answered.error)
-    known = answered.read(queries.Scrubbed)
+def node_of(peer_id: str, host: str, replies: Replies[queries.Scrubbed]) -> ScrubNode:
+    if (known := replies.values.get(peer_id)) is None:
+        return ScrubNode(node=peer_id, name=host, error=replies.errors[peer_id])
     return ScrubNode(
         node=peer_id,
         name=host,
@@ -130,12 +128,9 @@ async def launch(call: Call) -> Reply:
     """Start a scrub of a volume now."""
     await call.body()
     volume = bitrot.bitrot_volume(View(call.view().reader), call.fields["volume"])
-    found = await query_peers(call, volume, queries.SCRUB_NOW.name, {})
-    refused = {
-        p: why for p, answered in found.items() if (why := answered.read(queries.Started).refused)
-    }
-    problems = {p: answered.error for p, answered in found.items() if answered.error}
-    begun = sorted(found.keys() - problems.keys() - refused.keys())
+    found = await queries.SCRUB_NOW.send(call, volume, {})
+    refused = {peer: started.refused for peer, started in found.values.items() if started.refused}
+    begun, problems = sorted(found.values.keys() - refused.keys()), found.errors
     if not begun:
         raise (Failed if problems else Refused)(
             f"could not start a scrub of volume {volume.name}: "

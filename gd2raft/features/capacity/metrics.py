@@ -16,6 +16,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.capacity.disks import Reads, measure, own_volumes
 from gd2raft.gluster.brick_status import copy_sets, set_size, shares_of
 from gd2raft.process import heal_index
+from gd2raft.queries.built_in import PROFILE, ProfileWanted
 from gd2raft.rest.backend import BrickFacts
 
 PROFILE_S = 2.0
@@ -89,10 +90,13 @@ async def _backlog(
 async def _load(context: FeatureContext, volume: model.Volume, found: Families) -> None:
     if not throughput.is_profiled(volume):
         return
-    me, peek = context.peer_id, {"option": "info-cumulative-peek"}
-    answers = await context.query_peers(volume, "profile", peek, peers=(me,), timeout_s=PROFILE_S)
+    peek = ProfileWanted(option="info-cumulative-peek")
+    replies = await PROFILE.send(
+        context, volume, peek, peers=[context.peer_id], timeout_s=PROFILE_S
+    )
+    profiles = replies.merged()
     for brick in context.bricks(volume):
-        if stats := answers[me].value.get(brick.id, {}).get("cumulative"):
+        if stats := profiles.get(brick.id, {}).get("cumulative"):
             load, labels = throughput.counted(stats), {"volume": volume.name, "brick": brick.path}
             found.add("brick_read_bytes_total", load.read, **labels)
             found.add("brick_written_bytes_total", load.write, **labels)

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Literal
 
-import msgspec
-
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.storage import devices
@@ -92,10 +90,10 @@ async def capacity(call: Call) -> Reply:
     view = call.view()
     volumes, peers = _chosen(call, view)
     asked = {peer.id for peer in peers} | {p for volume in volumes for p in volume.peer_ids()}
-    answers = await call.api.ask(None, QUERY.name, {}, peers=sorted(asked), timeout_s=QUERY_S)
-    measured = {peer: msgspec.convert(answer.value, Measured) for peer, answer in answers.items()}
+    replies = await QUERY.send(call, None, {}, peers=sorted(asked), timeout_s=QUERY_S)
+    measured, errors = replies.values, replies.errors
     facts = {brick: f for each in measured.values() for brick, f in each.bricks.items()}
-    of_peers = [_peer(view, peer, measured[peer.id], answers[peer.id].error) for peer in peers]
+    of_peers = [_peer(view, p, measured.get(p.id, Measured()), errors.get(p.id, "")) for p in peers]
     return Reply(
         body=PoolCapacity(
             size=total_size(peer.size for peer in of_peers),

@@ -18,6 +18,7 @@ from gd2raft.core.volumes.brick_survey import Fault, Survey, started_volumes
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import QUERY_S, Surveyor, sets_with
+from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
 
 INTERVAL_S, INTERVAL_MAX_S = 1.0, 30.0
 CLEAN_SURVEYS = 2
@@ -70,10 +71,8 @@ class Healing:
     async def _start_heal(self, volume: model.Volume, brick: model.Brick) -> None:
         (number,) = sets_with(volume, {brick.id})
         sets = {other.peer_id: [number] for other in volume.subvols[number].bricks}
-        arguments = {"type": "index", "sets": sets}
-        await self._context.query_peers(
-            volume, "heal-launch", arguments, peers=list(sets), timeout_s=QUERY_S
-        )
+        wanted = HealWanted(type="index", sets=sets)
+        await HEAL_LAUNCH.send(self._context, volume, wanted, peers=list(sets), timeout_s=QUERY_S)
 
     async def _remove_record(self) -> None:
         """Remove the record, unless a new maintenance has begun in the meantime."""

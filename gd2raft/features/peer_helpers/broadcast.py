@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
 from gd2raft.gluster_cli.call import Call, Refusal
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import A, R
 
 
 async def on_online_peers(
-    call: Call, query: PeerQuery, arguments: msgspec.Struct, timeout_s: float
-) -> list[Answered]:
-    """Return the answers, this peer's first. Raises Refusal if a peer fails.
+    call: Call, query: PeerQuery[A, R], arguments: A, timeout_s: float
+) -> list[R]:
+    """Return the replies, this peer's first. Raises Refusal if a peer fails.
 
     Offline peers are skipped as in glusterd, because GlusterFS's tools report them themselves.
     """
@@ -24,16 +22,11 @@ async def on_online_peers(
         call.warnings.append(
             f"offline peers were skipped: {', '.join(offline)}; repeat the command when they return"
         )
-    answers = await context.query_peers(
-        None,
-        query.name,
-        msgspec.to_builtins(arguments),
-        peers=[peer.id for peer in peers if peer.id in online],
-        timeout_s=timeout_s,
-    )
-    if errors := [f"Failed on {view.host(i)}: {a.error}" for i, a in answers.items() if a.error]:
+    queried = [peer.id for peer in peers if peer.id in online]
+    replies = await query.send(context, None, arguments, peers=queried, timeout_s=timeout_s)
+    if errors := [f"Failed on {view.host(peer)}: {why}" for peer, why in replies.errors.items()]:
         raise Refusal("\n".join(errors))
-    return list(answers.values())
+    return list(replies.values.values())
 
 
 def check_owns_workdir(context: FeatureContext) -> None:

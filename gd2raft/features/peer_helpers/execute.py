@@ -39,8 +39,8 @@ async def execute(call: Call) -> Values:
         _program(invocation.helper)
     except QueryFailed as error:
         raise Refusal(str(error)) from None
-    answers = await on_online_peers(call, RUN, invocation, HELPER_S + run_command.END_S)
-    lines = [line for answer in answers for line in answer.read(Output).lines]
+    outputs = await on_online_peers(call, RUN, invocation, HELPER_S + run_command.END_S)
+    lines = [line for output in outputs for line in output.lines]
     values = {f"output_{number}": line for number, line in enumerate(lines, 1)}
     # `gluster` reports success itself if the count is absent.
     return {"glusterd_workdir": WORKDIR, **values} | (

@@ -7,7 +7,7 @@ import uuid
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.plan import Failed, NotFound, Request, View
+from gd2raft.core.plan import NotFound, Request, View
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import queries
@@ -26,12 +26,10 @@ async def resolve_path(context: FeatureContext, request: QuotaSetLimit | QuotaRe
         request, query = replace(request, create_directory=False), queries.CREATE
     else:
         query = queries.RESOLVE
-    answers = await context.query_peers(
-        volume, query.name, {"path": path}, peers=[me], timeout_s=RESOLVE_S
+    replies = await query.send(
+        context, volume, queries.Which(path), peers=[me], timeout_s=RESOLVE_S
     )
-    if answers[me].error:
-        raise Failed(answers[me].error, hint=answers[me].hint(volume.name), code="not-mounted")
-    gfid = answers[me].read(queries.Resolved).gfid
+    gfid = replies.only(volume, "not-mounted").gfid
     if not gfid and isinstance(request, QuotaSetLimit):
         raise no_directory(volume.name, path)
     return replace(request, gfid=gfid)

@@ -11,8 +11,6 @@ import contextlib
 import os
 from collections.abc import Iterator, Mapping
 
-import msgspec
-
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.kv import Commit, Put
@@ -24,7 +22,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import records
 from gd2raft.features.quota.queries import Which
 from gd2raft.features.quota.usage import SIZE, Used, parse_used
-from gd2raft.gluster.diagnostics.query import Answer, Query
+from gd2raft.gluster.diagnostics.query import Query
 
 KEY = f"{model.FEATURES}quota/reached"
 POLL_S, QUERY_S = 5.0, 5.0
@@ -80,12 +78,8 @@ async def reconcile(context: FeatureContext) -> float | None:
 
 async def _reached(context: FeatureContext, volume: model.Volume) -> list[Reached]:
     limits = records.limits(context.view(), volume.name)
-    arguments = {"gfids": [limit.id for limit in limits]}
-    answers = await context.query_peers(
-        volume, ON_BRICKS.name, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S
-    )
-    merged = {k: v for one in answers.values() if not one.error for k, v in one.value.items()}
-    by_brick = msgspec.convert(merged, dict[str, dict[str, Used]])
+    which = Which(gfids=tuple(limit.id for limit in limits))
+    by_brick = (await ON_BRICKS.send(context, volume, which, timeout_s=QUERY_S)).merged()
     found = []
     for limit in limits:
         size, objects = total(volume, {b: used.get(limit.id) for b, used in by_brick.items()})
@@ -111,7 +105,9 @@ def total(volume: model.Volume, by_brick: Mapping[str, Used | None]) -> tuple[in
     return size, files + directories
 
 
-async def on_bricks(context: FeatureContext, volume: model.Volume, which: Which) -> Answer:
+async def on_bricks(
+    context: FeatureContext, volume: model.Volume, which: Which
+) -> dict[str, dict[str, Used]]:
     """Return the usage of the directories on each of this peer's bricks, by brick id and gfid."""
     name = f"{SIZE}.{volume.quota_version}" if volume.quota_version else SIZE
     found = {}
@@ -122,12 +118,12 @@ async def on_bricks(context: FeatureContext, volume: model.Volume, which: Which)
     return found
 
 
-def _read(brick: str, attribute: str, gfids: tuple[str, ...]) -> Answer:
+def _read(brick: str, attribute: str, gfids: tuple[str, ...]) -> dict[str, Used]:
     found = {}
     for gfid in gfids:
         with contextlib.suppress(OSError):  # The directory is gone, or is not counted yet.
             value = os.getxattr(os.path.realpath(f"{brick}/{handle_of(gfid)}"), attribute)
-            found[gfid] = msgspec.to_builtins(parse_used(value))
+            found[gfid] = parse_used(value)
     return found
 
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 
-import msgspec
-
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.features.quota import queries
@@ -16,7 +14,6 @@ from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged
-from gd2raft.rest.peer_queries import query_peers, query_self
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, Parameter, Routes
 
@@ -79,12 +76,12 @@ async def get_limits(call: Call) -> Reply:
     page, headers = paged(call, [] if path else sorted(limits), str)
     if not page and not path:
         return Reply(body=[])
-    arguments = {"gfids": page, "path": path}
+    which = queries.Which(path, tuple(page))
     used, warnings = await asyncio.gather(
-        query_self(call, volume, queries.USED.name, arguments, ASK_S, "not-mounted"),
+        queries.USED.send(call, volume, which, peers=[call.api.peer_id], timeout_s=ASK_S),
         not_counted(call, volume),
     )
-    found = msgspec.convert(used, queries.Usage).directories
+    found = used.only(volume, "not-mounted").directories
     if path and not found:
         raise no_directory(volume.name, path)
     infos = [info_of(volume, each, limits.get(each.gfid)) for each in found]
@@ -94,11 +91,11 @@ async def get_limits(call: Call) -> Reply:
 async def not_counted(call: Call, volume: model.Volume) -> list[str]:
     """Return a warning that names the bricks whose files are not all counted yet, if any."""
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    answers = await query_peers(call, volume, queries.COUNTING.name, {}, COUNTING_S)
+    replies = await queries.COUNTING.send(call, volume, {}, timeout_s=COUNTING_S)
     left = [
         f"{hosts.get(peer_id, peer_id)}:{path}"
-        for peer_id, answered in answers.items()
-        for path in answered.read(queries.Counting).left
+        for peer_id, counting in replies.values.items()
+        for path in counting.left
     ]
     what = f"{', '.join(left[:SHOWN_MAX])}{' and others' if len(left) > SHOWN_MAX else ''}"
     return (

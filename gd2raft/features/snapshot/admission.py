@@ -28,7 +28,7 @@ from gd2raft.features.snapshot.commands.clone import SnapshotClone
 from gd2raft.features.snapshot.commands.create import SnapshotCreate, SnapshotSurvey
 from gd2raft.features.snapshot.commands.restore import SnapshotRestore
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
-from gd2raft.gluster.diagnostics.query import Answer, Query
+from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.survey import Surveyor
 
 R = TypeVar("R", SnapshotActivate, SnapshotRestore)
@@ -36,7 +36,7 @@ R = TypeVar("R", SnapshotActivate, SnapshotRestore)
 QUERY_S = 12.0
 
 
-async def _online(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
+async def _online(context: FeatureContext, volume: model.Volume, _: object) -> dict[str, bool]:
     return {b.id: context.processes.status(b.path).online for b in context.bricks(volume)}
 
 
@@ -44,7 +44,7 @@ BRICKS_ONLINE = Query("bricks-online", _online)
 """Daemons up to 0.8.0 send this query."""
 
 
-async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
+async def _unsuitable(context: FeatureContext, volume: model.Volume, _: object) -> dict[str, str]:
     """Return why no snapshot can be taken of this peer's bricks, by brick id."""
     reasons = {}
     for brick in context.bricks(volume):
@@ -87,17 +87,6 @@ async def _survey(context: FeatureContext, volume: model.Volume) -> SnapshotSurv
     )
 
 
-async def _merged(
-    context: FeatureContext,
-    volume: model.Volume,
-    query: str,
-    arguments: dict[str, Any],
-    peers: tuple[str, ...],
-) -> Answer:
-    answers = await context.query_peers(volume, query, arguments, peers=peers, timeout_s=QUERY_S)
-    return {k: v for each in answers.values() if not each.error for k, v in each.value.items()}
-
-
 async def _after_create(context: FeatureContext, request: SnapshotCreate) -> list[str]:
     view = context.view()
     if (snapshot := records.find(view, request.snapname + request.suffix)) is None:
@@ -118,7 +107,7 @@ async def _after_create(context: FeatureContext, request: SnapshotCreate) -> lis
 async def _after_schedule(context: FeatureContext, request: SnapshotSchedule) -> list[str]:
     view = context.view()
     volume = lookup.volume(view, request.volume)
-    reasons = await _merged(context, volume, UNSUITABLE_BRICKS.name, {}, volume.peer_ids())
+    reasons = (await UNSUITABLE_BRICKS.send(context, volume, {}, timeout_s=QUERY_S)).merged()
     if not (unsuitable := [brick for brick in volume.bricks() if brick.id in reasons]):
         return []
     names = [brick_name(view, brick) for brick in unsuitable]
@@ -153,7 +142,7 @@ async def _with_lost(context: FeatureContext, request: R) -> R | None:
         snapshot = records.lookup(context.view(), request.snapshot)
     except NotFound:
         return None
-    found = await bricks.reports(context.query_peers, snapshot)
+    found = await bricks.reports(context, snapshot)
     return msgspec.structs.replace(request, lost=bricks.lost_in(found))
 
 

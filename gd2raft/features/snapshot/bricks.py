@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 import msgspec
 
@@ -18,11 +18,12 @@ from gd2raft.features.snapshot.commands.common import FOLLOW, FollowSnapshot
 from gd2raft.features.snapshot.records import Snapshot
 from gd2raft.features.snapshot.volfiles import served
 from gd2raft.gluster.brick_status import brick_facts
-from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.gluster.services import Service
 from gd2raft.mount_table import mount_points
 from gd2raft.process import BrickSpec
-from gd2raft.rest.backend import Answered, BrickFacts
+from gd2raft.queries.kind import Sender
+from gd2raft.rest.backend import BrickFacts
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 MOUNT_POLL_S = 2.0
@@ -133,7 +134,9 @@ class BrickReport(msgspec.Struct, frozen=True):
     lost: bool = False  # The copy or its disk is not there.
 
 
-async def _report(context: FeatureContext, volume: model.Volume, named: Named) -> Answer:
+async def _report(
+    context: FeatureContext, volume: model.Volume, named: Named
+) -> dict[str, BrickReport]:
     """Return a BrickReport for each copy on this peer, by brick id."""
     view = context.view()
     if (snapshot := records.find(view, named.snapshot)) is None:
@@ -147,7 +150,7 @@ async def _report(context: FeatureContext, volume: model.Volume, named: Named) -
         b: c for b, c in records.copies_of(view, snapshot).items() if c.peer_id == context.peer_id
     }
     found = await asyncio.gather(*(_of_copy(c, facts.get(b, BrickFacts())) for b, c in own.items()))
-    return dict(zip(own, map(msgspec.to_builtins, found), strict=True))
+    return dict(zip(own, found, strict=True))
 
 
 async def _of_copy(copy: DiskCopy, facts: BrickFacts) -> BrickReport:
@@ -167,22 +170,13 @@ async def _of_copy(copy: DiskCopy, facts: BrickFacts) -> BrickReport:
 
 
 REPORT = Query("snapshot-bricks", _report, Named)
-REPORT_S = 15.0
 
 
-async def reports(
-    query_peers: Callable[..., Awaitable[Mapping[str, Answered]]], snapshot: Snapshot
-) -> dict[str, BrickReport]:
+async def reports(sender: Sender, snapshot: Snapshot) -> dict[str, BrickReport]:
     """Return the reports by brick id, except those of peers that do not answer."""
-    answers = await query_peers(
-        snapshot.source,
-        REPORT.name,
-        {"snapshot": snapshot.name},
-        peers=sorted({b.peer_id for b in snapshot.source.bricks() if b.id in snapshot.copies}),
-        timeout_s=REPORT_S,
-    )
-    parts = (each.read(dict[str, BrickReport]) for each in answers.values() if not each.error)
-    return {brick: report for part in parts for brick, report in part.items()}
+    peers = sorted({b.peer_id for b in snapshot.source.bricks() if b.id in snapshot.copies})
+    replies = await REPORT.send(sender, snapshot.source, Named(snapshot.name), peers=peers)
+    return replies.merged()
 
 
 def lost_in(found: Mapping[str, BrickReport]) -> tuple[str, ...]:

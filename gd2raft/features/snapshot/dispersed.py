@@ -58,13 +58,11 @@ def _is_refused(context: FeatureContext, request: SnapshotCreate | VolumeClone) 
 
 async def _await_clients(context: FeatureContext, volume: model.Volume) -> None:
     """Wait until the clients have the new volfile. They may have mounted from any peer."""
-    peers, wanted = (
-        sorted({context.peer_id, *context.online()}),
-        {"revision": context.store.revision},
-    )
+    peers = sorted({context.peer_id, *context.online()})
+    wanted = volfile_delivery.Wanted(context.store.revision)
     for _ in range(DELIVERY_ATTEMPTS):
-        answers = await context.query_peers(
-            volume, volfile_delivery.QUERY, wanted, peers=peers, timeout_s=DELIVERY_S
+        replies = await volfile_delivery.QUERY.send(
+            context, volume, wanted, peers=peers, timeout_s=DELIVERY_S
         )
-        if not (peers := [p for p, answer in answers.items() if answer.value.get("late_clients")]):
+        if not (peers := [peer for peer, reply in replies.values.items() if reply.late_clients]):
             return

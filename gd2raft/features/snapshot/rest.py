@@ -67,7 +67,7 @@ async def get_status(call: Call) -> Reply:
     view = call.view()
     snapshot = records.lookup(view, call.fields["snapshot"])
     volume, copies = served(view, snapshot).volume, records.copies_of(view, snapshot)
-    reports = await bricks.reports(call.api.ask, snapshot)
+    reports = await bricks.reports(call, snapshot)
     absent = bricks.BrickReport(BrickFacts(error="the snapshot has no copy of this brick"))
     hosts, rows = hosts_of_volume(view, volume), []
     for brick, source in zip(volume.bricks(), snapshot.source.bricks(), strict=True):
@@ -116,7 +116,7 @@ async def preview_restore(call: Call) -> Reply:
     """Show whether a snapshot can be restored, and what that would change."""
     view = call.view()
     snapshot = records.lookup(view, call.fields["snapshot"])
-    lost = bricks.lost_in(await bricks.reports(call.api.ask, snapshot))
+    lost = bricks.lost_in(await bricks.reports(call, snapshot))
     snapshot, volume = restore.without(snapshot, lost), lookup.volume(view, snapshot.volume)
     changes = restore.option_changes(snapshot, volume)
     return Reply(

@@ -14,8 +14,9 @@ from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics import heal_marks, self_heal
-from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.gluster.volume_clients import clients_in
+from gd2raft.queries.built_in import EntryCount
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_TIMEOUT_S = 5.0
@@ -27,13 +28,15 @@ class Subvolumes(msgspec.Struct, frozen=True):
     numbers: list[int]
 
 
-async def report(context: FeatureContext, volume: model.Volume, wanted: Subvolumes) -> Answer:
+async def report(
+    context: FeatureContext, volume: model.Volume, wanted: Subvolumes
+) -> dict[str, BrickReport]:
     """Return a BrickReport for each local brick of the subvolumes, by brick id."""
     if not all(0 <= number < len(volume.subvols) for number in wanted.numbers):
         raise QueryFailed("the volume has changed during the check; try again")
-    found: Answer = {}
+    found: dict[str, BrickReport] = {}
     for part in await asyncio.gather(*(_subvolume(context, volume, n) for n in wanted.numbers)):
-        found |= msgspec.to_builtins(part)
+        found |= part
     return found
 
 
@@ -43,15 +46,14 @@ async def _subvolume(
     own = [b for b in volume.subvols[number].bricks if b.peer_id == context.peer_id]
     # Clients are counted first. Once they are all connected, no new marks can appear.
     mounts = await asyncio.gather(*(_mounts(context, volume, brick) for brick in own))
-    counts: Answer = {}
+    counts: dict[str, EntryCount] = {}
     if volume.kind == "distribute":
         marks = {brick.id: Marks() for brick in own}
     else:
         only = msgspec.structs.replace(volume, subvols=(volume.subvols[number],))
-        read, counts = await asyncio.gather(
+        marks, counts = await asyncio.gather(
             heal_marks.read(context, volume, {"set": number}), self_heal.count(context, only, {})
         )
-        marks = msgspec.convert(read, dict[str, Marks])
     found = {}
     for brick, connected in zip(own, mounts, strict=True):
         status = context.processes.status(brick.path)

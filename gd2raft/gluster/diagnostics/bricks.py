@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
@@ -12,6 +11,7 @@ from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.gluster.diagnostics.throughput import Measurements
+from gd2raft.queries.built_in import Details, ProfileWanted, StatusWanted, TopWanted
 from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -68,23 +68,23 @@ async def each(
 
 
 async def status(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: StatusWanted
+) -> dict[str, Details]:
     """Return the status of each local brick. `of` is a key of STATUS."""
-    of = STATUS[str(arguments["of"])]
+    of = STATUS[arguments["of"]]
     return await each(
         context, volume, lambda client, path: client.status(volume.name, path, of), nested
     )
 
 
 async def profile(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: ProfileWanted
+) -> dict[str, Details]:
     """Return each local brick's profile.
 
     `option` is a key of INFO_OPS. The suffix `-peek` leaves the current interval running.
     """
-    option = str(arguments["option"])
+    option = arguments["option"]
     values = {
         "volname": volume.name,
         "info-op": str(INFO_OPS[option.removesuffix("-peek")]),
@@ -96,27 +96,25 @@ async def profile(
 
 
 async def top(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: TopWanted
+) -> dict[str, Details]:
     """Return each local brick's top list.
 
-    `of` is a key of TOPS, where `clear` resets the counters. `count` is the number of files. For
-    the `-perf` keys, `block-bytes` and `blocks` set how much is read or written for the
-    measurement, and `bricks` lists the ids of the bricks to measure.
+    `of` is a key of TOPS, where `clear` resets the counters. `count` is the number of files.
     """
-    of = str(arguments["of"])
+    of = arguments["of"]
     values = {
         "volname": volume.name,
         "top-op": str(TOPS[of]),
-        "list-cnt": str(int(arguments["count"])),
+        "list-cnt": str(arguments["count"]),
     }
     if of == CLEAR:
         values["clear-stats"] = "1"
     found = await each(
         context, volume, lambda client, path: client.xlator_info(path, values), top_of
     )
-    if blocks := int(arguments.get("blocks", 0)):
-        chosen, size = arguments.get("bricks", found), int(arguments["block-bytes"])
+    if blocks := arguments.get("blocks", 0):
+        chosen, size = arguments.get("bricks", found), arguments.get("block-bytes", 0)
         bricks = [b for b in context.bricks(volume) if b.id in chosen and "files" in found[b.id]]
         run = context.instance(Measurements).run
         results = await asyncio.gather(*(run(b, size, blocks, of == "read-perf") for b in bricks))

@@ -12,16 +12,24 @@ import contextlib
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from glob import glob
-from typing import Any
+
+import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
-from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process.installed import LIBEXEC_PLACES
 from gd2raft.process.log_errors import can_log
+from gd2raft.queries.built_in import (
+    GlfshealArguments,
+    GlfshealResult,
+    HealListing,
+    ListingWanted,
+    PendingOnBrick,
+)
 
 PLACES = tuple(f"{place}/glfsheal" for place in LIBEXEC_PLACES)
 LOG_DIRECTORY = "/var/log/glusterfs"
@@ -32,15 +40,10 @@ OUTPUT_BYTES_MAX = 8 << 20
 
 
 async def info(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Return {"bricks": [...], "late": bool} with the entries that need healing.
-
-    `of` is "" (all entries), "info-summary" or "split-brain-info". `late` means that glfsheal timed
-    out, so only the bricks that it reached are listed. The last of them has no status if it was
-    still being examined.
-    """
-    of = str(arguments["of"])
+    context: FeatureContext, volume: model.Volume, arguments: ListingWanted
+) -> HealListing:
+    """Return the entries that need healing on each brick."""
+    of = arguments["of"]
     code, text = await run(context.volfile(volume), volume, [of] if of else [])
     late = code is None
     bricks = report_of(
@@ -53,19 +56,14 @@ async def info(
             f"(glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}); see its "
             f"log in {LOG_DIRECTORY}"
         )
-    return {"bricks": bricks, "late": late}
+    return {"bricks": msgspec.convert(bricks, list[PendingOnBrick]), "late": late}
 
 
 async def settle(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Resolve a split-brain by running glfsheal with the arguments in `words`.
-
-    Return {"done": whether it succeeded, "message": its output}.
-    """
-    code, text = await run(
-        context.volfile(volume), volume, [str(word) for word in arguments["words"]]
-    )
+    context: FeatureContext, volume: model.Volume, arguments: GlfshealArguments
+) -> GlfshealResult:
+    """Resolve a split-brain by running glfsheal with these arguments."""
+    code, text = await run(context.volfile(volume), volume, arguments["words"])
     if code is None:
         raise QueryFailed(
             f"glfsheal did not finish within {TIMEOUT_S:g} s; check that enough bricks are online"

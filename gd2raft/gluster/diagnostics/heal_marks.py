@@ -14,18 +14,15 @@ import struct
 import time
 import uuid
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
-
-import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.process.heal_index import file_of
+from gd2raft.queries.built_in import MarksWanted
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
@@ -35,16 +32,12 @@ BEING_HEALED = 1 << 62
 
 
 async def read(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Return the markers of each brick in subvolume number `set` whose disk responds.
-
-    `gfids` selects the fragments, and defaults to the root and the first entries of the index.
-    `bricks` gives the ids of the bricks to look for on this peer's disks, and defaults to its own.
-    """
+    context: FeatureContext, volume: model.Volume, arguments: MarksWanted
+) -> dict[str, Marks]:
+    """Return the markers of each brick of a subvolume whose disk responds."""
     subvol = volume.subvols[arguments["set"]]
     gfids = [str(uuid.UUID(gfid)) for gfid in arguments.get("gfids", ())]
-    found: Answer = {}
+    found: dict[str, Marks] = {}
 
     async def one(brick: model.Brick) -> None:
         with contextlib.suppress(TimeoutError):
@@ -53,7 +46,7 @@ async def read(
                 own = brick.peer_id == context.peer_id
                 if own and not marks.lost and await context.instance(Gate).is_stale(volume, brick):
                     marks = Marks(lost=True, stale=True)
-            found[brick.id] = msgspec.to_builtins(marks)
+            found[brick.id] = marks
 
     wanted = arguments.get("bricks") or [
         b.id for b in subvol.bricks if b.peer_id == context.peer_id

@@ -6,14 +6,12 @@ import asyncio
 import os
 import stat
 import struct
-from collections.abc import Mapping
-from typing import Any
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer
 from gd2raft.gluster.inside_volume import inside
+from gd2raft.queries.built_in import FileWanted
 
 TIMES = "trusted.glusterfs.mdata"
 """Set by features.ctime: version, flags, then ctime, mtime and atime in seconds and nanoseconds."""
@@ -21,10 +19,10 @@ _MTIME = struct.Struct(">25xqq")
 
 
 async def times(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: FileWanted
+) -> dict[str, int]:
     """Return the mtime of `file` (a path or gfid:ID) by brick id, in ns since the epoch."""
-    file = str(arguments["file"])
+    file = arguments["file"]
     found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in context.bricks(volume)}
     return {brick: mtime for brick, mtime in found.items() if mtime is not None}
 

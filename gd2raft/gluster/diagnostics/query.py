@@ -1,17 +1,26 @@
-"""A query fetches facts about a volume that only a certain peer has, or acts on that peer."""
+"""A query fetches facts about a volume that only a certain peer has, or acts on that peer.
+
+Call `send` on the query to run it (gd2raft/queries/kind.py). The annotations of its `answer`
+function declare the types of its arguments and its reply.
+"""
 
 from __future__ import annotations
 
+import functools
+import typing
 from collections.abc import Awaitable, Callable
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
+from gd2raft.queries.kind import QueryKind, Sendable
 
+A = TypeVar("A")
+R = TypeVar("R")
 Answer = dict[str, Any]
-"""A JSON object. A query about bricks maps each brick id to its facts or to {"error": reason}."""
+"""A JSON object, for a query that declares no type."""
 
 
 class QueryFailed(Exception):
@@ -22,31 +31,59 @@ class QueryFailed(Exception):
         self.hint = hint
 
 
-class Query(msgspec.Struct, frozen=True):
+class Query(msgspec.Struct, Sendable[A, R], frozen=True):
     """Peers of different versions exchange queries, so only ever add fields, with defaults."""
 
     name: str
-    answer: Callable[[FeatureContext, model.Volume, Any], Awaitable[msgspec.Struct | Answer]]
+    answer: Callable[[FeatureContext, model.Volume, A], Awaitable[R]]
     """Receives the volume and the arguments on the queried peer. Raises QueryFailed."""
     arguments: Any = Answer
     """The type into which the arguments are decoded."""
     members_only: bool = False
     """Only peers of the pool may send it. Set this if the query changes anything."""
 
+    @classmethod
+    def of(
+        cls,
+        kind: QueryKind[A, R],
+        answer: Callable[[FeatureContext, model.Volume, A], Awaitable[R]],
+        *,
+        members_only: bool = False,
+    ) -> Query[A, R]:
+        """Return the implementation of a query that is declared elsewhere."""
+        return cls(kind.name, answer, kind.arguments, members_only)
 
-class PeerQuery(msgspec.Struct, frozen=True):
+    def _declaration(self) -> tuple[str, Any]:
+        return self.name, _reply_of(self.answer)
+
+
+class PeerQuery(msgspec.Struct, Sendable[A, R], frozen=True):
     """A query that concerns no volume. Only members may send it."""
 
     name: str
-    answer: Callable[[FeatureContext, Any], Awaitable[msgspec.Struct | Answer]]
+    answer: Callable[[FeatureContext, A], Awaitable[R]]
     arguments: Any = Answer
     members_only: ClassVar[bool] = True
 
+    def _declaration(self) -> tuple[str, Any]:
+        return self.name, _reply_of(self.answer)
 
-class DiskQuery(msgspec.Struct, frozen=True):
+
+class DiskQuery(msgspec.Struct, Sendable[A, R], frozen=True):
     """A query about a directory that need not be a brick yet. Only members may send it."""
 
     name: str
-    answer: Callable[[Any], Awaitable[msgspec.Struct | Answer]]
+    answer: Callable[[A], Awaitable[R]]
     arguments: Any
     members_only: ClassVar[bool] = True
+
+    def _declaration(self) -> tuple[str, Any]:
+        return self.name, _reply_of(self.answer)
+
+
+AnyQuery = Query[Any, Any] | PeerQuery[Any, Any]
+
+
+@functools.cache
+def _reply_of(answer: Callable[..., object]) -> Any:
+    return typing.get_type_hints(answer).get("return", Answer)

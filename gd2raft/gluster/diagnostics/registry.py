@@ -17,25 +17,26 @@ from gd2raft.gluster.diagnostics import (
     statedump,
     xlators,
 )
-from gd2raft.gluster.diagnostics.query import DiskQuery, Query
+from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, Query
+from gd2raft.queries import built_in
 
-QUERIES = (
+QUERIES: tuple[AnyQuery, ...] = (
     brick_reports.BRICK_COPIES,
-    Query("brick-status", bricks.status),
-    Query("profile", bricks.profile),
-    Query("top", bricks.top),
-    Query("heal-count", self_heal.count),
-    Query("heal-marks", heal_marks.read),
-    Query("heal-launch", self_heal.launch, members_only=True),
-    Query("heal-statistics", self_heal.statistics),
-    Query("heal-info", glfsheal.info),
-    Query("heal-settle", glfsheal.settle, members_only=True),
-    Query("modified", modified.times),
-    Query("services", services.status),
-    Query("statedump", statedump.dump, members_only=True),
-    Query("clear-locks", clear_locks.clear, members_only=True),
-    Query("rotate-logs", rotate_logs.rotate, members_only=True),
-    Query("missing-xlators", xlators.missing, members_only=True),
+    Query.of(built_in.BRICK_STATUS, bricks.status),
+    Query.of(built_in.PROFILE, bricks.profile),
+    Query.of(built_in.TOP, bricks.top),
+    Query.of(built_in.HEAL_COUNT, self_heal.count),
+    Query.of(built_in.HEAL_MARKS, heal_marks.read),
+    Query.of(built_in.HEAL_LAUNCH, self_heal.launch, members_only=True),
+    Query.of(built_in.HEAL_STATISTICS, self_heal.statistics),
+    Query.of(built_in.HEAL_INFO, glfsheal.info),
+    Query.of(built_in.HEAL_SETTLE, glfsheal.settle, members_only=True),
+    Query.of(built_in.MODIFIED, modified.times),
+    Query.of(built_in.SERVICES, services.status),
+    Query.of(built_in.STATEDUMP, statedump.dump, members_only=True),
+    Query.of(built_in.CLEAR_LOCKS, clear_locks.clear, members_only=True),
+    Query.of(built_in.ROTATE_LOGS, rotate_logs.rotate, members_only=True),
+    xlators.MISSING,
     brick_drain.QUERY,
 )
 DISK_QUERIES = (

@@ -10,20 +10,18 @@ import itertools
 import os
 import signal
 import time
-from collections.abc import Mapping
-from typing import Any
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.queries.built_in import BricksWanted, Rotation
 
 
 async def rotate(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Rotate the logs of `bricks` (ids). Return {"log": path, "kept": old log} by brick id."""
-    found: Answer = {}
-    by_log: dict[str, Answer] = {}  # The bricks of a shared process have one log.
+    context: FeatureContext, volume: model.Volume, arguments: BricksWanted
+) -> dict[str, Rotation]:
+    """Rotate the logs of the bricks with these ids."""
+    found: dict[str, Rotation] = {}
+    by_log: dict[str, Rotation] = {}  # The bricks of a shared process have one log.
     for brick in context.bricks(volume):
         if brick.id in arguments["bricks"]:
             if (log := context.processes.log_of(brick.path)) not in by_log:
@@ -32,7 +30,7 @@ async def rotate(
     return found
 
 
-async def _rotate(context: FeatureContext, brick: model.Brick, log: str) -> Answer:
+async def _rotate(context: FeatureContext, brick: model.Brick, log: str) -> Rotation:
     if not log:
         return {"error": "the brick is not running"}
     names = (f"{log}.{second}" for second in itertools.count(int(time.time())))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process import heal_index
+from gd2raft.queries.built_in import Crawls, EntryCount, HealLaunched, HealWanted, Nothing
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -19,13 +19,13 @@ STARTED = "Started"
 
 
 async def count(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: Nothing
+) -> dict[str, EntryCount]:
     """Return {"entries": n} for each brick: the changes that other copies may be missing.
 
     The entries are counted in the brick's index on disk, so the brick may be down.
     """
-    found: Answer = {}
+    found: dict[str, EntryCount] = {}
     for brick in context.bricks(volume):
         try:
             async with asyncio.timeout(COUNT_TIMEOUT_S):
@@ -39,8 +39,8 @@ async def count(
 
 
 async def statistics(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
+    context: FeatureContext, volume: model.Volume, arguments: Nothing
+) -> dict[str, Crawls]:
     """Return {"crawls": [...]} for each local brick: the self-heal daemon's latest crawls."""
     reply = await _ask_daemon(context, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
@@ -80,22 +80,20 @@ def crawls_of(output: Mapping[str, str], brick: str) -> list[dict[str, str]]:
 
 
 async def launch(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Start a heal.
-
-    `type` is "index" or "full". `sets` maps each peer id to the numbers of the subvolumes that its
-    self-heal daemon is to heal.
-    """
-    numbers = [int(n) for n in arguments["sets"].get(context.peer_id, ())]
+    context: FeatureContext, volume: model.Volume, arguments: HealWanted
+) -> HealLaunched:
+    """Start a heal of the subvolumes that are assigned to this peer."""
+    numbers = arguments["sets"].get(context.peer_id, [])
     if not numbers:
         return {}
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
     reply = await _ask_daemon(context, volume, op, numbers)
-    said = sorted({str(value) for key, value in reply.output.items() if key.endswith("-status")})
+    statuses = sorted(
+        {str(value) for key, value in reply.output.items() if key.endswith("-status")}
+    )
     # op_ret is also -1 if just one brick is offline.
-    if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in said):
-        why = reply.error or ", ".join(said) or "it gave no reason"
+    if reply.op_ret != 0 and not any(text.startswith(STARTED) for text in statuses):
+        why = reply.error or ", ".join(statuses) or "it gave no reason"
         raise QueryFailed(
             f"the self-heal daemon did not start healing: {why}; see its log, glustershd.log"
         )

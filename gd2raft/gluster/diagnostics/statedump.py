@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.machine_notices import unwritable
+from gd2raft.queries.built_in import Dump, Dumps, DumpWanted
 
 DIRECTORY = "/var/run/gluster"
 """The compiled-in directory from which a process reads its dump options.
@@ -23,18 +23,12 @@ PATH_OPTION = "server.statedump-path"
 OPTIONS_READ_S = 1.0
 
 
-async def dump(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Dump processes and return {"dumps": [{key, pid}], "folder": the dump directory}.
-
-    `what` lists any of bricks, shd and quotad. `sections` selects parts of the state, or all if
-    empty.
-    """
-    sections = [str(s) for s in arguments.get("sections", ())]
+async def dump(context: FeatureContext, volume: model.Volume, arguments: DumpWanted) -> Dumps:
+    """Make the selected processes write a dump, of all sections unless some are named."""
+    sections = arguments.get("sections", [])
     directory = volume.options.get(PATH_OPTION) or DIRECTORY
     await asyncio.to_thread(_check, directory)
-    dumped: list[dict[str, Any]] = []
+    dumped: list[Dump] = []
     for key in _keys(context, volume, arguments["what"]):
         status = context.processes.status(key)
         if not status.pid:

@@ -3,18 +3,27 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
+
+import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import user_xlators
-from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.gluster.diagnostics.query import Query
 
 
-async def missing(
-    context: FeatureContext, volume: model.Volume, arguments: Mapping[str, Any]
-) -> Answer:
-    """Return {"trouble": a missing xlator, or ""} for the option names in `options`."""
-    names = [str(name) for name in arguments.get("options", ())]
-    return {"trouble": await asyncio.to_thread(user_xlators.trouble, names)}
+class Options(msgspec.Struct, frozen=True):
+    options: list[str] = []
+
+
+class Missing(msgspec.Struct, frozen=True):
+    """`trouble` describes a missing xlator, or is empty."""
+
+    trouble: str
+
+
+async def _missing(context: FeatureContext, volume: model.Volume, wanted: Options) -> Missing:
+    return Missing(await asyncio.to_thread(user_xlators.trouble, wanted.options))
+
+
+MISSING = Query("missing-xlators", _missing, Options, members_only=True)

@@ -18,9 +18,8 @@ from gd2raft.core.volumes.generations import Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import Answered
 
-QUERY = "brick-generations"
 QUERY_S = 3.0
 
 AskPeer = Callable[[str, str, str, Mapping[str, Any], float], Awaitable[Answered]]
@@ -44,17 +43,19 @@ class Exchange:
     def __init__(self, bricks: LocalBricks, ask_peer: AskPeer) -> None:
         self._bricks = bricks
         self._ask_peer = ask_peer
-        self.query = PeerQuery(QUERY, self._answer, Reports)
+        self.query = PeerQuery("brick-generations", self._answer, Reports)
 
     async def with_peer(
         self, peer_id: str, own: Sequence[tuple[LocalBrick, Stamp]], *, from_disk: bool = False
     ) -> list[Report] | None:
         """Exchange stamps with a peer. Return its reports, or None if it did not answer."""
         sent = Reports([_report(local, stamp) for local, stamp in own], from_disk)
-        answer = await self._ask_peer(peer_id, "", QUERY, msgspec.to_builtins(sent), QUERY_S)
-        if answer.error:
+        answer = await self._ask_peer(
+            peer_id, "", self.query.name, msgspec.to_builtins(sent), QUERY_S
+        )
+        if (reply := self.query.decode({peer_id: answer}).values.get(peer_id)) is None:
             return None
-        reports = msgspec.convert(answer.value, Reports).reports
+        reports = reply.reports
         by_brick = {report.stamp.brick: report for report in reports}
         for local, stamp in own:
             for witness in local.witnesses:

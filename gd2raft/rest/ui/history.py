@@ -12,8 +12,9 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.throughput import SLOT_S, SLOTS_KEPT, Load
+from gd2raft.queries.built_in import HISTORY
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import of_brick, query_peers
+from gd2raft.rest.peer_queries import of_brick
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 from gd2raft.rest.schemas import Shape
@@ -55,17 +56,17 @@ async def get_history(call: Call) -> Reply:
     volume = lookup.volume(call.view(), call.fields["volume"])
     if not throughput.is_profiled(volume):
         return Reply(body=VolumeHistory(profiled=False, every_s=SLOT_S, samples=[]))
-    answers = await query_peers(call, volume, throughput.ASK, {}, ASK_S)
-    told = {brick.id: of_brick(answers, brick).get("slots", ()) for brick in volume.bricks()}
+    answers = await HISTORY.send(call, volume, {}, timeout_s=ASK_S)
+    by_brick = {brick.id: of_brick(answers, brick).get("slots", ()) for brick in volume.bricks()}
     slots: dict[int, dict[str, Load]] = defaultdict(dict)
-    for brick, recorded in told.items():
+    for brick, recorded in by_brick.items():
         for slot, load in recorded:
             slots[slot][brick] = Load(*load)
     newest = max(slots, default=0)
     oldest = newest - SLOTS_KEPT
     samples = [sample(volume, slot, slots[slot]) for slot in sorted(slots) if slot > oldest]
     # A peer may not have recorded the newest slot yet.
-    missing = len(told.keys() - slots[newest].keys() - slots[newest - 1].keys())
+    missing = len(by_brick.keys() - slots[newest].keys() - slots[newest - 1].keys())
     return Reply(
         body=VolumeHistory(profiled=True, every_s=SLOT_S, samples=samples, missing=missing)
     )

@@ -5,7 +5,6 @@ These routes do not change the pool's state.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Annotated, Any
 
 import msgspec
@@ -15,10 +14,11 @@ from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes.volume_services import expected, is_service
+from gd2raft.queries import built_in
+from gd2raft.queries.kind import Replies
 from gd2raft.rest import schemas
-from gd2raft.rest.backend import Answered
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import by_brick, chosen_bricks, query_peers
+from gd2raft.rest.peer_queries import by_brick, chosen_bricks
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import BRICK, READ, TIMEOUT, Parameter, Routes
 
@@ -133,7 +133,7 @@ async def get_status(call: Call) -> Reply:
     """
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
-    found = await query_peers(call, volume, "brick-status", {"of": of})
+    found = await built_in.BRICK_STATUS.send(call, volume, {"of": of})
     reply = bricks_reply(call, volume, found, only=call.query.get("brick", ""))
     for brick in reply.body if of == "clients" else ():
         for client in brick.details.get("client", ()):
@@ -153,26 +153,21 @@ async def get_services(call: Call) -> Reply:
     view = call.view()
     volume = lookup.volume(view, call.fields["volume"])
     hosts = schemas.hosts_of_volume(view, volume)
-    found = await query_peers(call, volume, "services", {}, SERVICES_S)
+    found = await built_in.SERVICES.send(call, volume, {}, timeout_s=SERVICES_S)
     names = expected(volume, call.api.services) or [""]
     return Reply(
         body=[
-            s
-            for peer, answered in found.items()
-            for s in services_of(peer, hosts.get(peer, ""), answered, names)
+            s for peer in found.peers for s in services_of(peer, hosts.get(peer, ""), found, names)
         ]
     )
 
 
 def services_of(
-    peer_id: str, host: str, answered: Answered, names: list[str]
+    peer_id: str, host: str, replies: Replies[built_in.Services], names: list[str]
 ) -> list[ServiceStatus]:
-    if answered.error:
-        return [
-            ServiceStatus(peer_id=peer_id, host=host, name=name, error=answered.error)
-            for name in names
-        ]
-    found = answered.value["services"]
+    if error := replies.errors.get(peer_id):
+        return [ServiceStatus(peer_id=peer_id, host=host, name=name, error=error) for name in names]
+    found = replies.values[peer_id]["services"]
     return [
         ServiceStatus(
             peer_id=peer_id,
@@ -225,9 +220,7 @@ async def get_profile(call: Call) -> Reply:
             hint=f"gd2 volume profile {volume.name} start",
             code="profile-not-started",
         )
-    return bricks_reply(
-        call, volume, await query_peers(call, volume, "profile", {"option": option})
-    )
+    return bricks_reply(call, volume, await built_in.PROFILE.send(call, volume, {"option": option}))
 
 
 @ROUTES.read(
@@ -257,14 +250,14 @@ async def get_top(call: Call) -> Reply:
             code="bad-parameter",
         )
     only = call.query.get("brick", "")
-    arguments = {
+    arguments: built_in.TopWanted = {
         "of": of,
         "count": numbers["count"],
         "block-bytes": numbers["bs"],
         "blocks": numbers["blocks"],
         "bricks": [brick.id for brick in chosen_bricks(call, volume, only)],
     }
-    found = await query_peers(call, volume, "top", arguments, TOP_S)
+    found = await built_in.TOP.send(call, volume, arguments, timeout_s=TOP_S)
     reply = bricks_reply(call, volume, found, only=only)
     for brick in reply.body:
         _check_measured(brick, numbers["bs"] * numbers["blocks"])
@@ -326,12 +319,12 @@ async def dump(call: Call) -> Reply:
         )
     for section in request.sections:
         one_of("section", section, SECTIONS)
-    arguments = {"what": what, "sections": list(dict.fromkeys(request.sections))}
-    found = await query_peers(call, volume, "statedump", arguments, TOP_S)
-    dumps = [peer_dump(p, answered) for p, answered in found.items()]
+    arguments = built_in.DumpWanted(what=what, sections=list(dict.fromkeys(request.sections)))
+    found = await built_in.STATEDUMP.send(call, volume, arguments, timeout_s=TOP_S)
+    dumps = [peer_dump(peer_id, found) for peer_id in found.peers]
     if not any(d.dumps for d in dumps):
         hint = f"gd2 volume status {volume.name}"
-        if failed := next((answered for answered in found.values() if answered.error), None):
+        if failed := next(iter(found.failures.values()), None):
             hint = failed.hint(volume.name)
             raise Failed(f"no statedump was written: {failed.error}", hint=hint, code="no-dump")
         raise Refused(
@@ -345,12 +338,14 @@ async def dump(call: Call) -> Reply:
 async def dump_client(call: Call, volume: model.Volume, client: DumpedClient) -> list[PeerDump]:
     """Send the request through whichever peer the client fetched its volfile from."""
     peers = sorted({*call.api.online(), call.api.peer_id})
-    arguments = {"host": client.host, "pid": client.pid}
-    found = await call.api.ask(volume, "client-statedump", arguments, peers=peers, timeout_s=TOP_S)
+    arguments = built_in.DumpedClient(client.host, client.pid)
+    found = await built_in.CLIENT_STATEDUMP.send(
+        call, volume, arguments, peers=peers, timeout_s=TOP_S
+    )
     dumps = [Dumped(key=f"client {client.host}", pid=client.pid)]
-    asked = [peer_id for peer_id, answered in found.items() if answered.value.get("asked")]
+    asked = [peer_id for peer_id, notified in found.values.items() if notified["asked"]]
     if not asked:
-        cause = found[call.api.peer_id].error
+        cause = found.errors.get(call.api.peer_id)
         raise Refused(
             "no statedump was requested: "
             + (cause or f"no client of volume {volume.name} is connected from {client.host}"),
@@ -360,15 +355,15 @@ async def dump_client(call: Call, volume: model.Volume, client: DumpedClient) ->
     return [PeerDump(peer_id=peer_id, folder=CLIENT_DUMPS, dumps=dumps) for peer_id in asked]
 
 
-def peer_dump(peer_id: str, answered: Answered) -> PeerDump:
-    if answered.error:
-        return PeerDump(peer_id=peer_id, error=answered.error)
-    dumps = [Dumped(key=d["key"], pid=d["pid"]) for d in answered.value["dumps"]]
-    return PeerDump(peer_id=peer_id, folder=answered.value["folder"], dumps=dumps)
+def peer_dump(peer_id: str, replies: Replies[built_in.Dumps]) -> PeerDump:
+    if (written := replies.values.get(peer_id)) is None:
+        return PeerDump(peer_id=peer_id, error=replies.errors[peer_id])
+    dumps = [Dumped(key=d["key"], pid=d["pid"]) for d in written["dumps"]]
+    return PeerDump(peer_id=peer_id, folder=written["folder"], dumps=dumps)
 
 
 def bricks_reply(
-    call: Call, volume: model.Volume, found: Mapping[str, Answered], *, only: str = ""
+    call: Call, volume: model.Volume, found: Replies[dict[str, built_in.Details]], *, only: str = ""
 ) -> Reply:
     answers = []
     for info, known in by_brick(call, volume, found, chosen_bricks(call, volume, only)):

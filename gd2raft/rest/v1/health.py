@@ -16,6 +16,7 @@ from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
+from gd2raft.queries.built_in import HEAL_COUNT
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
@@ -217,15 +218,13 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
 async def pending_heals(call: Call) -> dict[str, int]:
     """Return the size of each brick's heal index, for the volumes that are being healed."""
     volumes = health_checks.healing_volumes(call.view())[:HEALING_ASKED_MAX]
-    answers = await asyncio.gather(
-        *(call.api.ask(v, "heal-count", {}, peers=v.peer_ids(), timeout_s=COUNT_S) for v in volumes)
+    found = await asyncio.gather(
+        *(HEAL_COUNT.send(call, v, {}, timeout_s=COUNT_S) for v in volumes)
     )
     return {
-        brick: counted.get("entries", 0)
-        for by_peer in answers
-        for answer in by_peer.values()
-        if not answer.error
-        for brick, counted in answer.value.items()
+        brick: count.get("entries", 0)
+        for replies in found
+        for brick, count in replies.merged().items()
     }
 
 

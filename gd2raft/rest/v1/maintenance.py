@@ -12,9 +12,10 @@ from gd2raft.commands import lookup
 from gd2raft.core.plan import NotFound, Refused, Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes.volume_paths import check_path
+from gd2raft.queries.built_in import CLEAR_LOCKS, ROTATE_LOGS
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import by_brick, chosen_bricks, query_peers, query_self
+from gd2raft.rest.peer_queries import by_brick, chosen_bricks
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
 
@@ -127,8 +128,10 @@ async def clear_locks(call: Call) -> Reply:
     request = await call.parsed(ClearLocks)
     path, key = check_path(request.path), request.key()
     volume = lookup.started_volume(call.view(), request.volume)
-    arguments = {"path": path, "key": key}
-    found = await query_self(call, volume, "clear-locks", arguments, CLEAR_S, "not-cleared")
+    replies = await CLEAR_LOCKS.send(
+        call, volume, {"path": path, "key": key}, peers=[call.api.peer_id], timeout_s=CLEAR_S
+    )
+    found = replies.only(volume, "not-cleared")
     if found.get("missing"):
         raise NotFound(
             f"there is no {path} in volume {volume.name}",
@@ -153,7 +156,7 @@ async def rotate_logs(call: Call) -> Reply:
     request = await call.parsed(RotateLogs)
     volume = lookup.started_volume(call.view(), request.volume)
     bricks = chosen_bricks(call, volume, request.brick)
-    answered = await query_peers(call, volume, "rotate-logs", {"bricks": [b.id for b in bricks]})
+    answered = await ROTATE_LOGS.send(call, volume, {"bricks": [b.id for b in bricks]})
     return Reply(
         body=[
             RotatedLog(

@@ -6,17 +6,20 @@ These routes do not change the pool's state.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Literal
+from typing import Literal
 
 import msgspec
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused
+from gd2raft.queries import built_in
+from gd2raft.queries.built_in import PendingOnBrick
+from gd2raft.queries.kind import A, QueryKind, R
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
-from gd2raft.rest.peer_queries import by_brick, of_brick, query_peers, query_self
+from gd2raft.rest.peer_queries import by_brick, of_brick
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Parameter, Routes
 
@@ -115,11 +118,10 @@ class HealBegun(schemas.Shape, frozen=True, kw_only=True):
     problems: dict[str, str] = {}
 
 
-async def glfsheal(
-    call: Call, volume: model.Volume, name: str, arguments: Mapping[str, Any]
-) -> dict[str, Any]:
+async def glfsheal(call: Call, volume: model.Volume, kind: QueryKind[A, R], arguments: A) -> R:
     """Run a query that this peer answers with GlusterFS's glfsheal tool. Raises Failed."""
-    return await query_self(call, volume, name, arguments, TOOL_S, "heal-tool")
+    replies = await kind.send(call, volume, arguments, peers=[call.api.peer_id], timeout_s=TOOL_S)
+    return replies.only(volume, "heal-tool")
 
 
 def healable(call: Call) -> model.Volume:
@@ -160,7 +162,9 @@ async def get_info(call: Call) -> Reply:
             hint="use info, info-summary or split-brain-info",
             code="bad-parameter",
         )
-    found = await glfsheal(call, volume, "heal-info", {"of": INFO_OPS[wanted]})
+    found = await glfsheal(
+        call, volume, built_in.HEAL_INFO, built_in.ListingWanted(of=INFO_OPS[wanted])
+    )
     if not found.get("late"):
         return page_of_entries(call, volume, found["bricks"])
     bricks, silent = await completed(call, volume, {b["brick"]: b for b in found["bricks"]})
@@ -172,12 +176,12 @@ async def get_info(call: Call) -> Reply:
 
 
 def page_of_entries(
-    call: Call, volume: model.Volume, bricks: list[Mapping[str, Any]], *warnings: str
+    call: Call, volume: model.Volume, bricks: list[PendingOnBrick], *warnings: str
 ) -> Reply:
     """Return one page of entries. Every page includes all bricks and their counts."""
     entries = [(number, entry) for number, b in enumerate(bricks) for entry in b["entries"]]
     page, headers = paged_in_groups(call, entries, lambda each: (each[0], each[1]["path"]))
-    shown = [{**brick, "entries": []} for brick in bricks]
+    shown: list[PendingOnBrick] = [{**brick, "entries": []} for brick in bricks]
     for number, entry in page:
         shown[number]["entries"].append(entry)
     hosts = schemas.hosts_of_volume(call.view(), volume)
@@ -186,26 +190,26 @@ def page_of_entries(
 
 
 async def completed(
-    call: Call, volume: model.Volume, told: Mapping[str, Mapping[str, Any]]
-) -> tuple[list[Mapping[str, Any]], list[str]]:
+    call: Call, volume: model.Volume, listed: Mapping[str, PendingOnBrick]
+) -> tuple[list[PendingOnBrick], list[str]]:
     """Fill in each brick that glfsheal did not report with the brick's own pending count.
 
     Returns all bricks and the names of those that were filled in.
     """
-    counts = await query_peers(call, volume, "heal-count", {}, COUNT_S)
+    counts = await built_in.HEAL_COUNT.send(call, volume, {}, timeout_s=COUNT_S)
     hosts = schemas.hosts_of_volume(call.view(), volume)
-    stuck = next((name for name, brick in told.items() if not brick["status"]), "")
-    bricks: list[Mapping[str, Any]] = []
+    stuck = next((name for name, brick in listed.items() if not brick["status"]), "")
+    bricks: list[PendingOnBrick] = []
     silent = []
     for brick in volume.bricks():
         name = f"{hosts.get(brick.id, '')}:{brick.path}"
-        if name in told and told[name]["status"]:
-            bricks.append(told[name])
+        if name in listed and listed[name]["status"]:
+            bricks.append(listed[name])
             continue
         known = of_brick(counts, brick)
         why = "the scan timed out" if name == stuck else "not scanned before the timeout"
         status = f"{why} ({known['error']})" if known.get("error") else why
-        entries = told[name]["entries"] if name in told else []
+        entries = listed[name]["entries"] if name in listed else []
         bricks.append(
             {
                 "brick": name,
@@ -219,7 +223,7 @@ async def completed(
     return bricks, silent
 
 
-def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHealInfo:
+def brick_info(found: PendingOnBrick, owners: Mapping[str, str]) -> BrickHealInfo:
     return BrickHealInfo(
         name=found["brick"],
         host_id=owners.get(found["brick"], ""),
@@ -243,7 +247,7 @@ def brick_info(found: Mapping[str, Any], owners: Mapping[str, str]) -> BrickHeal
 async def get_count(call: Call) -> Reply:
     """Show how many entries each brick has marked as needing heal."""
     volume = healable(call)
-    found = await query_peers(call, volume, "heal-count", {}, ASK_S)
+    found = await built_in.HEAL_COUNT.send(call, volume, {}, timeout_s=ASK_S)
     return Reply(
         body=[
             HealCount(info=info, entries=known.get("entries"), error=known.get("error", ""))
@@ -262,7 +266,7 @@ async def get_count(call: Call) -> Reply:
 async def get_statistics(call: Call) -> Reply:
     """Show the recent crawls of the self-heal daemons for each brick."""
     volume = healable(call)
-    found = await query_peers(call, volume, "heal-statistics", {}, ASK_S)
+    found = await built_in.HEAL_STATISTICS.send(call, volume, {}, timeout_s=ASK_S)
     return Reply(
         body=[
             HealStatistics(
@@ -300,11 +304,10 @@ async def launch(call: Call) -> Reply:
             code="shd-off",
         )
     sets = sets_of(volume, kind, call.api.online())
-    found = await call.api.ask(
-        volume, "heal-launch", {"type": kind, "sets": sets}, peers=sorted(sets), timeout_s=ASK_S
+    found = await built_in.HEAL_LAUNCH.send(
+        call, volume, {"type": kind, "sets": sets}, peers=sorted(sets), timeout_s=ASK_S
     )
-    begun = sorted(p for p, answered in found.items() if not answered.error)
-    problems = {p: answered.error for p, answered in found.items() if answered.error}
+    begun, problems = sorted(found.values), found.errors
     if not begun:
         raise Failed(
             f"could not start healing volume {volume.name}: "

@@ -7,9 +7,9 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.queries.built_in import HEAL_SETTLE, MODIFIED, GlfshealArguments
 from gd2raft.rest import schemas
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import TIMEOUT, Routes
 from gd2raft.rest.v1.diagnostics import one_of
@@ -61,10 +61,10 @@ async def settle(call: Call) -> Reply:
     await call.look_up(request.hostname)
     words = words_of(call, volume, request)
     newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
-    found = await glfsheal(call, volume, "heal-settle", {"words": words})
+    found = await glfsheal(call, volume, HEAL_SETTLE, GlfshealArguments(words=words))
     if newest is not None and not found["done"] and "No difference in mtime" in found["message"]:
         found = await glfsheal(
-            call, volume, "heal-settle", {"words": words_of(call, volume, newest)}
+            call, volume, HEAL_SETTLE, GlfshealArguments(words=words_of(call, volume, newest))
         )
     if not found["done"]:
         raise Failed(
@@ -84,8 +84,8 @@ async def newest_copy(
     Call this before glfsheal runs. Its lookup heals the attribute in which features.ctime stores
     the times, after which they appear equal.
     """
-    answers = await query_peers(call, volume, "modified", {"file": request.filename}, COUNT_S)
-    times = {i: t for a in answers.values() if not a.error for i, t in a.value.items()}
+    replies = await MODIFIED.send(call, volume, {"file": request.filename}, timeout_s=COUNT_S)
+    times = replies.merged()
     sets = [s for s in volume.subvols if any(b.id in times for b in s.bricks)]
     copies = [b for s in sets for b in s.bricks if b.type is not model.BrickType.ARBITER]
     if len(sets) != 1 or any(b.id not in times for b in copies):

@@ -17,7 +17,6 @@ from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import ReplyKind
-from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 
@@ -66,12 +65,9 @@ ROUTES = Routes()
 async def get_labels(call: Call) -> Reply:
     """Show the labels that the bricks of a volume carry, by peer id."""
     volume = lookup.volume(call.view(), call.fields["volume"])
-    return Reply(
-        body={
-            peer: BrickLabels(error=answer.error) if answer.error else answer.read(BrickLabels)
-            for peer, answer in (await query_peers(call, volume, READ_BRICKS.name, {})).items()
-        }
-    )
+    replies = await READ_BRICKS.send(call, volume, {})
+    failed = {peer: BrickLabels(error=error) for peer, error in replies.errors.items()}
+    return Reply(body=replies.values | failed)
 
 
 async def list_labels(call: GlusterCall) -> dict[str, str]:
