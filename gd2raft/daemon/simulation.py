@@ -12,6 +12,8 @@ import uuid
 from collections.abc import Sequence
 from typing import Any, NoReturn, cast
 
+import msgspec
+
 from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
 from gd2raft.core.transactions import effects

@@ -16,7 +16,7 @@ from gd2raft.commands import lookup
 from gd2raft.commands.disk_copies import DrainedBrick, DrainVolume, MakeCopy
 from gd2raft.core import model
 from gd2raft.gluster import brick_drain
-from gd2raft.gluster.brick_drain import DRAIN_S, Action, BrickDrain, Drains, Order, Report, State
+from gd2raft.gluster.brick_drain import DRAIN_S, Action, BrickDrain, Drains, Order, State
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 PATIENCE_S, PATIENCE_MAX_S = 0.3, 5.0
@@ -98,7 +98,7 @@ class _Coordinator:
                 f"peer {self._context.view().host(brick.peer_id)}: {answer.error}",
                 hint=answer.value.get("hint", "check `gd2 peer status`, and try again"),
             )
-        return answer.read(Report).state
+        return replies.values[brick.peer_id].state
 
 
 STEPS = (

@@ -98,6 +98,7 @@ class MemoryApi:
         self.pids: dict[str, int] = {PEER: 4711, OTHER: 0}
         self.facts: dict[str, BrickFacts] = {}
         self.answers: dict[str, Answered] = {}
+        self.answers_to: dict[str, dict[str, Answered]] = {}  # These replace `answers` by query.
         self.asked: list[tuple[str, dict[str, Any], list[str]]] = []
         self.fail: BaseException | None = None
         self.hang: asyncio.Event | None = None
@@ -278,7 +279,8 @@ class MemoryApi:
         timeout_s: float,
     ) -> Mapping[str, Answered]:
         self.asked.append((ask, dict(arguments), list(peers)))
-        return {p: self.answers.get(p, Answered(error="the peer is down")) for p in peers}
+        answers = self.answers_to.get(ask, self.answers)
+        return {p: answers.get(p, Answered(error="the peer is down")) for p in peers}
 
     def volume_size(self, volume: model.Volume, facts: Mapping[str, BrickFacts]) -> SizeInfo:
         return SizeInfo(capacity=100, used=40, free=60)

@@ -87,7 +87,7 @@ def test_limits_are_set_listed_with_what_is_used_and_removed(rest: Rest) -> None
         value={"directories": [used(rest.api.gfid, "/moved", 3 * MIB)]}
     )
     (found,) = good(rest, "GET", LIMIT, LIMIT_ROUTE)
-    assert rest.api.asked[-2] == ("quota-used", {"gfids": [rest.api.gfid], "path": ""}, [PEER])
+    assert rest.api.asked[-2] == ("quota-used", {"gfids": (rest.api.gfid,), "path": ""}, [PEER])
     assert (found["path"], found["used-bytes"]) == ("/moved", 3 * MIB)
     assert found["usage"] == {
         "hard": 4 * MIB, "soft": int(4 * MIB * 0.8), "soft-percent": 80.0, "available": MIB, "soft-exceeded": False, "hard-exceeded": False,

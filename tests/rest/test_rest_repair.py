@@ -256,9 +256,8 @@ def test_heal_info_that_takes_too_long_says_what_is_known_of_each_brick_and_whic
         "total-entries": None,
         "entries": [],
     }
-    rest.api.answers[PEER] = Answered(
-        value={"bricks": [known, hung], "late": True, one["id"]: {"entries": 7}}
-    )
+    rest.api.answers[PEER] = Answered(value={"bricks": [known, hung], "late": True})
+    rest.api.answers_to["heal-count"] = {PEER: Answered(value={one["id"]: {"entries": 7}})}
     answer = rest.ask("GET", f"{V1}/info-summary/heal-info")
     first, second, third = answer.json
     assert (first["connected"], first["total-entries"], first["status"]) == (
