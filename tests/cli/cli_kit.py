@@ -1,6 +1,4 @@
-"""A peer of the pool as gd2 sees it: a real HTTP server whose answers the test sets, and that
-checks every token as the daemon does.
-"""
+"""A fake peer for gd2: a real HTTP server with scripted responses that checks every token."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ PEER_1, PEER_2, PEER_3 = (f"{d * 8}-{d * 4}-{d * 4}-{d * 4}-{d * 12}" for d in "
 
 
 class Seen(NamedTuple):
-    """A request that arrived. `body`: its JSON."""
+    """A received request. `body` is its decoded JSON."""
 
     method: str
     target: str
@@ -39,7 +37,7 @@ class Seen(NamedTuple):
 
 
 class Raw(NamedTuple):
-    """An answer as bytes, then the connection is closed."""
+    """A response as raw bytes, after which the connection is closed."""
 
     data: bytes
     reset: bool = False
@@ -49,10 +47,10 @@ Reply = tuple[int, Any] | Raw | Callable[[Seen], "tuple[int, Any] | Raw"]
 
 
 class Peer:
-    """`frozen`: takes connections and answers nothing (`ignored`: so many requests).
+    """A fake peer.
 
-    `answers`: "METHOD /path" -> reply, or a list of replies, one after the other (the last one
-    stays).
+    `answers` maps "METHOD /path" to a reply, or to a sequence of replies whose last one repeats. A
+    `frozen` peer accepts connections and never responds. `ignored` counts those requests.
     """
 
     def __init__(
@@ -64,7 +62,7 @@ class Peer:
         self.answers: dict[str, Reply | list[Reply]] = {
             "GET /v1/devices": (200, []),
             "GET /v1/jobs": (200, []),
-        }  # a pool without any, unless a test says otherwise
+        }  # empty unless a test sets them
         self.seen: list[Seen] = []
         self.headers: dict[str, str] = {}
         self.released = threading.Event()
@@ -88,7 +86,7 @@ class Peer:
         self._server.server_close()
 
     def hang(self, seen: Seen) -> Raw:
-        """A reply that does not come."""
+        """Return a reply that never arrives."""
         self.released.wait(DEADLINE_S)
         return Raw(b"")
 
@@ -111,7 +109,7 @@ class Peer:
 
 
 class _Server(ThreadingHTTPServer):
-    server_bind = TCPServer.server_bind  # without asking DNS for its own name
+    server_bind = TCPServer.server_bind  # avoids a DNS lookup of its own name
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -154,8 +152,9 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def wrong_token(seen: Seen) -> str:
-    """What is wrong with the request's token, checked by another implementation than gd2's own; ""
-    for nothing.
+    """Return what is wrong with the request's token, or an empty string.
+
+    The check uses an implementation that is independent of gd2's.
     """
     scheme, _, text = seen.headers.get("Authorization", "").partition(" ")
     if scheme != "Bearer":
@@ -213,7 +212,7 @@ class Cli:
 
 
 def gd2_process(*words: str, **options: Any) -> subprocess.Popen[str]:
-    """gd2 as a process of its own."""
+    """Run gd2 in its own process."""
     environment = {**os.environ, "GD2_AUTH_SECRET": SECRET, **options.pop("env", {})}
     given = {
         "stdin": subprocess.DEVNULL,
@@ -230,7 +229,7 @@ ENTRY = "import sys; from gd2cli.main import main; sys.exit(main())"
 
 
 def free_port() -> int:
-    """A port on which nothing listens."""
+    """Return a port on which nothing listens."""
     with socket.create_server((ADDRESS, 0)) as sock:
         return int(sock.getsockname()[1])
 

@@ -1,4 +1,4 @@
-"""Fixtures: peers that answer what the test says, and gd2 to ask them."""
+"""Fixtures: fake peers with scripted responses, and a gd2 that talks to them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cli_kit import Cli, Peer
 
 @pytest.fixture(autouse=True)
 def own_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What the user of this machine has set must not decide a test."""
+    """Keep the user's environment from affecting the tests."""
     for name in ("GD2_ENDPOINTS", "GD2_AUTH_SECRET", "NO_COLOR"):
         monkeypatch.delenv(name, raising=False)
 

@@ -1,6 +1,4 @@
-"""gd2 volume bitrot: which requests its words become, how scrub status looks, and what is refused
-before anything is sent.
-"""
+"""gd2 volume bitrot: its requests, the output of scrub status, and usage errors."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ AWAY = {"node": "p2", "name": "node2", "error": "the peer is down", "corrupted-o
         ("scrub resume", "settings", {"scrub": "resume"}),
     ],
 )
-def test_glusters_words_become_one_request(gd2, peer, line, path, body):
+def test_glusters_syntax_becomes_one_request(gd2, peer, line, path, body):
     peer.answers[f"POST /v1/volumes/v1/bitrot/{path}"] = (200, volume_info())
     result = gd2("volume", "bitrot", "v1", *line.split(), peers=peer)
     assert (result.code, result.err) == (0, "")
@@ -38,7 +36,7 @@ def test_glusters_words_become_one_request(gd2, peer, line, path, body):
     assert (seen.body or None) == body
 
 
-def test_a_scrub_is_begun_and_says_where_it_was_not(gd2, peer):
+def test_a_scrub_starts_and_reports_the_peers_where_it_did_not(gd2, peer):
     peer.answers["POST /v1/volumes/v1/bitrot/scrubondemand"] = (
         200,
         {"begun": ["p1"], "problems": {"p2": "the peer is down"}},
@@ -48,7 +46,7 @@ def test_a_scrub_is_begun_and_says_where_it_was_not(gd2, peer):
     assert "not started on p2: the peer is down" in out
 
 
-def test_scrub_status_names_bad_files_and_peers_that_can_not_be_asked(gd2, peer):
+def test_scrub_status_names_bad_files_and_unreachable_peers(gd2, peer):
     status = {
         "volume": "v1",
         "state": "Active",
@@ -81,7 +79,7 @@ def test_scrub_status_names_bad_files_and_peers_that_can_not_be_asked(gd2, peer)
         ("scrub stop", "pause, resume, status or ondemand"),
     ],
 )
-def test_what_makes_no_sense_is_refused_before_anything_is_sent(gd2, peer, line, why):
+def test_invalid_arguments_are_refused_before_anything_is_sent(gd2, peer, line, why):
     result = gd2("volume", "bitrot", "v1", *line.split(), peers=peer)
     assert result.code == 2
     assert why in " ".join(result.err.split())

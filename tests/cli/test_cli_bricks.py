@@ -1,6 +1,4 @@
-"""gd2 volume add-brick, remove-brick, rebalance, and gd2 job: words to requests, and how jobs look
-to people.
-"""
+"""gd2 volume add-brick, remove-brick and rebalance, and gd2 job: their requests and output."""
 
 from __future__ import annotations
 
@@ -44,7 +42,7 @@ FLAGS = {"create-brick-dir": True}
         ("volume rebalance v1 stop", "POST /v1/volumes/v1/rebalance/stop", {}, JOB, "success"),
     ],
 )  # fmt: skip
-def test_words_become_one_request(gd2, peer, line, request_line, body, reply, shown):
+def test_the_arguments_become_one_request(gd2, peer, line, request_line, body, reply, shown):
     peer.answers[request_line] = (200, reply)
     result = gd2(*line.split(), peers=peer)
     assert (result.code, result.err) == (0, "")
@@ -70,7 +68,7 @@ def test_words_become_one_request(gd2, peer, line, request_line, body, reply, sh
         ("job show", "JOB is missing"),
     ],
 )
-def test_what_can_not_be_meant_is_a_usage_error_and_asks_nobody(gd2, peer, line, reason):
+def test_invalid_arguments_are_a_usage_error_and_send_nothing(gd2, peer, line, reason):
     result = gd2(*line.split(), peers=peer)
     assert result.code == 2 and reason in result.err
     assert peer.seen == []
@@ -104,7 +102,7 @@ def test_the_status_of_bricks_that_are_not_being_removed_is_an_error(gd2, peer):
     assert right.code == 0 and "in progress" in right.out
 
 
-def test_no_jobs_are_said_to_be_none(gd2, peer):
+def test_an_empty_job_list_says_so(gd2, peer):
     peer.answers["GET /v1/jobs"] = (200, [])
     assert gd2("job", "list", peers=peer).out.strip() == "there are no jobs"
     assert json.loads(gd2("--json", "job", "list", peers=peer).out) == []

@@ -1,4 +1,4 @@
-"""Endpoints in turn: what is tried again, what isn't, and when the outcome is unknown."""
+"""Failover between endpoints: what is retried, what is not, and when the outcome is unknown."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def keys(*peers):
     return {seen.headers["Idempotency-Key"] for peer in peers for seen in peer.seen}
 
 
-def test_an_endpoint_that_is_down_is_passed_over(gd2, peer):
+def test_an_endpoint_that_is_down_is_skipped(gd2, peer):
     peer.answers[START] = (200, volume_info())
     assert start(gd2, f"http://{ADDRESS}:{free_port()},{peer.url}").code == 0
 
@@ -55,7 +55,7 @@ def impatient(monkeypatch):
 
 
 @pytest.mark.usefixtures("impatient")
-def test_a_change_goes_to_the_next_peer_when_the_first_takes_connections_and_answers_nothing(
+def test_a_write_fails_over_when_the_first_peer_accepts_connections_but_never_responds(
     gd2, make_peer
 ):
     first, second = make_peer(), make_peer()
@@ -70,7 +70,7 @@ def test_a_change_goes_to_the_next_peer_when_the_first_takes_connections_and_ans
 
 
 @pytest.mark.usefixtures("impatient")
-def test_a_read_goes_to_the_next_peer_when_the_first_takes_connections_and_answers_nothing(
+def test_a_read_fails_over_when_the_first_peer_accepts_connections_but_never_responds(
     gd2, make_peer
 ):
     first, second = make_peer(), make_peer()
@@ -82,7 +82,7 @@ def test_a_read_goes_to_the_next_peer_when_the_first_takes_connections_and_answe
 
 
 @pytest.mark.usefixtures("impatient")
-def test_a_peer_that_hung_once_is_asked_last_by_the_next_request_of_the_same_run(gd2, make_peer):
+def test_a_peer_that_hung_is_tried_last_for_the_rest_of_the_run(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.frozen = True
     second.answers["GET /v1/cluster/voters"] = (
@@ -97,8 +97,10 @@ def test_a_peer_that_hung_once_is_asked_last_by_the_next_request_of_the_same_run
 
 @pytest.mark.usefixtures("impatient")
 @pytest.mark.parametrize("words", [("volume", "start", "v1"), ("volume", "list")])
-def test_a_peer_that_works_on_something_long_is_waited_for(gd2, make_peer, words, monkeypatch):
-    monkeypatch.setattr("gd2cli.client.OTHERS_S", 30.0)  # a busy machine is no hanging peer
+def test_a_peer_that_is_busy_with_a_long_command_is_waited_for(gd2, make_peer, words, monkeypatch):
+    monkeypatch.setattr(
+        "gd2cli.client.OTHERS_S", 30.0
+    )  # a busy machine must not look like a hanging peer
     first, second = make_peer(), make_peer()
 
     def works(seen):
@@ -111,9 +113,7 @@ def test_a_peer_that_works_on_something_long_is_waited_for(gd2, make_peer, words
 
 
 @pytest.mark.usefixtures("impatient")
-def test_a_change_whose_peer_hangs_after_it_was_sent_is_asked_for_elsewhere_as_the_same_command(
-    gd2, make_peer
-):
+def test_a_write_whose_peer_hangs_is_retried_elsewhere_as_the_same_command(gd2, make_peer):
     first, second = make_peer(), make_peer()
 
     def hangs(seen):
@@ -127,14 +127,14 @@ def test_a_change_whose_peer_hangs_after_it_was_sent_is_asked_for_elsewhere_as_t
     assert start(gd2, first).code == 7
 
 
-def test_a_peer_without_quorum_is_passed_over_for_one_that_has_it(gd2, make_peer):
+def test_a_peer_without_quorum_is_skipped_for_one_that_has_it(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.answers[START], second.answers[START] = NO_QUORUM, (200, volume_info())
     assert start(gd2, [first, second]).code == 0
     assert len(keys(first, second)) == 1, "both must know it as one command"
 
 
-def test_no_quorum_anywhere_is_said_at_once_with_the_servers_words(gd2, make_peer):
+def test_no_quorum_on_any_peer_is_reported_at_once_with_the_servers_message(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.answers[START] = second.answers[START] = NO_QUORUM
     result = start(gd2, [first, second])
@@ -164,14 +164,14 @@ def test_a_port_that_resets_the_connection_may_be_that_of_glusterd(gd2, make_pee
     assert "if glusterd is using that port" in gd2("volume", "list", peers=[peer]).err
 
 
-def test_a_lost_answer_is_asked_for_elsewhere_as_the_same_command(gd2, make_peer):
+def test_a_write_with_a_lost_response_is_retried_elsewhere_as_the_same_command(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.answers[START], second.answers[START] = RESET, (200, volume_info())
     assert start(gd2, [first, second]).code == 0
     assert len(keys(first, second)) == 1
 
 
-def test_a_lost_answer_is_asked_for_once_more_of_the_only_peer(gd2, peer):
+def test_a_write_with_a_lost_response_is_retried_once_on_the_only_peer(gd2, peer):
     peer.answers[START] = [RESET, (200, volume_info())]
     assert start(gd2, peer).code == 0
     assert len(peer.seen) == 2
@@ -189,7 +189,7 @@ def test_a_lost_answer_is_asked_for_once_more_of_the_only_peer(gd2, peer):
         Raw(b"HTT"),
     ],
 )
-def test_a_write_whose_answer_stays_lost_has_an_unknown_outcome(gd2, peer, lost):
+def test_a_write_whose_response_stays_lost_has_an_unknown_outcome(gd2, peer, lost):
     peer.answers[START] = lost
     result = start(gd2, peer)
     assert result.code == 7
@@ -198,13 +198,13 @@ def test_a_write_whose_answer_stays_lost_has_an_unknown_outcome(gd2, peer, lost)
     assert len(peer.seen) == 2
 
 
-def test_after_a_lost_answer_no_quorum_elsewhere_does_not_mean_nothing_was_done(gd2, make_peer):
+def test_after_a_lost_response_no_quorum_elsewhere_does_not_mean_nothing_was_done(gd2, make_peer):
     first, second = make_peer(), make_peer()
     first.answers[START], second.answers[START] = RESET, NO_QUORUM
     assert start(gd2, [first, second]).code == 7
 
 
-def test_a_read_whose_answer_is_lost_failed_and_no_more(gd2, peer):
+def test_a_read_with_a_lost_response_is_a_plain_failure(gd2, peer):
     peer.answers["GET /v1/volumes"] = RESET
     assert gd2("volume", "list", peers=peer).code == 1
 
@@ -218,7 +218,7 @@ def test_a_write_that_times_out_after_it_was_sent_has_an_unknown_outcome(gd2, pe
     assert len(peer.seen) == 1
 
 
-def test_a_peer_that_drips_can_not_hold_us(gd2, peer):
+def test_a_slowly_responding_peer_cannot_exceed_the_timeout(gd2, peer):
     with socket.create_server((ADDRESS, 0)) as server:
         stop = threading.Event()
 
@@ -254,7 +254,7 @@ def test_a_read_leaves_time_for_the_next_peer_when_the_first_hangs(gd2, make_pee
     assert gd2("--timeout", "4", "volume", "list", peers=[first, second]).out == "v1\n"
 
 
-def test_the_server_is_told_to_give_up_before_we_do(gd2, peer):
+def test_the_server_gets_a_shorter_timeout_than_the_client(gd2, peer):
     peer.answers[START] = (200, volume_info())
     start(gd2, peer, "--timeout", "20")
     start(gd2, peer, "--timeout", "3600")
@@ -266,7 +266,7 @@ def test_the_server_is_told_to_give_up_before_we_do(gd2, peer):
     ]
 
 
-def test_no_proxy_of_the_environment_sees_the_secret(gd2, peer, monkeypatch):
+def test_proxy_variables_are_ignored_so_no_proxy_sees_the_secret(gd2, peer, monkeypatch):
     for name in ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY"):
         monkeypatch.setenv(name, f"http://{ADDRESS}:{free_port()}")
     peer.answers["GET /v1/volumes"] = (200, [])
@@ -283,7 +283,7 @@ def test_an_ipv6_endpoint_is_reached(gd2, make_peer):
     assert peer.seen[0].headers["Host"] == f"[::1]:{peer.port}"
 
 
-def test_the_environment_names_endpoints_and_secret_and_options_win(
+def test_the_environment_sets_endpoints_and_secret_and_options_override_it(
     gd2, make_peer, monkeypatch, tmp_path
 ):
     first, second = make_peer(), make_peer()
@@ -297,7 +297,7 @@ def test_the_environment_names_endpoints_and_secret_and_options_win(
     assert "401" in gd2("volume", "list", "--secret-file", str(tmp_path / "auth"), secret=None).err
 
 
-def test_the_local_daemons_secret_is_found_without_asking(gd2, peer, monkeypatch, tmp_path):
+def test_the_local_daemons_secret_is_found_automatically(gd2, peer, monkeypatch, tmp_path):
     (tmp_path / "auth").write_text(SECRET + "\n")
     monkeypatch.setattr("gd2cli.settings.DEFAULT_SECRET_FILE", str(tmp_path / "auth"))
     peer.answers["GET /v1/volumes"] = (200, [])
@@ -312,7 +312,7 @@ def test_the_user_is_part_of_the_token(gd2, peer, user, code):
 
 @pytest.fixture
 def certificate(tmp_path: Path) -> Path:
-    """A certificate for ADDRESS with its key, in one file, signed by itself."""
+    """Create one file with a self-signed certificate for ADDRESS and its key."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "peer")])
     now = datetime.datetime.now(datetime.UTC)
@@ -333,7 +333,7 @@ def certificate(tmp_path: Path) -> Path:
     return path
 
 
-def test_https_is_trusted_only_with_its_certificate_or_when_told_not_to_look(
+def test_https_is_trusted_only_with_its_certificate_or_with_verification_off(
     gd2, make_peer, certificate
 ):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -350,7 +350,7 @@ def test_https_is_trusted_only_with_its_certificate_or_when_told_not_to_look(
     assert "what to do: give --cacert a copy of tls/services/ca.pem" in missing.err
 
 
-def test_http_where_https_is_wanted_is_a_failure(gd2, peer):
+def test_an_http_server_behind_an_https_endpoint_is_a_failure(gd2, peer):
     result = gd2("volume", "list", peers=peer.url.replace("http:", "https:"))
     assert (result.code, peer.seen) == (1, [])
 
@@ -368,14 +368,16 @@ def test_a_failed_handshake_is_explained_in_words(gd2, peer, monkeypatch):
         assert result.code == 1 and why in result.err and "()" not in result.err
 
 
-def test_a_daemon_that_is_slow_in_https_is_not_asked_in_clear(gd2):
+def test_a_slow_https_daemon_is_not_retried_in_clear_text(gd2):
     with socket.create_server((ADDRESS, 0)) as silent:
         where = f"{ADDRESS}:{silent.getsockname()[1]}"
         result = gd2("volume", "list", "--insecure", "--timeout", "0.5", peers=where)
     assert result.code == 1 and "https://" in result.err and "http://" not in result.err
 
 
-def test_a_daemon_without_https_is_asked_in_clear_but_is_sent_no_secret(gd2, peer, monkeypatch):
+def test_a_daemon_without_https_is_queried_in_clear_text_but_is_sent_no_secret(
+    gd2, peer, monkeypatch
+):
     def turned_down(connection):
         raise ssl.SSLEOFError
 
@@ -400,7 +402,9 @@ def test_a_webhooks_ca_is_read_from_a_file_that_has_no_key(gd2, peer, tmp_path):
     assert peer.seen[-1].body["ca"] == file.read_text()
 
 
-def test_a_webhooks_token_goes_in_clear_only_where_http_was_typed(gd2, peer, monkeypatch):
+def test_a_webhooks_token_is_sent_in_clear_text_only_to_an_explicit_http_endpoint(
+    gd2, peer, monkeypatch
+):
     words = "webhook", "add", "https://alerts.example.org/", "token", "-"
     peer.answers["POST /v1/events/webhook"] = (200, {})
     monkeypatch.setattr("sys.stdin", io.StringIO("\ufeffhush\r\nhush\n"))
@@ -416,7 +420,9 @@ def test_a_webhooks_token_goes_in_clear_only_where_http_was_typed(gd2, peer, mon
     ("code", "why"),
     [(9, "not valid yet"), (10, "has expired"), (62, "is not for"), (20, "not trusted here")],
 )
-def test_who_goes_on_in_clear_after_a_bad_certificate_is_told(gd2, peer, monkeypatch, code, why):
+def test_falling_back_to_clear_text_after_a_bad_certificate_prints_a_warning(
+    gd2, peer, monkeypatch, code, why
+):
     def untrusted(connection):
         refused = ssl.SSLCertVerificationError()
         refused.verify_code, refused.verify_message = code, "no"
@@ -446,7 +452,7 @@ def test_no_thread_outlives_its_exchange(peer, monkeypatch):
     assert threads and not threads[0].is_alive()
 
 
-def test_it_waits_for_the_servers_own_word_that_the_time_is_over() -> None:
-    """Else a brick that hangs is told as a daemon that doesn't run."""
+def test_the_client_waits_for_the_servers_own_timeout_response() -> None:
+    """Otherwise a hanging brick would be reported as a daemon that is not running."""
     assert Limits().read_s + HANDLER_GRACE_S < READ_S
     assert Limits().command_s + HANDLER_GRACE_S < WRITE_S

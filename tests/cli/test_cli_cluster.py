@@ -30,7 +30,7 @@ def test_cluster_status_is_one_screen_with_names_roles_and_lag(gd2, peer):
     assert "learner999" in gd2("peer", "list", peers=peer).out
 
 
-def test_cluster_status_says_which_peer_was_asked_and_whom_it_follows(gd2, peer):
+def test_cluster_status_names_the_queried_peer_and_its_upstream(gd2, peer):
     peer.answers["GET /v1/cluster/status"] = (
         200,
         cluster_status(

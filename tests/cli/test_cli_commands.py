@@ -1,4 +1,4 @@
-"""Every command: which request it makes, and what it shows."""
+"""The request that each command makes, and its output."""
 
 from __future__ import annotations
 
@@ -179,9 +179,7 @@ OPTION_HELP = {
         ),
     ],
 )
-def test_a_change_is_one_request_with_a_key_of_its_own(
-    gd2, peer, line, request_line, body, reply, shown
-):
+def test_a_write_is_one_request_with_its_own_key(gd2, peer, line, request_line, body, reply, shown):
     peer.answers[request_line] = reply
     result = gd2(*line.split(), peers=peer)
     assert (result.code, result.err) == (0, "")
@@ -247,7 +245,7 @@ def test_a_change_is_one_request_with_a_key_of_its_own(
         ),
     ],
 )
-def test_a_look_is_one_get_and_json_is_the_body_as_it_came(gd2, peer, line, path, body, shown):
+def test_a_read_is_one_get_and_json_prints_the_body_unchanged(gd2, peer, line, path, body, shown):
     peer.answers[f"GET {path}"] = (200, body)
     # only the table of `volume status` has them
     peer.answers["GET /v1/volumes/v1/services"] = (200, [])

@@ -1,6 +1,4 @@
-"""gd2 device, and volume create by size: which requests their words become, how devices look, and
-what is refused before it is sent.
-"""
+"""gd2 device, and volume create by size: their requests, output and usage errors."""
 
 from __future__ import annotations
 
@@ -56,7 +54,7 @@ PLACE = "POST /v1/devices/node1/%2Fsrv%2Fb"
         ("list node1", "GET /v1/devices/node1", None),
     ],
 )
-def test_words_become_one_request(gd2, peer, line, request_line, body):
+def test_the_arguments_become_one_request(gd2, peer, line, request_line, body):
     peer.answers[request_line] = (
         200,
         [DEVICE]
@@ -92,12 +90,12 @@ def test_a_device_is_named_by_its_id_alone(gd2, peer):
         "volume create v size 2GiB snapshot-factor x", "volume create v size 2GiB disperse",
     ],
 )  # fmt: skip
-def test_what_makes_no_sense_is_a_usage_error_and_nothing_is_sent(gd2, peer, line):
+def test_invalid_arguments_are_a_usage_error_and_send_nothing(gd2, peer, line):
     result = gd2(*line.split(), peers=peer)
     assert result.code == 2 and result.err and not peer.seen
 
 
-def test_devices_are_a_table_and_one_is_told_with_its_bricks(gd2, peer):
+def test_devices_are_listed_in_a_table_and_one_is_shown_with_its_bricks(gd2, peer):
     peer.answers["GET /v1/devices"] = (200, [DEVICE])
     lines = gd2("device", "list", peers=peer).out.splitlines()
     assert lines[1].split() == [
@@ -160,7 +158,7 @@ def test_devices_are_a_table_and_one_is_told_with_its_bricks(gd2, peer):
         ),
     ],
 )
-def test_a_size_takes_the_place_of_bricks(gd2, peer, words, body):
+def test_a_size_replaces_the_brick_list(gd2, peer, words, body):
     peer.answers["POST /v1/volumes"] = (201, volume_info())
     assert gd2("volume", "create", "v1", *words.split(), peers=peer).code == 0
     assert peer.seen[0].body == {"name": "v1", **body}
@@ -219,7 +217,7 @@ def test_a_volume_is_expanded_by_size(gd2, peer):
     assert gd2("volume", "expand", "v1", "size", "1GiB", "node1:/b", peers=peer).code == 2
 
 
-def test_space_that_is_missing_is_shown_beside_what_is_free_by_the_record(gd2, peer):
+def test_missing_space_is_shown_next_to_the_recorded_free_space(gd2, peer):
     peer.answers["GET /v1/devices"] = (200, [{**DEVICE, "short": 5 << 30}, DEVICE])
     peer.answers["GET /v1/devices/node1/%2Fsrv%2Fb"] = (200, {**DEVICE, "short": 5 << 30})
     first, second = gd2("device", "list", peers=peer).out.splitlines()[-2:]

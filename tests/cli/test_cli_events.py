@@ -1,4 +1,4 @@
-"""gd2 events: a line each, in pages, and followed."""
+"""gd2 events: one line per event, paging and following."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def event(number, **more):
     }  # fmt: skip
 
 
-def test_events_are_a_line_each_and_may_be_of_one_volume_since_a_time(gd2, peer):
+def test_events_print_one_line_each_and_can_be_filtered_by_volume_and_time(gd2, peer):
     peer.answers["GET /v1/events"] = (200, [event(1), event(2, user="")])
     assert gd2("events", peers=peer).out.splitlines() == [
         "2026-01-31 12:00:00Z  VOLUME_STOP  volume stop v1, by ann",
@@ -38,7 +38,7 @@ def test_events_of_several_pages_end_with_the_newest(gd2, peer, words, first):
     assert "since=id-999" in peer.seen[-1].target
 
 
-def test_events_are_followed_from_the_last_one_on(gd2, peer, monkeypatch):
+def test_following_starts_after_the_last_event(gd2, peer, monkeypatch):
     monkeypatch.setattr("gd2cli.event_commands.EVERY_S", 0.0)
     replies = [(200, [event(1)]), (200, [event(2)]), (400, {"errors": []})]
     peer.answers["GET /v1/events"] = replies

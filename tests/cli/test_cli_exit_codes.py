@@ -1,6 +1,4 @@
-"""How a command ends: an exit code that scripts rely on, and an error that says what, where, why,
-and the way out.
-"""
+"""Exit codes that scripts rely on, and errors that give the cause, the location and a remedy."""
 
 from __future__ import annotations
 
@@ -38,7 +36,7 @@ def test_each_refusal_has_its_exit_code_and_keeps_the_hint_and_request_id(
     assert peer.url in result.err
 
 
-def test_a_route_that_an_older_daemon_lacks_is_told_as_that(gd2, peer):
+def test_a_route_that_an_older_daemon_lacks_is_reported_as_such(gd2, peer):
     result = gd2("health", peers=peer)
     assert result.code == 4 and "older than this gd2" in result.err
 
@@ -57,7 +55,7 @@ def test_a_failed_step_is_shown_with_peer_step_and_cause(gd2, peer):
         assert f"  {line}\n" in result.err
 
 
-def test_several_failed_steps_are_a_line_each_and_nothing_is_said_twice(gd2, peer):
+def test_several_failed_steps_print_one_line_each_without_repetition(gd2, peer):
     told = ["brick.prepare on p-2: /b is a file", "brick.prepare on p-3: /c is a file"]
     fields = {
         "peer-id": "p-2",
@@ -72,7 +70,7 @@ def test_several_failed_steps_are_a_line_each_and_nothing_is_said_twice(gd2, pee
     assert "[" not in err
 
 
-def test_a_late_read_has_changed_nothing_so_its_outcome_is_known(gd2, peer):
+def test_a_timed_out_read_has_a_known_outcome(gd2, peer):
     peer.answers["GET /v1/volumes"] = (504, error("too late", code="too-late"))
     assert gd2("volume", "list", peers=peer).code == 1
 
@@ -122,7 +120,7 @@ def test_a_wrong_or_missing_secret_says_401_and_where_to_find_the_right_one(
         "",
     ],
 )
-def test_what_is_not_understood_is_a_usage_error_before_anything_is_sent(gd2, peer, words):
+def test_invalid_arguments_are_a_usage_error_before_anything_is_sent(gd2, peer, words):
     result = gd2(*words.split(), peers="" if "--endpoints" in words else peer)
     assert (result.code, result.out, peer.seen) == (2, "", [])
     assert result.err
@@ -159,21 +157,21 @@ def test_help_needs_no_daemon_and_no_secret(gd2, words):
     assert result.out.startswith("Usage: gd2")
 
 
-def test_no_daemon_at_all_is_a_failure_that_says_where_it_looked(gd2):
+def test_a_missing_daemon_is_a_failure_that_lists_the_endpoints_tried(gd2):
     urls = [f"http://{ADDRESS}:{free_port()}", f"http://{ADDRESS}:{free_port()}"]
     result = gd2("volume", "start", "v1", peers=",".join(urls))
     assert result.code == 1
     assert all(f"{url}: connection refused" in result.err for url in urls)
 
 
-def test_a_name_that_can_not_be_resolved_is_told_apart(gd2):
+def test_an_unresolvable_name_has_its_own_error(gd2):
     result = gd2("volume", "list", peers="http://no-such-host.invalid")
     assert result.code == 1
     assert "cannot be resolved" in result.err
 
 
 @pytest.mark.parametrize("content", [None, b"", b" \n", b"x" * 5000])
-def test_a_secret_file_that_can_not_be_used_is_named(gd2, peer, tmp_path, content):
+def test_an_unusable_secret_file_is_named(gd2, peer, tmp_path, content):
     path = tmp_path / "auth"
     if content is not None:
         path.write_bytes(content)
@@ -202,7 +200,7 @@ def test_a_secret_file_that_can_not_be_used_is_named(gd2, peer, tmp_path, conten
         b'HTTP/1.1 400 Bad\r\nContent-Length: 31\r\n\r\n{"errors":[1,{"fields":"none"}]}'[:-1],
     ],
 )
-def test_an_answer_that_makes_no_sense_is_a_clear_failure(gd2, peer, data):
+def test_an_invalid_response_is_a_clear_failure(gd2, peer, data):
     peer.answers["GET /v1/peers"] = Raw(data)
     result = gd2("peer", "list", peers=peer)
     assert (result.code, result.out) == (1, "")
@@ -210,7 +208,7 @@ def test_an_answer_that_makes_no_sense_is_a_clear_failure(gd2, peer, data):
     assert "Traceback" not in result.err
 
 
-def test_an_answer_larger_than_the_limit_is_not_taken(gd2, peer, monkeypatch):
+def test_a_response_larger_than_the_limit_is_rejected(gd2, peer, monkeypatch):
     monkeypatch.setattr("gd2cli.wire.ANSWER_BYTES_MAX", 100)
     peer.answers["GET /v1/volumes"] = (200, [volume_info()])
     result = gd2("volume", "list", peers=peer)

@@ -1,6 +1,4 @@
-"""gd2 cluster export: a file that is there is whole, also when the disk is full or somebody else
-makes it meanwhile.
-"""
+"""gd2 cluster export never leaves a partial file, even on a full disk or in a race for the name."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ def exports(peer: Peer) -> Peer:
 
 
 @pytest.mark.real
-def test_an_export_that_finds_no_space_leaves_nothing_and_can_be_repeated(
+def test_an_export_without_space_leaves_nothing_and_can_be_repeated(
     gd2: Cli, exports: Peer, small: Path
 ) -> None:
     file = small / "pool.export"
@@ -51,7 +49,7 @@ def test_an_export_that_finds_no_space_leaves_nothing_and_can_be_repeated(
     assert list(small.iterdir()) == [file]
 
 
-def test_a_file_that_somebody_makes_meanwhile_is_not_overwritten(
+def test_a_file_created_during_the_export_is_not_overwritten(
     gd2: Cli, exports: Peer, tmp_path: Path
 ) -> None:
     file = tmp_path / "pool.export"

@@ -25,7 +25,7 @@ def health_of(*findings, muted=()):
     }  # fmt: skip
 
 
-def test_health_shows_what_is_wrong_since_when_and_what_to_do_once_a_code(gd2, peer):
+def test_health_shows_each_problem_with_its_age_and_one_remedy_per_code(gd2, peer):
     found = [
         finding("VOLUME_OFFLINE", "volume v1", severity="error", since="2020-01-01T00:00:00Z"),
         *(finding("BRICK_OFFLINE", f"brick node{i}:/b") for i in (1, 2)),
@@ -73,14 +73,14 @@ def test_an_unhealthy_pool_counts_problems_and_notices_separately(gd2, peer):
     assert re.search(r"^PLAIN_HTTP +it is open", told.out, re.MULTILINE)
 
 
-def test_check_tells_it_by_the_exit_code(gd2, peer):
+def test_check_reports_health_through_the_exit_code(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(finding("DISK_FULL", "node1")))
     assert gd2("health", "--check", peers=peer).code == 1
     peer.answers["GET /v1/health"] = (200, health_of())
     assert gd2("health", "--check", peers=peer).code == 0
 
 
-def test_a_healthy_pool_is_one_line_and_what_is_muted_another(gd2, peer):
+def test_a_healthy_pool_prints_one_line_and_mutes_print_another(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of())
     assert gd2("health", peers=peer).out == "healthy: 2 peers, 1 volume (1 started)\n"
     muted = [finding("PEER_OFFLINE", "peer node2")]

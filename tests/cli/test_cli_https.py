@@ -12,7 +12,7 @@ from gd2cli.wire import Tls
 pytestmark = pytest.mark.fast
 
 
-def test_a_bare_host_is_asked_by_https_where_that_can_be_checked(tmp_path: Path) -> None:
+def test_a_bare_host_uses_https_where_the_certificate_can_be_verified(tmp_path: Path) -> None:
     authority = tmp_path / "ca.pem"
 
     def asked(text: str, cacert: str = "") -> list[str]:
@@ -26,14 +26,14 @@ def test_a_bare_host_is_asked_by_https_where_that_can_be_checked(tmp_path: Path)
     assert asked("http://node1", "a copy") == ["http"]
 
 
-def test_a_long_command_follows_the_secret_in_its_file(tmp_path: Path) -> None:
+def test_a_long_command_picks_up_a_changed_secret_file(tmp_path: Path) -> None:
     given = settings.Settings((), secret=b"old", secret_file=str(tmp_path / "auth"))
     assert given.secret_now() == b"old"
     (tmp_path / "auth").write_text("new\n")
     assert given.secret_now() == b"new"
 
 
-def test_who_may_not_enter_the_state_folder_takes_the_authority_from_the_run_folder(
+def test_a_user_without_access_to_the_state_directory_reads_the_ca_from_the_run_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(settings, "POOL_CA", str(tmp_path / "ca.pem"))

@@ -1,4 +1,4 @@
-"""What a peer says on its way to the terminal: escapes, wide letters, warnings, failed steps."""
+"""How a peer's text reaches the terminal: escapes, wide characters, warnings and failed steps."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cli_kit import (
 )
 
 
-def test_what_a_peer_says_can_not_steer_the_terminal(gd2, peer):
+def test_text_from_a_peer_cannot_control_the_terminal(gd2, peer):
     peer.answers["GET /v1/peers"] = (200, [peer_info(name="\x1b[31mred\x07")])
     peer.answers["GET /v1/volumes"] = (
         200,
@@ -19,7 +19,7 @@ def test_what_a_peer_says_can_not_steer_the_terminal(gd2, peer):
     assert "\x07" not in shown
 
 
-def test_wide_and_foreign_letters_stay_aligned(gd2, peer):
+def test_wide_and_non_ascii_characters_stay_aligned(gd2, peer):
     peer.answers["GET /v1/peers"] = (200, [peer_info("a", "名前"), peer_info("b", "node")])
     lines = gd2("peer", "list", peers=peer).out.splitlines()
     assert lines[1].startswith("b     node  node")

@@ -1,6 +1,4 @@
-"""Words of gd2 that another package brings, and a package that is broken: gd2 says which one, with
-no traceback.
-"""
+"""gd2 subcommands from other packages. A broken package is named, without a traceback."""
 
 from __future__ import annotations
 
@@ -22,7 +20,7 @@ SPEC = "\nNOTE = Spec(Grammar('VOLUME', names=('VOLUME',)), 'Note a volume.', no
 
 
 class Package:
-    """A folder with an installed package `gd2-note` that brings `gd2 volume note`."""
+    """A directory with an installed package `gd2-note`, which provides `gd2 volume note`."""
 
     def __init__(self, folder: Path, peer: Peer, gd2: Cli) -> None:
         self.folder = folder
@@ -81,7 +79,7 @@ def package(
         ("raise RuntimeError('two\\nlines')", "RuntimeError: two lines"),
     ],
 )
-def test_a_function_that_raises_is_told_in_a_line_that_names_package_and_command(
+def test_an_exception_is_reported_in_one_line_that_names_the_package_and_command(
     package: Package, line: str, told: str
 ) -> None:
     package.does(line)
@@ -94,7 +92,7 @@ def test_a_function_that_raises_is_told_in_a_line_that_names_package_and_command
     assert len(rest) == 2
 
 
-def test_an_answer_that_its_function_can_not_show_is_told_with_the_package(
+def test_a_response_that_the_package_cannot_display_is_reported_with_its_name(
     package: Package,
 ) -> None:
     package.does("session.show(session.get('volumes', 'v1'), lambda volume: volume['nme'])")
@@ -121,7 +119,7 @@ def test_an_answer_that_its_function_can_not_show_is_told_with_the_package(
         ("raise KeyboardInterrupt", 130, "gd2: interrupted"),
     ],
 )
-def test_what_it_says_on_purpose_is_told_as_it_is(
+def test_a_deliberate_error_of_a_package_is_printed_unchanged(
     package: Package, line: str, code: int, told: str
 ) -> None:
     package.does(line)
@@ -131,13 +129,13 @@ def test_what_it_says_on_purpose_is_told_as_it_is(
     assert "broke" not in result.err
 
 
-def test_its_exit_is_that_of_gd2(package: Package) -> None:
+def test_the_exit_code_of_a_package_becomes_that_of_gd2(package: Package) -> None:
     package.does("raise SystemExit(4)")
     result = package.run_process("volume", "note", "v1")
     assert (result.code, result.err) == (4, "")
 
 
-def test_a_full_disk_under_stdout_is_not_the_package_s_fault(package: Package) -> None:
+def test_a_full_disk_under_stdout_is_not_blamed_on_the_package(package: Package) -> None:
     package.does("session.show(session.get('volumes', 'v1'), lambda volume: 'x' * 1000000)")
     with open("/dev/full", "w") as full:
         result = package.run_process("volume", "note", "v1", stdout=full.fileno())
@@ -175,7 +173,7 @@ def test_a_full_disk_under_stdout_is_not_the_package_s_fault(package: Package) -
         ),
     ],
 )
-def test_words_that_can_not_work_are_told_by_their_package_and_stay_in_the_list(
+def test_a_broken_subcommand_is_reported_with_its_package_and_stays_listed(
     package: Package, source: str, told: str
 ) -> None:
     package.brings(source)

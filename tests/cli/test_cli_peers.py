@@ -1,4 +1,4 @@
-"""What gd2 shows of peers: which ones, in which order, and who is called offline."""
+"""How gd2 shows peers: filters, order, and which peers are called offline."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cli_kit import (
 )
 
 
-def test_peer_status_of_a_thousand_peers_fits_a_screen_and_shows_who_is_down_first(gd2, peer):
+def test_peer_status_of_a_thousand_peers_fits_a_screen_and_lists_offline_peers_first(gd2, peer):
     peer.answers["GET /v1/peers"] = (
         200,
         [peer_info(f"id-{i}", f"node{i}", online=i != 777) for i in range(1000)],
@@ -32,7 +32,7 @@ def test_peer_status_of_a_thousand_peers_fits_a_screen_and_shows_who_is_down_fir
     ]
 
 
-def test_peers_can_be_asked_for_by_state_and_zone(gd2, peer):
+def test_peers_can_be_filtered_by_state_and_zone(gd2, peer):
     everybody = [
         peer_info(f"id-{i}", f"node{i}", online=i % 2 == 0)
         | {"metadata": {"_zone": f"rack{i % 3}"}}
@@ -75,7 +75,7 @@ def test_peers_can_be_asked_for_by_state_and_zone(gd2, peer):
 @pytest.mark.parametrize(
     ("words", "why"), [(("",), "PEER is empty"), (("zone", ""), "zone is empty")]
 )
-def test_a_variable_of_the_shell_that_is_not_set_does_not_ask_for_all_peers(gd2, peer, words, why):
+def test_an_unset_shell_variable_does_not_select_all_peers(gd2, peer, words, why):
     for command in ("status", "list"):
         ran = gd2("peer", command, *words, peers=peer)
         assert ran.code == 2 and why in ran.err and ran.out == ""
@@ -86,8 +86,8 @@ def test_a_peer_is_found_by_its_id_in_capitals(gd2, peer):
     assert PEER_1 in gd2("peer", "list", PEER_1.upper(), peers=peer).out
 
 
-def test_without_quorum_nobody_is_called_offline(gd2, peer):
-    """The asked peer doesn't see everybody that is there."""
+def test_without_quorum_no_peer_is_called_offline(gd2, peer):
+    """The queried peer cannot see all peers that are online."""
     peer.answers["GET /v1/peers"] = (
         200,
         [peer_info("id-1", "node1"), peer_info("id-2", "node2", online=False)],
@@ -104,7 +104,7 @@ def test_without_quorum_nobody_is_called_offline(gd2, peer):
     assert "at revision 41 and" in gd2("peer", "status", peers=peer).err
 
 
-def test_pages_are_of_the_table(gd2, peer):
+def test_paging_applies_to_the_table(gd2, peer):
     refused = gd2("peer", "status", "page", "2", "--json", peers=peer)
     assert (refused.code, refused.out) == (
         2,
@@ -112,7 +112,7 @@ def test_pages_are_of_the_table(gd2, peer):
     ) and "page applies only to table output" in refused.err
 
 
-def test_peers_are_sorted_by_name_as_people_do_and_who_is_down_comes_first(gd2, peer):
+def test_peers_are_sorted_in_natural_order_with_offline_peers_first(gd2, peer):
     answer = [
         peer_info(str(number), f"node{number}") | {"online": number != 9}
         for number in (10, 9, 2, 100)

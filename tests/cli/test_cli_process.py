@@ -79,7 +79,7 @@ def test_the_version_is_that_of_the_package():
         assert process.returncode == 0
 
 
-def test_a_reader_that_goes_away_ends_us_quietly(peer):
+def test_gd2_exits_quietly_when_its_reader_closes_the_pipe(peer):
     peer.answers["GET /v1/peers"] = (200, [peer_info(f"id-{i}", f"node{i}") for i in range(5000)])
     with gd2_process("--endpoints", peer.url, "peer", "list") as process:
         assert process.stdout is not None and process.stderr is not None
@@ -113,7 +113,7 @@ def test_closed_output_breaks_nothing(peer):
     )
 
 
-def test_letters_that_the_terminal_can_not_show_break_nothing(peer):
+def test_characters_that_the_terminal_cannot_show_break_nothing(peer):
     peer.answers["GET /v1/peers"] = (200, [peer_info(name="nöde")])
     environment = {"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"}
     with gd2_process("--endpoints", peer.url, "peer", "list", env=environment) as process:
@@ -126,7 +126,7 @@ def test_letters_that_the_terminal_can_not_show_break_nothing(peer):
     ("line", "told"),
     [("volume start v1", "it may still be executed"), ("volume list", "interrupted")],
 )
-def test_ctrl_c_ends_with_130_and_says_whether_something_may_have_been_done(peer, line, told):
+def test_ctrl_c_exits_with_130_and_says_whether_something_may_have_been_done(peer, line, told):
     arrived = threading.Event()
 
     def hang(seen: object) -> object:
@@ -146,9 +146,9 @@ def test_ctrl_c_ends_with_130_and_says_whether_something_may_have_been_done(peer
 def on_terminal(
     peer: Peer, *words: str, keys: bytes = b"", env: dict[str, str] | None = None, sign: bytes = b""
 ) -> tuple[int, str]:
-    """Run gd2 on a terminal of its own:
+    """Run gd2 on its own terminal and return (exit code, output).
 
-    (exit code, what was seen on it). `sign`: once it is seen, the peer's hanging answers end.
+    When `sign` appears in the output, the peer's hanging responses are released.
     """
     ours, theirs = pty.openpty()
     options = {
@@ -187,7 +187,7 @@ DESTRUCTIVE = {
 NO_INPUT = ("</dev/null", "<&-", "< <(:)")
 
 
-def test_a_question_is_seen_and_answered_on_a_terminal(peer: Peer):
+def test_a_prompt_is_shown_and_answered_on_a_terminal(peer: Peer):
     request, reply = DESTRUCTIVE["volume stop v1"]
     peer.answers[request] = reply
     code, seen = on_terminal(peer, "volume", "stop", "v1", keys=b"y\n")
@@ -196,7 +196,7 @@ def test_a_question_is_seen_and_answered_on_a_terminal(peer: Peer):
 
 
 @pytest.mark.parametrize("line", DESTRUCTIVE)
-def test_what_takes_something_away_is_asked_for_on_a_terminal(
+def test_a_destructive_command_asks_for_confirmation_on_a_terminal(
     peer: Peer, line: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ):
     def typed(*more: str, keys: bytes = b"n\n") -> tuple[int, str]:
@@ -223,7 +223,7 @@ def test_what_takes_something_away_is_asked_for_on_a_terminal(
     ("line", "stdin"),
     list(zip([*DESTRUCTIVE, "volume quota v1 disable", "transaction abort t1"], cycle(NO_INPUT))),
 )
-def test_an_empty_or_closed_input_is_no_yes(peer: Peer, line: str, stdin: str):
+def test_empty_or_closed_input_does_not_confirm(peer: Peer, line: str, stdin: str):
     command = f'exec "$@" {line} {stdin}'
     words = [sys.executable, "-c", ENTRY, "--endpoints", peer.url, "--secret", SECRET]
     done = subprocess.run(
@@ -237,14 +237,14 @@ def test_an_empty_or_closed_input_is_no_yes(peer: Peer, line: str, stdin: str):
     assert "nothing was done" in done.stderr and "-y (or --mode=script)" in done.stderr
 
 
-def test_colour_is_for_terminals_and_for_those_who_want_it(peer, gd2):
+def test_colour_is_used_on_terminals_and_on_request(peer, gd2):
     peer.answers["GET /v1/peers"] = (200, [peer_info(PEER_1, online=False)])
     assert "\x1b[31mOffline\x1b[0m" in on_terminal(peer, "peer", "list")[1]
     assert "\x1b" not in on_terminal(peer, "peer", "list", env={"NO_COLOR": "1"})[1]
     assert "\x1b" not in gd2("peer", "list", peers=peer).out
 
 
-def test_long_work_is_seen_to_go_on_on_a_terminal(peer):
+def test_long_work_shows_progress_on_a_terminal(peer):
     def slow(seen: object) -> tuple[int, object]:
         peer.released.wait(DEADLINE_S)
         return 200, volume_info()

@@ -1,6 +1,4 @@
-"""gd2 volume quota: which requests its words become, how limits look, and what is refused before
-anything is sent.
-"""
+"""gd2 volume quota: its requests, the output of limits, and usage errors."""
 
 from __future__ import annotations
 
@@ -57,7 +55,7 @@ GONE = {
         ("default-soft-limit 75%", "POST /v1/quota/v1/settings", {"default-soft-limit": "75%"}),
     ],
 )
-def test_glusters_words_become_one_request(gd2, peer, line, request_line, body):
+def test_glusters_syntax_becomes_one_request(gd2, peer, line, request_line, body):
     peer.answers[request_line] = (200, volume_info())
     result = gd2("volume", "quota", "v1", *line.split(), peers=peer)
     assert (result.code, result.err) == (0, "")
@@ -71,7 +69,7 @@ def test_inode_quota_is_a_request_too(gd2, peer):
     assert gd2("volume", "inode-quota", "v1", "disable", peers=peer).code == 2
 
 
-def test_limits_are_a_table_and_those_of_objects_are_another(gd2, peer):
+def test_size_limits_and_object_limits_have_separate_tables(gd2, peer):
     peer.answers["GET /v1/quota/v1/limit"] = (
         200,
         [ENTRY, GONE, {**BARE, "objects": {**LIMIT, "hard": 10, "soft": 5}}],
@@ -99,7 +97,7 @@ def test_limits_are_a_table_and_those_of_objects_are_another(gd2, peer):
     ]
 
 
-def test_a_path_is_asked_for_by_itself_and_shown_without_a_limit_too(gd2, peer):
+def test_a_given_path_is_queried_directly_and_shown_even_without_a_limit(gd2, peer):
     peer.answers["GET /v1/quota/v1/limit"] = [(200, [ENTRY]), (200, [BARE])]
     result = gd2("volume", "quota", "v1", "list", "/d", "/e", peers=peer)
     assert (result.code, result.err) == (0, "")
@@ -124,7 +122,7 @@ def test_a_path_is_asked_for_by_itself_and_shown_without_a_limit_too(gd2, peer):
         ("soft-timeout", "soft-timeout VALUE"),
     ],
 )
-def test_what_makes_no_sense_is_refused_before_anything_is_sent(gd2, peer, line, why):
+def test_invalid_arguments_are_refused_before_anything_is_sent(gd2, peer, line, why):
     result = gd2("volume", "quota", "v1", *line.split(), peers=peer)
     assert result.code == 2
     assert why in result.err.replace("\n", " ")

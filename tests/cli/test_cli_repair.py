@@ -1,4 +1,4 @@
-"""The words of repairing and inspecting: what they ask of the server, and what is a usage error."""
+"""The repair and inspection commands: their requests and usage errors."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.fast
 
 
 @pytest.mark.parametrize("text", ["node1", "/b", "node1:b", "", ":/b"])
-def test_what_is_no_brick_is_told(text: str) -> None:
+def test_an_invalid_brick_is_reported(text: str) -> None:
     with pytest.raises(WordError):
         repair_commands.brick_of(text)
 
@@ -30,12 +30,12 @@ def test_what_is_no_brick_is_told(text: str) -> None:
         (["clear"], "info-clear"),
     ],
 )
-def test_profile_info_takes_glusters_words(words: list[str], option: str) -> None:
+def test_profile_info_accepts_glusters_syntax(words: list[str], option: str) -> None:
     assert inspect_commands.info_option(words) == option
 
 
 @pytest.mark.parametrize("words", [["all"], ["peek", "clear"], ["clear", "incremental"]])
-def test_profile_info_refuses_other_words(words: list[str]) -> None:
+def test_profile_info_refuses_other_arguments(words: list[str]) -> None:
     with pytest.raises(WordError):
         inspect_commands.info_option(words)
 
@@ -43,7 +43,7 @@ def test_profile_info_refuses_other_words(words: list[str]) -> None:
 @pytest.mark.parametrize(
     "line", [["v1"], ["v1", "open", "list-cnt", "0"], ["v1", "open", "sideways"]]
 )
-def test_top_refuses_what_it_does_not_know(line: list[str]) -> None:
+def test_top_refuses_unknown_arguments(line: list[str]) -> None:
     with pytest.raises(WordError):
         parse(inspect_commands.COMMANDS["top"].grammar, line)
 
@@ -101,7 +101,7 @@ def test_heal_info_looks_like_glusters() -> None:
         ),
     ],
 )
-def test_clear_locks_takes_glusters_words(
+def test_clear_locks_accepts_glusters_syntax(
     gd2: Any, peer: Any, line: tuple[str, ...], sent: dict[str, str]
 ) -> None:
     peer.answers["POST /v1/volumes/v1/clear-locks"] = (200, {"lines": ["No locks cleared."]})
@@ -121,7 +121,9 @@ def test_clear_locks_takes_glusters_words(
         ("log", "v1"),
     ],
 )
-def test_clear_locks_and_log_refuse_other_words(gd2: Any, peer: Any, line: tuple[str, ...]) -> None:
+def test_clear_locks_and_log_refuse_other_arguments(
+    gd2: Any, peer: Any, line: tuple[str, ...]
+) -> None:
     assert gd2("volume", *line, peers=peer).code == 2 and not peer.seen
 
 

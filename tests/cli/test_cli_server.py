@@ -1,6 +1,4 @@
-"""gd2 against the daemon's own REST server and planners: that the two understand each other, word
-by word.
-"""
+"""gd2 against the daemon's real REST server and planners, to check that they are compatible."""
 
 from __future__ import annotations
 
@@ -32,7 +30,7 @@ def ask(gd2: Cli) -> Iterator[Ask]:
     rest.close()
 
 
-def test_a_volumes_whole_life_in_glusters_words(ask: Ask):
+def test_a_volumes_life_cycle_works_in_glusters_syntax(ask: Ask):
     assert "success" in ask("volume create v1 replica 2 node1:/b1 node2:/b1").out
     info = ask("volume info v1").out
     assert (
@@ -68,7 +66,7 @@ def test_options_are_set_shown_and_reset(ask: Ask):
     assert "did you mean" in ask("volume set v1 performance.io-cach on", 1).err
     ask("volume reset v1 performance.io-cache")
     assert "performance.io-cache" not in ask("volume info v1").out
-    # not set any more: as with gluster, that is no error
+    # Resetting an unset option is not an error, as with gluster.
     ask("volume reset v1 performance.io-cache")
     assert "not valid for a single volume" in ask("volume reset v1 cluster.brick-multiplex", 1).err
     ask("volume reset v1 force")
@@ -90,7 +88,7 @@ def test_options_are_set_shown_and_reset(ask: Ask):
     ]
 
 
-def test_the_options_that_can_be_set_are_listed_with_what_they_do(ask: Ask):
+def test_settable_options_are_listed_with_descriptions(ask: Ask):
     lines = ask("volume set help").out.splitlines()
     assert lines[0].split() == ["Option", "Default", "Description"]
     (ping,) = [line.split() for line in lines if line.startswith("network.ping-timeout ")]
@@ -98,7 +96,7 @@ def test_the_options_that_can_be_set_are_listed_with_what_they_do(ask: Ask):
     assert len(lines) > 200
 
 
-def test_peers_come_and_go(ask: Ask):
+def test_peers_are_probed_and_detached(ask: Ask):
     assert "success: node3" in ask("peer probe node3").out
     ask("peer add node3", 5)
     assert len(json.loads(ask("--json pool list").out)) == 3
@@ -108,7 +106,7 @@ def test_peers_come_and_go(ask: Ask):
     ask("peer detach node3", 4)
 
 
-def test_the_shape_of_a_volume_survives_the_words(ask: Ask):
+def test_the_layout_of_a_volume_matches_its_arguments(ask: Ask):
     ask("volume create arb replica 2 arbiter 1 node1:/a1 node2:/a2 node2:/a3 force")
     assert "Number of Bricks: 1 x (2 + 1) = 3" in ask("volume info arb").out
     ask("volume create disp --disperse --redundancy=1 node1:/d1 node1:/d2 node2:/d3 --force")
@@ -122,11 +120,11 @@ def test_the_state_of_the_pool_is_shown(ask: Ask):
     assert ask("health").out.startswith("healthy: 2 peers")
 
 
-def test_a_time_limit_is_in_the_servers_words(ask: Ask):
+def test_a_timeout_is_reported_with_the_servers_message(ask: Ask):
     ask("--timeout 5 volume create v1 node1:/b1")
     ask("--timeout 0.9 volume start v1")
 
 
-def test_what_rest_offers_is_printed_as_the_daemon_describes_it(ask: Ask):
+def test_the_rest_description_is_printed_as_the_daemon_gives_it(ask: Ask):
     assert "/v1/volumes" in json.loads(ask("cluster openapi").out)["paths"]
     ask("cluster openapi more", 2)

@@ -1,4 +1,4 @@
-"""gd2 transaction: what is asked, what is shown, how resume and abort wait for the end."""
+"""gd2 transaction: its requests and output, and how resume and abort wait for completion."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LEFT = [
 ]
 
 
-def test_the_list_shows_what_hangs_where(gd2, peer):
+def test_the_list_shows_which_transaction_hangs_on_which_peer(gd2, peer):
     peer.answers["GET /v1/transactions"] = (200, [info(), info("failed", **{"left-undone": LEFT})])
     out = gd2("transaction", "list", peers=peer).out
     assert "stuck" in out and "volume/v1" in out and "no answer" in out
@@ -41,14 +41,14 @@ def test_an_empty_list_says_that_all_is_well(gd2, peer):
     assert "all commands have finished" in gd2("transaction", "list", peers=peer).out
 
 
-def test_show_says_what_to_do_about_a_stuck_one(gd2, peer):
+def test_show_gives_advice_for_a_stuck_transaction(gd2, peer):
     peer.answers[f"GET /v1/transactions/{ID}"] = (200, info())
     out = gd2("transaction", "show", ID, peers=peer).out
     assert f"brick.prepare on {PEER_2}: no answer" in out
     assert "What to do" in out and "gd2 transaction abort" in out
 
 
-def test_resume_waits_for_the_end(gd2, peer):
+def test_resume_waits_for_completion(gd2, peer):
     peer.answers[f"POST /v1/transactions/{ID}/resume"] = (202, info("undoing"))
     peer.answers[f"GET /v1/transactions/{ID}"] = [
         (200, info("undoing")),
@@ -68,7 +68,7 @@ def test_a_resume_that_fails_again_is_a_failure(gd2, peer):
     assert "stuck again" in result.err
 
 
-def test_the_waiting_for_an_end_has_one_too(gd2, peer):
+def test_waiting_for_completion_has_a_timeout(gd2, peer):
     peer.answers[f"POST /v1/transactions/{ID}/abort"] = (202, info("undoing"))
     peer.answers[f"GET /v1/transactions/{ID}"] = (200, info("undoing"))
     result = gd2("--timeout", "1", "transaction", "abort", ID, "-y", peers=peer)
@@ -76,7 +76,7 @@ def test_the_waiting_for_an_end_has_one_too(gd2, peer):
     assert "still undoing" in result.err
 
 
-def test_abort_tells_loudly_what_is_left_where(gd2, peer):
+def test_abort_warns_what_is_left_on_which_peer(gd2, peer):
     peer.answers[f"POST /v1/transactions/{ID}/abort"] = (202, info("undoing"))
     peer.answers[f"GET /v1/transactions/{ID}"] = (200, info("failed", **{"left-undone": LEFT}))
     out = gd2("transaction", "abort", ID, "-y", peers=peer).out
@@ -85,7 +85,7 @@ def test_abort_tells_loudly_what_is_left_where(gd2, peer):
     assert peer.seen[0].method == "POST"
 
 
-def test_forget_gives_up_what_an_ended_command_left(gd2, peer):
+def test_forget_drops_the_leftovers_of_a_finished_command(gd2, peer):
     peer.answers[f"GET /v1/transactions/{ID}"] = (200, info("failed", **{"left-undone": LEFT}))
     peer.answers[f"POST /v1/transactions/{ID}/forget"] = (204, None)
     result = gd2("transaction", "forget", ID, peers=peer)
@@ -93,7 +93,7 @@ def test_forget_gives_up_what_an_ended_command_left(gd2, peer):
     assert "success" in result.out
 
 
-def test_cluster_status_shows_locks_and_what_is_stuck(gd2, peer):
+def test_cluster_status_shows_locks_and_stuck_transactions(gd2, peer):
     lock = {
         "name": "volume/v1",
         "age-s": 125.0,

@@ -79,7 +79,7 @@ def test_bricks_are_counted_in_sets(gd2, peer, subvols, count):
     assert ("Thin-arbiter-path: n3:/ta" in out) == bool(subvols[0]["thin-arbiter"])
 
 
-def test_volume_status_of_all_asks_for_started_volumes_only(gd2, peer):
+def test_volume_status_all_queries_only_started_volumes(gd2, peer):
     peer.answers["GET /v1/volumes"] = (
         200,
         [volume_info(), volume_info(name="v2", state="Created")],
@@ -112,7 +112,7 @@ def test_volume_status_of_all_asks_for_started_volumes_only(gd2, peer):
     assert list(json.loads(gd2("volume", "status", "--json", peers=peer).out)) == ["v1"]
 
 
-def test_no_volumes_is_said_beside_the_output(gd2, peer):
+def test_the_no_volumes_message_goes_to_standard_error(gd2, peer):
     peer.answers["GET /v1/volumes"] = (200, [])
     for line in ("list", "info", "status"):
         result = gd2("volume", line, peers=peer)
@@ -140,14 +140,14 @@ def job(**more):
     } | more
 
 
-def test_volume_status_ends_with_what_the_volume_is_busy_with(gd2, peer):
+def test_volume_status_ends_with_the_volumes_tasks(gd2, peer):
     peer.answers["GET /v1/volumes/v1/bricks"] = (200, [brick_status("node1", "/b")])
     peer.answers["GET /v1/volumes/v1/services"] = (200, [])
     assert gd2("volume", "status", "v1", peers=peer).out.endswith(
         f"\n\nTask Status of Volume v1\n{'-' * 78}\nThere are no active volume tasks\n"
     )
     peer.answers["GET /v1/jobs"] = (200, [job()])
-    task = (  # as seen of gluster 10.3
+    task = (  # as observed with gluster 10.3
         f"\n\nTask Status of Volume v1\n{'-' * 78}\nTask                 : Remove brick\nID                   : j1\n"
         "Removed bricks:\nnode1:/b\nStatus               : in progress\n"
     )
@@ -162,7 +162,7 @@ def test_volume_status_ends_with_what_the_volume_is_busy_with(gd2, peer):
 
 @pytest.mark.parametrize("what", ["clients", "mem", "inode", "fd", "callpool", "tasks"])
 @pytest.mark.parametrize("line", [["all"], []])
-def test_what_processes_tell_is_shown_for_all_started_volumes(gd2, peer, what, line):
+def test_process_details_are_shown_for_all_started_volumes(gd2, peer, what, line):
     peer.answers["GET /v1/volumes"] = (
         200,
         [volume_info(), volume_info(name="v2"), volume_info(name="v3", state="Stopped")],

@@ -1,6 +1,4 @@
-"""Words and flags: what people type becomes the body that the server gets, or a usage error that
-helps.
-"""
+"""Arguments and flags become the request body, or cause a helpful usage error."""
 
 from __future__ import annotations
 
@@ -26,11 +24,11 @@ def body(line: str) -> dict[str, Any]:
 
 
 def layout_of(line: str) -> layout.Layout:
-    """What the server makes of it."""
+    """Return the layout that the server derives from the request."""
     return layout.of_request(msgspec.convert(body(line), VolumeCreate))
 
 
-def test_a_plain_create_always_asks_for_the_brick_folders():
+def test_a_plain_create_always_requests_the_brick_directories():
     assert body("v1 n1:/b") == {
         "name": "v1",
         "bricks": ["n1:/b"],
@@ -66,7 +64,7 @@ def test_every_spelling_of_disperse_gives_two_plus_one(words):
     )
 
 
-def test_a_bare_disperse_means_all_bricks_wherever_it_stands():
+def test_a_bare_disperse_means_all_bricks_in_any_position():
     six = " ".join(f"n{i}:/b" for i in range(6))
     assert body(f"v1 {six} disperse")["disperse"] == 6
     assert "disperse" not in body(f"v1 disperse disperse-data 2 redundancy 1 {six}"), (
@@ -89,11 +87,11 @@ def test_a_bare_disperse_means_all_bricks_wherever_it_stands():
         ("v1 transport tcp n1:/b", "v1 n1:/b --transport=tcp"),
     ],
 )
-def test_words_and_flags_mean_the_same(words, flags):
+def test_keywords_and_flags_are_equivalent(words, flags):
     assert body(words) == body(flags)
 
 
-def test_every_word_arrives_in_the_body_that_the_server_knows():
+def test_every_keyword_reaches_a_field_that_the_server_knows():
     made = body(
         "v1 replica 2 arbiter 1 transport tcp n1:/b n2:/b n3:/b force --reuse-bricks --allow-root-dir --allow-mount-as-brick"
     )
@@ -150,24 +148,24 @@ def test_every_word_arrives_in_the_body_that_the_server_knows():
         ("v1 n1:/b allow-root-dir", "neither a brick", ""),
     ],
 )
-def test_what_can_not_be_understood_is_named_with_the_way_out(line, message, hint):
+def test_an_invalid_argument_is_named_with_a_remedy(line, message, hint):
     with pytest.raises(WordError) as caught:
         body(line)
     assert message in caught.value.message
     assert hint in caught.value.hint
 
 
-def test_a_name_may_be_a_word_and_the_server_says_what_it_thinks_of_it():
+def test_a_name_may_be_a_keyword_and_the_server_validates_it():
     assert body("force n1:/b")["name"] == "force"
 
 
-def test_words_come_before_optional_names():
+def test_keywords_take_precedence_over_optional_names():
     assert parse(FORCE, ["v1", "force"]).names == ("v1",)
     assert parse(FORCE, ["v1", "key", "--force"]) == (("v1", "key"), (), {"force": True})
     assert parse(FORCE, ["v1", "--", "force"]).names == ("v1", "force")
 
 
-def test_too_many_words_are_refused():
+def test_too_many_arguments_are_refused():
     with pytest.raises(WordError, match="unexpected word 'more'"):
         parse(FORCE, ["v1", "key", "more"])
 
@@ -199,7 +197,7 @@ GLOBAL = {"-o": True, "--output": True, "--json": False, "-y": False, "--timeout
         ("volume list --json=x", "volume list --json=x"),
     ],
 )
-def test_global_options_may_stand_anywhere_but_behind_a_double_dash(line, wanted):
+def test_global_options_may_appear_anywhere_except_after_a_double_dash(line, wanted):
     assert hoist(line.split(), GLOBAL) == wanted.split()
 
 

@@ -1,6 +1,6 @@
-"""The pool that the scenarios of advice/ run in: real routes and plans, no steps.
+"""The pool for the scenarios in advice/, with real routes and plans but no steps.
 
-What would happen outside of the state (a peer goes down, a job ends) is a method of `Events`.
+Events outside the state, such as a peer going down or a job ending, are methods of `Events`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Saved = tuple[dict[str, bytes], dict[str, int], dict[str, dict[str, Any]]]
 
 
 class Events:
-    """Peers n1 to n4; n1 is asked. Events about a volume are about `v`."""
+    """Peers n1 to n4. Requests go to n1, and volume events concern `v`."""
 
     def __init__(self, api: MemoryApi) -> None:
         self.api = api
@@ -48,7 +48,9 @@ class Events:
         return replace(found_peer(host), **{"steps": STEPS, **self.daemons.get(host, {})})
 
     def end_aborted(self, events: Sequence[kv.Event]) -> None:
-        """As the leader does, once the request is answered: `gd2 transaction abort` waits for it."""
+        """Finish aborted transactions as the leader does, because `gd2 transaction abort` waits for
+        that.
+        """
         for event in events:
             if event.key == model.TRANSACTIONS + "t" and b"aborted" in (event.value or b""):
                 asyncio.get_running_loop().call_soon(self.leave_undone)
@@ -83,18 +85,18 @@ class Events:
         self.api.peer_id = self.id_of(host)
 
     def answer(self, **fields: Any) -> None:
-        """What every peer says when it is asked about a volume."""
+        """Set every peer's response to queries about a volume."""
         self.api.answers = dict.fromkeys(self.api.answers, Answered(value=fields))
 
     def dns(self, name: str, *addresses: str) -> None:
         self.api.dns[name] = addresses
 
     def daemon(self, host: str, lacks: str = "", **fields: Any) -> None:
-        """What a probe finds there."""
+        """Set the daemon that a probe finds at that address."""
         self.daemons[host] = {"steps": tuple(s for s in STEPS if s != lacks), **fields}
 
     def peer(self, host: str, lacks: str = "", **fields: Any) -> None:
-        """What a peer says of itself when it starts."""
+        """Update a peer's record, as the peer does when it starts."""
         peer = lookup.peer(self.api.view(), host)
         fields = {"steps": tuple(s for s in STEPS if s != lacks), **fields}
         self.api.put(model.peer_key(peer.id), replace(peer, **fields))
@@ -115,7 +117,7 @@ class Events:
             self.api.put(devices.device_key(device.id), device)
 
     def settled(self) -> None:
-        """Moved bricks are filled, and the space of removed ones is free."""
+        """Mark moved bricks as filled and free the space of removed bricks."""
         for key, item in self.api.state.list(model.SPACES):
             if key.count("/") == 2:
                 space = msgspec.json.decode(item.value, type=devices.Space)
@@ -164,11 +166,11 @@ class Events:
         self.api.put(takeover.KEY, takeover.Takeover(glusterds=tuple(map(self.id_of, hosts))))
 
     def leader(self, host: str) -> None:
-        """If its daemon is older, it doesn't know the next commands."""
+        """Set the leader. An older daemon does not know the following commands."""
         unknown = Refused("", code="unknown-command")
         told = old_daemons.told_by_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
         self.api.fail = None if told is unknown else told
 
     def directory(self, number: int) -> None:
-        """The one that quota finds from now on, whatever the path."""
+        """Set the directory that quota finds from now on, for any path."""
         self.api.gfid = f"{MemoryApi.gfid[:-2]}{number:02d}"

@@ -1,4 +1,4 @@
-"""Servers for the tests of REST, closed when a test ends."""
+"""Servers for the REST tests, which are closed after each test."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from rest_kit import Rest
 
 @pytest.fixture
 def make_rest() -> Iterator[Callable[..., Rest]]:
-    """Makes servers, and closes them at the end."""
+    """Create servers and close them after the test."""
     made: list[Rest] = []
 
     def make(*arguments: Any, **options: Any) -> Rest:

@@ -1,5 +1,6 @@
-"""Asks heketi's endpoints as its clients do: a {} body on everything, no Content-Type, tokens for
-one role, one method and one path.
+"""Calls heketi's endpoints as its clients do.
+
+Every request has a {} body, no Content-Type, and a token for one role, method and path.
 """
 
 from __future__ import annotations
@@ -52,14 +53,14 @@ def get(rest: Rest, path: str) -> Any:
 
 
 def refusal(answer: Answer) -> tuple[int, str]:
-    """Status and text of an error, which is never JSON."""
+    """Return the status and text of an error, which is never JSON."""
     assert answer.headers["content-type"].startswith("text/plain"), answer
     assert answer.headers["x-content-type-options"] == "nosniff" and answer.body.endswith(b"\n")
     return answer.status, answer.body.decode().rstrip("\n")
 
 
 def equipped(rest: Rest, *, size: int = 8 * GIB, zones: bool = False) -> list[str]:
-    """A folder device on both peers, as their peers would have found them; their ids."""
+    """Add a directory device to both peers and return the device ids."""
     found = []
     for number, peer in enumerate((PEER, OTHER), 1):
         device = devices.Device(

@@ -19,9 +19,9 @@ KINDS: dict[str, tuple[type, ...]] = {
 
 
 def complaints(value: Any, schema: Json, document: Json, at: str = "$") -> list[str]:
-    """What a value has that its JSON Schema doesn't allow.
+    """Return the violations of a JSON Schema by a value.
 
-    For the words that msgspec's schemas use; another word is a complaint.
+    Only the keywords that msgspec uses are supported. Any other keyword is a violation.
     """
     known = {
         "$ref",
@@ -100,7 +100,7 @@ _documents: dict[tuple[str, ...], Json] = {}
 
 
 def document_of(rest: Rest) -> Json:
-    """Asked for once of servers with the same routes: it is dear to make. Not to be changed."""
+    """Return the OpenAPI document. It is cached per set of routes, so callers must not modify it."""
     routes = tuple(endpoint.name for endpoint in rest.server.endpoints)
     if routes not in _documents:
         _documents[routes] = rest.get("/openapi.json").json

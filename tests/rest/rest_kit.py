@@ -1,8 +1,7 @@
-"""A REST server on a real socket, over an Api whose state is the real state machine and whose
-commands are the real plans.
+"""A REST server on a real socket, backed by the real state machine and the real plans.
 
-What it leaves out is the cluster: steps don't run, there is one peer, and what the others would say
-is set by the test.
+There is no cluster. Steps do not run, there is one peer, and the test sets the responses of the
+others.
 """
 
 from __future__ import annotations
@@ -118,7 +117,7 @@ class MemoryApi:
         self.put(model.peer_key(OTHER), peer(OTHER, "node2"))
 
     def put(self, key: str, record: model.Record) -> int:
-        """Change the state behind REST's back; the revision."""
+        """Change the state directly, bypassing REST, and return the revision."""
         return self.apply(
             plan.make_commit(self.state, (), (plan.Change(key, msgspec.to_builtins(record)),))
         )
@@ -335,13 +334,13 @@ class Answer(msgspec.Struct, frozen=True):
 
     @property
     def error(self) -> dict[str, Any]:
-        """The one error of an error body."""
+        """Return the only error in an error body."""
         (only,) = self.json["errors"]
         return dict(only)
 
 
 class Lines:
-    """Log that remembers."""
+    """A logger that records its lines."""
 
     def __init__(self) -> None:
         self.lines: list[dict[str, Any]] = []
@@ -353,7 +352,7 @@ class Lines:
 
 
 class Rest:
-    """The server in a thread of its own, and clients of it."""
+    """The server in its own thread, and its clients."""
 
     def __init__(
         self, limits: Limits | None = None, *, auth_required: bool = True, **options: Any
@@ -409,7 +408,7 @@ class Rest:
         return socket.create_connection(self.address, DEADLINE_S)
 
     def raw(self, data: bytes, *, half_close: bool = False) -> bytes:
-        """Send bytes, read until the server closes."""
+        """Send bytes and read until the server closes the connection."""
         with self.connect() as sock:
             sock.sendall(data)
             if half_close:
@@ -425,9 +424,10 @@ class Rest:
         token: str | None = "",
         headers: Mapping[str, str] | None = None,
     ) -> Answer:
-        """One request on a connection of its own.
+        """Send one request on a new connection.
 
-        `body`: bytes as they are, anything else as JSON. `token` None: without.
+        `body` is sent verbatim if it is bytes, and as JSON otherwise. A `token` of None sends no
+        token.
         """
         content = (
             body if isinstance(body, bytes) else b"" if body is None else json.dumps(body).encode()
@@ -500,7 +500,7 @@ def read_answer_of(file: Any, *, head_only: bool = False) -> Answer:
 
 
 def answers_in(data: bytes) -> Iterator[Answer]:
-    """All answers in what came over one connection."""
+    """Return all responses in the data from one connection."""
     import io
 
     file = io.BytesIO(data)

@@ -18,11 +18,11 @@ class Stream:
         self.comments: list[str] = []
 
     def close(self) -> None:
-        """The socket is closed only when its file is."""
+        """Close the file too, because it keeps the socket open."""
         self._file.close()
 
     def _line(self) -> str:
-        """Next line of the chunked body."""
+        """Return the next line of the chunked body."""
         while not hasattr(self, "_chunk") or not self._chunk:
             size = int(self._file.readline().strip() or b"0", 16)
             if size == 0:
@@ -32,7 +32,7 @@ class Stream:
         return self._chunk.pop(0).decode().rstrip("\n")
 
     def event(self) -> dict[str, Any]:
-        """The next event: its fields, and data decoded."""
+        """Return the fields of the next event, with its data decoded."""
         fields: dict[str, Any] = {}
         while True:
             line = self._line()

@@ -80,7 +80,10 @@ def sites_with_advice() -> set[Site]:
 
 
 def named_in(hint: str) -> Iterator[str]:
-    """A pattern for each command. Capitals and dots are gaps; one that is only named may go on."""
+    """Return a pattern for each command that the advice names.
+
+    Capitals and dots are wildcards. A command that is only mentioned may have more arguments.
+    """
     for text in NAMED.findall(hint):
         words = PROSE.sub("", text).split()
         assert words[0] in TREE | ALONE, hint
@@ -100,7 +103,7 @@ def expanded(line: str) -> str:
 
 
 class Player:
-    """`made`: the errors since the last request began, each with where it was made."""
+    """`made` holds the errors since the last request began, each with its source location."""
 
     def __init__(self, rest: Rest, output: pytest.CaptureFixture[str]) -> None:
         self.rest, self.output = rest, output
@@ -123,7 +126,9 @@ class Player:
         assert not self.untried, f"advised, and not tried: {self.untried}"
 
     def begin(self, line: str) -> None:
-        """Most scenarios begin with one of a few `given`: each is played once."""
+        """Start a scenario. Most start with one of a few `given` blocks, and each block runs only
+        once.
+        """
         if line in self.beginnings:
             self.rest.do(lambda: self.events.restore(self.beginnings[line]))
             return
@@ -224,7 +229,7 @@ def player(
     rest.close()
 
 
-def test_the_advice_of_every_refusal_leads_out(player: Player) -> None:
+def test_following_the_advice_of_every_refusal_solves_the_problem(player: Player) -> None:
     wrong = []
     for path in sorted(Path(__file__).with_name("advice").glob("*.txt")):
         for scenario in path.read_text().strip().split("\n\n"):

@@ -1,4 +1,4 @@
-"""Who gets in, and who doesn't: tokens of every wrong kind."""
+"""Authentication: which tokens are accepted, and every kind of invalid token."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PATH = "/v1/volumes"
 
 
 def refused(answer: Answer) -> str:
-    """The reason, after checks that hold for every 401."""
+    """Check what every 401 must have and return the reason."""
     assert answer.status == 401, answer
     assert answer.headers["www-authenticate"].startswith('Bearer realm="gd2raft"')
     assert answer.error["fields"]["code"] == "unauthorized"
@@ -34,7 +34,7 @@ def assembled(header: object, payload: object, signature: bytes = b"") -> str:
 
 @pytest.mark.parametrize("algorithm", ["HS256", "HS384", "HS512"])
 @pytest.mark.parametrize("user", ["gd2", "glustercli"])
-def test_both_users_get_in_with_every_accepted_algorithm(
+def test_both_users_are_accepted_with_every_supported_algorithm(
     rest: Rest, algorithm: str, user: str
 ) -> None:
     assert with_token(rest, make_token("GET", PATH, algorithm=algorithm, iss=user)).status == 200
@@ -49,7 +49,7 @@ def test_the_word_bearer_may_be_in_lower_case_as_glusterd2s_client_writes_it(res
     )
 
 
-def test_without_a_token_nobody_gets_in(rest: Rest) -> None:
+def test_a_request_without_a_token_is_refused(rest: Rest) -> None:
     assert "a token is required" in refused(rest.get(PATH, token=None))
 
 
@@ -85,7 +85,7 @@ def test_a_token_for_another_method_or_path_is_refused(rest: Rest) -> None:
     assert "qsh" in refused(with_token(rest, make_token("GET", PATH + "/")))
 
 
-def test_the_query_is_not_part_of_what_the_token_is_bound_to(rest: Rest) -> None:
+def test_a_token_is_not_bound_to_the_query(rest: Rest) -> None:
     assert rest.get(PATH + "?limit=1", token=make_token("GET", PATH)).status == 200
 
 
@@ -94,7 +94,7 @@ def test_a_path_may_be_hashed_as_it_is_written_or_decoded(rest: Rest) -> None:
         assert rest.get("/v1/volumes/a%20b", token=make_token("GET", spelling)).status == 404
 
 
-def test_an_expired_token_is_refused_but_a_few_seconds_are_forgiven(rest: Rest) -> None:
+def test_an_expired_token_is_refused_after_a_few_seconds_of_leeway(rest: Rest) -> None:
     now = int(time.time())
     assert "expired" in refused(with_token(rest, make_token("GET", PATH, exp=now - 60)))
     assert with_token(rest, make_token("GET", PATH, exp=int(time.time()) - 1)).status == 200
@@ -109,11 +109,11 @@ def test_a_token_lives_a_day_at_most(rest: Rest) -> None:
     assert "24 hours" in refused(with_token(rest, make_token("GET", PATH, exp=day + 600)))
 
 
-def test_a_token_that_was_good_before_is_refused_when_it_has_expired(
+def test_a_previously_accepted_token_is_refused_after_it_expires(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("gd2raft.rest.auth.LEEWAY_S", 0)
-    for life_s in (1, 2, 4, 8, 16):  # on a busy machine a short one may end on its way
+    for life_s in (1, 2, 4, 8, 16):  # on a busy machine a short-lived token may expire in transit
         end = int(time.time()) + life_s
         token = make_token("GET", PATH, exp=end)
         if with_token(rest, token).status == 200:
@@ -125,7 +125,7 @@ def test_a_token_that_was_good_before_is_refused_when_it_has_expired(
     assert "expired" in refused(with_token(rest, token))
 
 
-def test_a_token_may_be_used_again_however_its_end_is_written(rest: Rest) -> None:
+def test_a_token_may_be_reused_however_its_end_is_encoded(rest: Rest) -> None:
     for end in (time.time() + 60, f"{int(time.time()) + 60}"):
         token = assembled_signed({"exp": end})
         assert [with_token(rest, token).status for _ in range(3)] == [200] * 3
@@ -167,7 +167,7 @@ def test_claims_of_wrong_types_are_refused(rest: Rest, claims: dict[str, object]
 
 
 def assembled_signed(claims: dict[str, object]) -> str:
-    """As make_token, but with claims that a library would not sign."""
+    """Build a token like make_token, with claims that a library would refuse to sign."""
     import hashlib
     import hmac
 
@@ -180,7 +180,7 @@ def assembled_signed(claims: dict[str, object]) -> str:
     return head + "." + base64.urlsafe_b64encode(signature).rstrip(b"=").decode()
 
 
-def test_a_token_signed_by_hand_as_the_rule_says_gets_in(rest: Rest) -> None:
+def test_a_token_signed_manually_as_documented_is_accepted(rest: Rest) -> None:
     assert with_token(rest, assembled_signed({})).status == 200
 
 
@@ -199,7 +199,7 @@ def test_garbage_instead_of_a_token_is_refused(rest: Rest, token: str) -> None:
     refused(with_token(rest, token))
 
 
-def test_only_these_need_no_token(rest: Rest) -> None:
+def test_only_the_public_routes_need_no_token(rest: Rest) -> None:
     public = {e.path for e in rest.server.endpoints if e.public}
     assert public == {"/", "/ping", "/endpoints", "/metrics", "/ui", "/ui/{file}", "/ui/session"}
     for path in public - {"/", "/ui/{file}"}:
@@ -225,7 +225,7 @@ def test_every_other_route_needs_a_token(rest: Rest) -> None:
             assert rest.ask(endpoint.method, path, token=None).status == 401, endpoint.path
 
 
-def test_a_changed_secret_counts_at_once(rest: Rest) -> None:
+def test_a_changed_secret_takes_effect_at_once(rest: Rest) -> None:
     token = make_token("GET", PATH)
     rest.api.secret = lambda: b"9" * 64  # type: ignore[method-assign]
     refused(with_token(rest, token))
@@ -238,7 +238,7 @@ def test_with_restauth_off_no_token_is_needed(make_rest: Callable[..., Rest]) ->
     assert rest.ask("POST", PATH, {"name": "v1", "bricks": ["node1:/b"]}, token=None).status == 201
 
 
-def test_the_token_never_gets_into_the_log(rest: Rest) -> None:
+def test_the_token_is_never_logged(rest: Rest) -> None:
     token = make_token("GET", PATH)
     with_token(rest, token)
     assert token not in json.dumps(rest.log.lines)

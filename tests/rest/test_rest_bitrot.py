@@ -1,6 +1,4 @@
-"""Bitrot over REST: replies are as described, the scrub daemons of the volume's peers are asked,
-and bad requests are told.
-"""
+"""Bitrot over REST: replies match the description, scrub daemons are queried, bad requests fail."""
 
 from __future__ import annotations
 
@@ -70,14 +68,12 @@ def test_bitrot_is_enabled_tuned_and_disabled(rest: Rest) -> None:
         ({"scrub": "resume"}, "already-so"),
     ],
 )
-def test_a_setting_that_makes_no_sense_is_refused(
-    rest: Rest, body: dict[str, Any], code: str
-) -> None:
+def test_an_invalid_setting_is_refused(rest: Rest, body: dict[str, Any], code: str) -> None:
     enabled(rest)
     assert code_of(rest, "POST", f"{BITROT}/settings", body) == (400, code)
 
 
-def test_a_scrub_is_begun_and_shown_peer_by_peer(rest: Rest) -> None:
+def test_a_scrub_is_started_and_shown_per_peer(rest: Rest) -> None:
     enabled(rest)
     assert code_of(rest, "POST", f"{BITROT}/scrubondemand") == (500, "not-begun"), "no peer answers"
     for peer in rest.api.view().volume("v1").peer_ids():

@@ -1,6 +1,4 @@
-"""Devices over REST: replies are as described, devices are found by path and id, and a placement is
-shown without being made.
-"""
+"""Devices over REST: replies, lookup by path and id, and placement previews."""
 
 from __future__ import annotations
 
@@ -21,7 +19,7 @@ DISK = quote("/srv/bricks", safe="")
 
 
 def equipped(rest: Rest) -> list[str]:
-    """A device on both peers, as their peers would have found them; their ids."""
+    """Add a device to both peers and return the device ids."""
     found = []
     for number, peer in enumerate((PEER, OTHER), 1):
         device = devices.Device(
@@ -41,7 +39,7 @@ def sized(**more: Any) -> dict[str, Any]:
     return {"name": "v1", "size": 2 * GIB, "replica": 2, **more}
 
 
-def test_a_device_is_added_looked_at_changed_and_removed(rest: Rest) -> None:
+def test_a_device_is_added_shown_changed_and_removed(rest: Rest) -> None:
     body = {
         "device": "/srv/bricks",
         "provisioner": "loop",
@@ -92,13 +90,13 @@ def test_a_device_is_added_looked_at_changed_and_removed(rest: Rest) -> None:
         ("node2/" + DISK, {"state": "failed"}, (404, "device-not-found")),
     ],
 )
-def test_what_makes_no_sense_is_told(
+def test_an_invalid_request_is_refused_with_a_reason(
     rest: Rest, path: str, body: dict[str, Any], expected: tuple[int, str]
 ) -> None:
     assert code_of(rest, "POST", f"/v1/devices/{path}", body) == expected
 
 
-def test_a_placement_is_shown_without_being_made(rest: Rest) -> None:
+def test_a_placement_is_previewed_without_being_applied(rest: Rest) -> None:
     ids = equipped(rest)
     plan = good(rest, "POST", "/v1/placement", "/v1/placement", sized())
     (bricks,) = plan["sets"]

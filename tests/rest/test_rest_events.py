@@ -1,4 +1,4 @@
-"""GET /v1/events: as a list and as a stream, and where a client goes on."""
+"""GET /v1/events as a list and as a stream, and how a client resumes."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_an_event_has_the_shape_of_glusterd2_and_more(rest: Rest):
     }  # fmt: skip
 
 
-def test_a_page_is_the_last_ones_or_the_first_ones_after_an_event_or_a_time(rest: Rest):
+def test_a_page_has_the_latest_events_or_the_first_after_an_event_or_time(rest: Rest):
     for number, name in enumerate("ABCD"):
         add(rest, name, at=100.0 + number, volume="v1" if name in "AC" else "")
     assert names(rest) == list("ABCD")
@@ -50,7 +50,7 @@ def test_a_page_is_the_last_ones_or_the_first_ones_after_an_event_or_a_time(rest
 
 
 @pytest.mark.parametrize("query", ["since=yesterday", "since=nan", "limit=0", "limit=1001", "x=1"])
-def test_a_query_that_is_not_understood_is_refused(rest: Rest, query: str):
+def test_an_invalid_query_is_refused(rest: Rest, query: str):
     assert rest.get(f"/v1/events?{query}").status == 400
 
 
@@ -73,7 +73,7 @@ def stream(
     return found
 
 
-def test_a_stream_tells_what_comes_and_goes_on_where_a_client_was(rest: Rest):
+def test_a_stream_delivers_new_events_and_resumes_where_a_client_stopped(rest: Rest):
     add(rest, "BEFORE")
     following = stream(rest)
     assert following.status == 200
@@ -92,7 +92,7 @@ def test_a_stream_tells_what_comes_and_goes_on_where_a_client_was(rest: Rest):
     again.close()
 
 
-def test_a_stream_may_be_of_one_volume(rest: Rest):
+def test_a_stream_can_be_filtered_by_volume(rest: Rest):
     following = stream(rest, query="?volume=v1")
     add(rest, "A", volume="v2")
     add(rest, "B", volume="v1")

@@ -1,4 +1,4 @@
-"""What `gluster` is answered: the dicts of glusterd, made of replies of REST, over real plans."""
+"""The responses to `gluster`: glusterd's dicts, built from REST replies over real plans."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ MAX = 1 << 20
 
 
 class Gluster:
-    """The command, without its text: `gluster(procedure, dict)` is (op_ret, op_errno, op_errstr, dict)."""
+    """The gluster command at the RPC level.
+
+    `gluster(procedure, dict)` returns (op_ret, op_errno, op_errstr, dict).
+    """
 
     def __init__(self, rest: Rest) -> None:
         keys = (f"key{n}" for n in itertools.count())
@@ -114,7 +117,7 @@ def test_glusterfs_11_counts_sets_where_10_counts_their_bricks(rest: Rest) -> No
     assert [described(info, {}, v)["volume0.dist_count"] for v in (100000, 110000)] == ["3", "2"]
 
 
-def test_this_peer_is_the_last_of_the_pool_and_none_of_its_own_peers(gluster: Gluster) -> None:
+def test_this_peer_is_listed_last_in_the_pool_and_not_among_its_own_peers(gluster: Gluster) -> None:
     others = gluster(PEERS, {"flags": "1"})[3]
     assert (others["count"], others["friend1.hostname"], others["friend1.connected"]) == (
         "1",
@@ -130,8 +133,8 @@ def test_this_peer_is_the_last_of_the_pool_and_none_of_its_own_peers(gluster: Gl
     assert pool["friend1.uuid"] == OTHER
 
 
-def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
-    """Without it `volume set` fails without a word."""
+def test_every_response_echoes_the_request(gluster: Gluster) -> None:
+    """Without the echo, `volume set` fails silently."""
     create = {"volname": "v1", "bricks": " node1:/b ", "count": "1", "type": "0", "force": "1"}
     ret, _, _, told = gluster(CREATE, create)
     assert ret == 0
@@ -197,7 +200,7 @@ def test_the_request_comes_back_with_every_answer(gluster: Gluster) -> None:
         ),
     ],
 )
-def test_refusals_are_in_glusterds_words(
+def test_refusals_use_glusterds_wording(
     rest: Rest, gluster: Gluster, procedure: int, values: dict[str, str], words: str
 ) -> None:
     rest.create("v1", force=True)
@@ -205,7 +208,7 @@ def test_refusals_are_in_glusterds_words(
     assert (ret, text.partition("\nHint: ")[0]) == (-1, words)
 
 
-def test_a_brick_that_is_down_keeps_its_row_and_one_that_is_unknown_has_none(
+def test_an_offline_brick_keeps_its_row_and_an_unknown_brick_has_none(
     rest: Rest, gluster: Gluster
 ) -> None:
     info = rest.create("v1", "/1", "/2", force=True).json
@@ -236,14 +239,14 @@ def test_a_reset_says_when_protected_options_stay(rest: Rest, gluster: Gluster) 
     assert gluster(RESET, {**everything, "force": "1"})[:3] == (0, 0, "")
 
 
-def test_over_tcp_there_are_reads_only(rest: Rest, gluster: Gluster) -> None:
+def test_only_reads_are_allowed_over_tcp(rest: Rest, gluster: Gluster) -> None:
     rest.create("v1", force=True)
     assert gluster(LIST, {}, unix=False)[3] == {"count": "1", "volume0": "v1"}
     for procedure in set(range(1, 60)) - {3, 5, 26, 27, 29, 30, 33, 36}:
         assert gluster(procedure, {"volname": "v1"}, unix=False) is None
 
 
-def test_what_a_user_gave_up_is_not_done_twice(rest: Rest, gluster: Gluster) -> None:
+def test_a_command_that_the_user_abandoned_does_not_run_twice(rest: Rest, gluster: Gluster) -> None:
     rest.create("v1", force=True)
     before = len(rest.api.contexts)
     start = {"volname": "v1", "flags": "0"}
@@ -266,7 +269,7 @@ def test_what_a_user_gave_up_is_not_done_twice(rest: Rest, gluster: Gluster) -> 
     assert len(rest.api.contexts) == before + 1
 
 
-def test_a_second_try_after_the_end_of_the_first_is_known_by_its_key(
+def test_a_retry_after_the_first_attempt_finished_is_recognised_by_its_key(
     rest: Rest, gluster: Gluster
 ) -> None:
     rest.create("v1", force=True)

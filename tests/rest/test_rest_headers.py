@@ -1,6 +1,4 @@
-"""What is on every reply, and what a client can ask for besides the thing itself: freshness, ETags,
-pages, idempotency, time.
-"""
+"""Headers on every reply, and request options: freshness, ETags, paging, idempotency and timeouts."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def check_always(answer: Answer) -> None:
         assert answer.headers["content-type"] == "application/json; charset=UTF-8"
 
 
-def test_every_reply_has_the_headers_errors_too(rest: Rest) -> None:
+def test_every_reply_including_errors_has_the_headers(rest: Rest) -> None:
     answers = {
         200: rest.get("/v1/peers"),
         201: rest.create("v1"),
@@ -46,7 +44,7 @@ def test_every_reply_has_the_headers_errors_too(rest: Rest) -> None:
         check_always(answer)
 
 
-def test_what_is_not_http_gets_an_error_body_with_the_headers_too(rest: Rest) -> None:
+def test_input_that_is_not_http_also_gets_an_error_body_with_the_headers(rest: Rest) -> None:
     (answer,) = answers_in(rest.raw(b"GET /v1/peers HTTP/9.9\r\nbroken\r\n\r\n"))
     assert answer.status == 400
     assert answer.error["fields"]["code"] == "bad-http"
@@ -65,7 +63,7 @@ def test_the_clients_request_id_is_kept_in_reply_error_log_and_command(rest: Res
 
 
 @pytest.mark.parametrize("given", ["", "a b", "x" * 129, 'a"b', "\udcff", "a\x01b"])
-def test_an_insane_request_id_is_replaced(rest: Rest, given: str) -> None:
+def test_an_invalid_request_id_is_replaced(rest: Rest, given: str) -> None:
     answer = rest.get("/ping", headers={"X-Request-Id": given})
     assert answer.headers["x-request-id"] != given
     uuid.UUID(answer.headers["x-request-id"])
@@ -108,7 +106,7 @@ def test_a_failed_step_is_code_2_with_peer_step_and_error(rest: Rest) -> None:
     )
 
 
-def test_a_refusal_is_code_1_with_our_word_and_a_hint(rest: Rest) -> None:
+def test_a_refusal_is_code_1_with_our_reason_and_a_hint(rest: Rest) -> None:
     rest.create("v1")
     answer = rest.create("v1", "/other")
     assert (answer.status, answer.error["code"], answer.error["fields"]["code"]) == (
@@ -142,7 +140,7 @@ def test_an_unknown_outcome_is_504(rest: Rest) -> None:
     )
 
 
-def test_our_own_bug_is_a_500_that_tells_nothing_but_the_request_id(rest: Rest) -> None:
+def test_an_internal_error_is_a_500_that_reveals_only_the_request_id(rest: Rest) -> None:
     rest.api.fail = RuntimeError("the password is hunter2")
     answer = rest.ask(
         "POST",
@@ -161,7 +159,7 @@ def test_our_own_bug_is_a_500_that_tells_nothing_but_the_request_id(rest: Rest) 
     ]
 
 
-def test_a_command_that_never_ends_is_cut_off_with_outcome_unknown(
+def test_a_command_that_never_finishes_times_out_with_an_unknown_outcome(
     make_rest: Callable[..., Rest], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("gd2raft.rest.server.HANDLER_GRACE_S", 0.1)
@@ -183,7 +181,7 @@ def test_every_warning_of_a_command_is_a_header(rest: Rest) -> None:
     ]
 
 
-def test_something_that_is_gone_when_it_could_be_shown_is_said_to_be_gone(rest: Rest) -> None:
+def test_an_object_deleted_before_the_reply_is_reported_as_gone(rest: Rest) -> None:
     real = rest.api.run
 
     async def and_gone(command: str, request: object, context: object) -> object:
@@ -222,7 +220,7 @@ def test_min_revision_waits_for_the_state(rest: Rest) -> None:
     assert int(answers[0].headers["x-gluster-revision"]) >= target
 
 
-def test_a_revision_that_does_not_come_is_said_so(make_rest: Callable[..., Rest]) -> None:
+def test_a_revision_that_never_arrives_is_reported(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(catch_up_s=0.05))
     answer = rest.get("/v1/volumes?min-revision=999")
     assert (answer.status, answer.error["fields"]["code"]) == (504, "revision-not-reached")
@@ -230,7 +228,7 @@ def test_a_revision_that_does_not_come_is_said_so(make_rest: Callable[..., Rest]
 
 
 @pytest.mark.parametrize("text", ["", "-1", "1.5", "x", "9" * 30, "٣", "0x10"])
-def test_a_min_revision_that_is_no_number_is_refused(rest: Rest, text: str) -> None:
+def test_a_non_numeric_min_revision_is_refused(rest: Rest, text: str) -> None:
     assert rest.get(f"/v1/volumes?min-revision={quote(text)}").status == 400
 
 
@@ -259,7 +257,7 @@ def test_a_write_can_be_read_at_the_revision_that_its_reply_names(rest: Rest) ->
 # ETag and If-Match
 
 
-def test_the_etag_is_the_revision_of_the_last_change_of_that_thing(rest: Rest) -> None:
+def test_the_etag_is_the_revision_of_the_resources_last_change(rest: Rest) -> None:
     created = rest.create("v1").headers["etag"]
     rest.create("v2")
     assert rest.get("/v1/volumes/v1").headers["etag"] == created
@@ -288,8 +286,8 @@ def test_if_match_lets_a_command_through_only_while_nothing_changed(rest: Rest) 
     assert [(e.key, e.modified) for e in expected] == [("volumes/v1", int(new.strip('"')))]
 
 
-def test_with_a_key_it_is_the_leader_who_decides_what_if_match_says(rest: Rest) -> None:
-    """The change that is in the way may be what an earlier try with the same key did."""
+def test_with_an_idempotency_key_the_leader_evaluates_if_match(rest: Rest) -> None:
+    """The conflicting change may come from an earlier attempt with the same key."""
     old = rest.create("v1").headers["etag"]
     headers = {"If-Match": old, "Idempotency-Key": "k1"}
     assert (
@@ -303,13 +301,13 @@ def test_with_a_key_it_is_the_leader_who_decides_what_if_match_says(rest: Rest) 
     ] and context.idempotency_key == "k1"
 
 
-def test_what_if_match_relied_on_is_checked_again_by_the_engine(rest: Rest) -> None:
+def test_the_engine_checks_the_if_match_precondition_again(rest: Rest) -> None:
     etag = rest.create("v1").headers["etag"]
     rest.api.fail = Moved("volume v1 was changed meanwhile")
     assert start_if(rest, etag).status == 412
 
 
-def test_if_match_star_wants_the_thing_to_exist(rest: Rest) -> None:
+def test_if_match_star_requires_the_resource_to_exist(rest: Rest) -> None:
     assert start_if(rest, "*").status == 404
     rest.create("v1")
     assert start_if(rest, "*").status == 200
@@ -318,13 +316,13 @@ def test_if_match_star_wants_the_thing_to_exist(rest: Rest) -> None:
 @pytest.mark.parametrize(
     "etag", ["", '"x"', 'W/"5"', '"-1"', '"' + "9" * 40 + '"', '"5" "6"', "\udcff"]
 )
-def test_an_if_match_that_is_not_ours_is_refused(rest: Rest, etag: str) -> None:
+def test_a_foreign_if_match_value_is_refused(rest: Rest, etag: str) -> None:
     rest.create("v1")
     # an empty header is not sent
     assert start_if(rest, etag).status == (200 if etag == "" else 400)
 
 
-def test_if_match_on_something_without_an_etag_is_refused(rest: Rest) -> None:
+def test_if_match_on_a_resource_without_an_etag_is_refused(rest: Rest) -> None:
     answer = rest.ask(
         "POST", "/v1/volumes", {"name": "v1", "bricks": ["node1:/b"]}, headers={"If-Match": '"5"'}
     )
@@ -353,7 +351,7 @@ def test_an_idempotency_key_that_is_too_long_or_not_printable_is_refused(
     assert (answer.status, answer.error["fields"]["code"]) == (400, "bad-key")
 
 
-def test_the_time_out_of_the_client_reaches_the_engine(rest: Rest) -> None:
+def test_the_clients_timeout_reaches_the_engine(rest: Rest) -> None:
     rest.ask("DELETE", "/v1/volumes/v1?timeout=7s")
     rest.ask("DELETE", "/v1/volumes/v1?timeout=8")
     rest.ask("DELETE", "/v1/volumes/v1")
@@ -361,14 +359,14 @@ def test_the_time_out_of_the_client_reaches_the_engine(rest: Rest) -> None:
 
 
 @pytest.mark.parametrize("text", ["0", "-1", "601", "1m", "9999999999", "x", ""])
-def test_a_time_out_out_of_bounds_is_refused(rest: Rest, text: str) -> None:
+def test_a_timeout_out_of_bounds_is_refused(rest: Rest, text: str) -> None:
     assert rest.ask("DELETE", f"/v1/volumes/v1?timeout={text}").status == 400
 
 
 # lists
 
 
-def test_pages_hold_everything_once(rest: Rest) -> None:
+def test_pages_contain_every_item_once(rest: Rest) -> None:
     names = [f"v{i}" for i in range(7)]
     for name in names:
         rest.create(name)
@@ -381,7 +379,7 @@ def test_pages_hold_everything_once(rest: Rest) -> None:
         assert ("x-gluster-next-cursor" in answer.headers) == bool(link)
         path = link.partition("<")[2].partition(">")[0]
         if len(seen) == 3:
-            # the page's last one: the next page starts right all the same
+            # The next page starts correctly even without the last item of this page.
             rest.ask("DELETE", "/v1/volumes/v2")
     assert seen == names
 
@@ -426,7 +424,7 @@ def test_peers_are_filtered_by_whether_they_are_online(rest: Rest) -> None:
     )
 
 
-def test_a_misspelt_query_parameter_is_refused_not_passed_over(rest: Rest) -> None:
+def test_a_misspelled_query_parameter_is_refused_not_ignored(rest: Rest) -> None:
     answer = rest.get("/v1/volumes?min_revision=5")
     assert (answer.status, answer.error["fields"]["code"]) == (400, "unknown-parameter")
     assert "min-revision" in answer.error["fields"]["hint"]
@@ -444,6 +442,6 @@ def test_metrics_count_by_route_not_by_name(rest: Rest) -> None:
     assert f"gd2raft_revision {float(rest.api.state.revision)}" in text
 
 
-def test_a_peer_that_was_started_just_now_first_learns_what_it_missed(rest: Rest) -> None:
+def test_a_newly_started_peer_catches_up_before_it_answers(rest: Rest) -> None:
     rest.get("/v1/volumes")
     assert rest.api.settled_calls == 1

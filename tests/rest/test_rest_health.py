@@ -22,20 +22,20 @@ def health(rest: Rest) -> dict:
 
 
 def offline(rest: Rest) -> None:
-    """A started volume whose only brick doesn't run."""
+    """Create a started volume whose only brick is not running."""
     brick = rest.create().json["subvols"][0]["bricks"][0]["id"]
     assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
     rest.api.facts = {brick: BrickFacts(error="exited with code 1")}
 
 
-def test_a_pool_that_is_well_is_healthy_and_counted(rest: Rest):
+def test_a_pool_without_problems_is_healthy_and_has_its_counts(rest: Rest):
     assert health(rest) == {
         "healthy": True, "peers": 2, "volumes": 0, "started": 0, "findings": [], "muted": [], "mutes": [],
         "upgrade": {}, "versions": {"node1": "", "node2": ""},
     }  # fmt: skip
 
 
-def test_a_finding_says_what_it_concerns_how_bad_it_is_and_what_to_do(rest: Rest):
+def test_a_finding_has_a_subject_a_severity_and_a_remedy(rest: Rest):
     rest.api.pids = {PEER: 1}
     (found,) = health(rest)["findings"]
     assert found == {
@@ -62,13 +62,13 @@ def test_a_muted_code_does_not_count_until_it_is_unmuted(rest: Rest):
     assert rest.ask("DELETE", "/v1/health/mutes/PEER_OFFLINE").status == 404
 
 
-def test_a_mute_ends_by_itself(rest: Rest):
+def test_a_mute_expires(rest: Rest):
     # the plans of these tests are made at the epoch
     assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE", {"seconds": 60}).status == 204
     assert health(rest)["mutes"] == []
 
 
-def test_a_volume_that_clients_can_not_use_is_never_healthy(rest: Rest):
+def test_a_volume_that_clients_cannot_use_is_never_healthy(rest: Rest):
     offline(rest)
     for code in ("VOLUME_OFFLINE", "BRICK_OFFLINE"):
         assert rest.ask("POST", f"/v1/health/mutes/{code}").status == 204
@@ -76,7 +76,7 @@ def test_a_volume_that_clients_can_not_use_is_never_healthy(rest: Rest):
     assert (told["healthy"], told["findings"], len(told["muted"])) == (False, [], 2)
 
 
-def test_a_brick_that_is_reset_is_offline_before_its_peer_says_so(rest: Rest):
+def test_a_reset_brick_is_offline_before_its_peer_reports_it(rest: Rest):
     brick = rest.create().json["subvols"][0]["bricks"][0]["id"]
     assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
     rest.api.facts = {brick: BrickFacts(online=True)}
@@ -96,7 +96,7 @@ def test_a_volume_on_offline_peers_is_not_called_healthy(rest: Rest):
     assert (told["healthy"], [f["code"] for f in told["findings"]]) == (False, ["VOLUME_UNKNOWN"])
 
 
-def test_of_a_peer_that_is_not_asked_counts_what_it_wrote_down(rest: Rest):
+def test_a_peer_that_is_not_queried_is_judged_by_its_stored_findings(rest: Rest):
     wrote = Condition(code="TLS_UNUSABLE", name=MACHINE, why="no key", since=60.0)
     rest.do(lambda: rest.api.put(key_of(OTHER), Conditions(found=(wrote,))))
     assert health(rest)["healthy"], "it is asked, and says that all is well by now"
@@ -105,7 +105,7 @@ def test_of_a_peer_that_is_not_asked_counts_what_it_wrote_down(rest: Rest):
     assert (found["what"], found["since"]) == ("no key", "1970-01-01T00:01:00Z")
 
 
-def test_a_code_that_there_is_not_can_not_be_muted(rest: Rest):
+def test_an_unknown_code_cannot_be_muted(rest: Rest):
     answer = rest.ask("POST", "/v1/health/mutes/NO_SUCH")
     assert (answer.status, answer.error["fields"]["code"]) == (404, "no-such-code")
     assert rest.ask("POST", "/v1/health/mutes/NO_QUORUM", {"seconds": -1}).status == 400

@@ -21,7 +21,7 @@ from gd2raft.rest.backend import BrickFacts
 pytestmark = pytest.mark.fast
 
 
-def test_hello_needs_no_token_and_all_else_does(rest: Rest) -> None:
+def test_only_hello_needs_no_token(rest: Rest) -> None:
     answer = rest.ask("GET", "/hello", token=None)
     assert (answer.status, answer.body) == (200, b"Hello from Heketi")
     assert refusal(rest.ask("GET", "/clusters", token=None)) == (
@@ -30,7 +30,7 @@ def test_hello_needs_no_token_and_all_else_does(rest: Rest) -> None:
     )
 
 
-def test_a_token_of_v1_is_not_good_for_heketis_endpoints_and_the_other_way_round(
+def test_v1_tokens_and_heketi_tokens_are_not_interchangeable(
     rest: Rest,
 ) -> None:
     assert refusal(rest.get("/clusters")) == (401, "Unknown user")
@@ -43,12 +43,12 @@ def test_without_auth_no_token_is_needed(make_rest: Any) -> None:
     }
 
 
-def test_a_slash_at_the_end_leads_to_the_path_without_it(rest: Rest) -> None:
+def test_a_trailing_slash_redirects_to_the_path_without_it(rest: Rest) -> None:
     answer = ask(rest, "GET", "/clusters/")
     assert (answer.status, answer.headers["location"]) == (301, "/clusters")
 
 
-def test_a_server_given_with_a_slash_at_its_end_leads_to_the_same_path_and_a_post_stays_one(
+def test_a_server_url_with_a_trailing_slash_reaches_the_same_path_and_keeps_the_post_method(
     rest: Rest,
 ) -> None:
     answer = ask(rest, "GET", "//clusters")
@@ -57,12 +57,12 @@ def test_a_server_given_with_a_slash_at_its_end_leads_to_the_same_path_and_a_pos
     assert (answer.status, answer.headers["location"]) == (308, "/clusters")
 
 
-def test_what_is_no_path_of_heketi_is_told_in_its_words(rest: Rest) -> None:
+def test_an_unknown_path_gets_heketis_error_text(rest: Rest) -> None:
     for path in ("/volumes/no-hex", "/clusters/a/b/c", "/db", "/nodes/x/y", "/queue", "/hello/x"):
         assert refusal(ask(rest, "GET", path)) == (404, "Invalid path or request"), path
 
 
-def test_an_id_that_nothing_has_is_not_found(rest: Rest) -> None:
+def test_an_unknown_id_is_not_found(rest: Rest) -> None:
     for path in (
         "/clusters/",
         "/nodes/",
@@ -87,7 +87,7 @@ def test_a_body_that_cant_be_parsed_is_422(rest: Rest) -> None:
         assert status == 422 and text.startswith("request unable to be parsed"), body
 
 
-def test_unknown_fields_and_nulls_are_passed_over_whatever_the_body_is_called(rest: Rest) -> None:
+def test_unknown_fields_and_nulls_are_ignored_with_any_content_type(rest: Rest) -> None:
     token = make_token("POST", "/clusters", iss="admin")
     headers = {
         "Authorization": f"Bearer {token}",
@@ -99,11 +99,11 @@ def test_unknown_fields_and_nulls_are_passed_over_whatever_the_body_is_called(re
     assert answer.status == 201 and (answer.json["file"], answer.json["block"]) == (True, False)
 
 
-def test_a_client_that_makes_a_cluster_is_given_the_pool(rest: Rest) -> None:
+def test_a_client_that_creates_a_cluster_gets_the_pool(rest: Rest) -> None:
     made = ask(rest, "POST", "/clusters", {"file": True, "block": True})
     assert made.status == 201
     assert made.json == get(rest, f"/clusters/{CLUSTER}")
-    # the one that answers last: it can't leave before
+    # The peer that answers comes last, because it cannot leave earlier.
     assert made.json["nodes"] == [OTHER_NODE, NODE] == get(rest, "/nodes")["nodes"]
     assert get(rest, "/clusters") == {"clusters": [CLUSTER]} and (
         made.json["file"],
@@ -116,14 +116,14 @@ def test_a_client_that_makes_a_cluster_is_given_the_pool(rest: Rest) -> None:
     assert get(rest, f"/clusters/{CLUSTER}")["block"] is False
 
 
-def test_a_cluster_that_is_made_without_flags_may_have_volumes(rest: Rest) -> None:
+def test_a_cluster_created_without_flags_may_have_volumes(rest: Rest) -> None:
     made = ask(rest, "POST", "/clusters", {}).json
     assert (made["file"], made["block"]) == (True, False)
 
 
-def test_the_only_peer_of_a_new_pool_is_no_node_until_it_is_named_or_used(rest: Rest) -> None:
-    """heketi-cli topology load passes over nodes that are there: the zone of its file would never
-    be told.
+def test_the_only_peer_of_a_new_pool_is_not_a_node_until_it_is_named_or_used(rest: Rest) -> None:
+    """`heketi-cli topology load` skips existing nodes, so the zone from its file would never be
+    sent.
     """
     assert rest.ask("DELETE", "/v1/peers/node2").status == 204
     assert get(rest, f"/clusters/{CLUSTER}")["nodes"] == get(rest, "/nodes")["nodes"] == []
@@ -135,7 +135,7 @@ def test_the_only_peer_of_a_new_pool_is_no_node_until_it_is_named_or_used(rest: 
     )
 
 
-def test_a_pool_of_several_peers_is_no_cluster_to_delete_but_that_of_one_is(rest: Rest) -> None:
+def test_only_a_pool_of_one_peer_can_be_deleted_as_a_cluster(rest: Rest) -> None:
     assert refusal(ask(rest, "DELETE", f"/clusters/{CLUSTER}"))[0] == 409
     removed = rest.ask("DELETE", "/v1/peers/node2")
     assert removed.status == 204, removed
@@ -167,7 +167,7 @@ def test_a_node_shows_its_devices_and_a_volume_its_bricks(rest: Rest) -> None:
     assert get(rest, "/volumes") == {"volumes": [hex_of(volume.id)]}
 
 
-def test_zones_are_numbers_and_peers_without_one_are_in_zones_of_their_own(rest: Rest) -> None:
+def test_zones_are_numbers_and_peers_without_one_get_their_own(rest: Rest) -> None:
     peer = rest.api.view().peer(PEER)
     assert peer is not None
     rest.do(lambda: rest.api.put(model.peer_key(PEER), msgspec.structs.replace(peer, zone="7")))
@@ -177,12 +177,12 @@ def test_zones_are_numbers_and_peers_without_one_are_in_zones_of_their_own(rest:
     )
 
 
-def test_there_are_no_block_volumes_and_that_is_told(rest: Rest) -> None:
+def test_block_volumes_are_reported_as_unsupported(rest: Rest) -> None:
     assert get(rest, "/blockvolumes") == {"blockvolumes": []}
     assert refusal(ask(rest, "POST", "/blockvolumes", {"size": 1}))[0] == 501
 
 
-def test_read_only_stops_changes_but_its_own_end(rest: Rest) -> None:
+def test_read_only_mode_blocks_all_changes_except_leaving_it(rest: Rest) -> None:
     assert get(rest, "/admin") == {"state": "normal"}
     assert refusal(ask(rest, "POST", "/admin", {"state": "broken"}))[0] == 400
     assert refusal(ask(rest, "POST", "/admin", {"state": "local-client"}))[0] == 501
@@ -194,7 +194,7 @@ def test_read_only_stops_changes_but_its_own_end(rest: Rest) -> None:
     assert ask(rest, "POST", "/clusters", {}).status == 201
 
 
-def test_the_data_base_is_dumped_checked_and_copied(rest: Rest) -> None:
+def test_the_database_is_dumped_checked_and_copied(rest: Rest) -> None:
     equipped(rest)
     volume = make_volume(rest)
     dumped = get(rest, "/db/dump")
@@ -225,7 +225,7 @@ def test_a_check_finds_space_without_a_brick_and_a_brick_without_space(rest: Res
     )
 
 
-def test_an_examination_says_where_the_state_and_what_runs_differ(rest: Rest) -> None:
+def test_an_examination_reports_differences_between_the_state_and_what_runs(rest: Rest) -> None:
     (first, _) = equipped(rest)
     volume = make_volume(rest)
     assert get(rest, "/internal/state/examine/gluster")["report"] == [], (
@@ -270,7 +270,7 @@ def put_operation(rest: Rest, **fields: Any) -> Operation:
     return operation
 
 
-def test_an_operation_is_pending_then_it_is_told_as_often_as_it_is_asked(rest: Rest) -> None:
+def test_an_operation_is_pending_and_then_its_result_can_be_read_repeatedly(rest: Rest) -> None:
     put_operation(rest)
     waiting = ask(rest, "GET", f"/queue/{UNKNOWN}")
     assert (waiting.status, waiting.headers["x-pending"]) == (200, "true")
@@ -314,7 +314,7 @@ def test_an_outcome_is_forgotten_after_an_hour(rest: Rest) -> None:
     until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 404, "the outcome is forgotten")
 
 
-def test_of_outcomes_the_oldest_are_forgotten_first() -> None:
+def test_the_oldest_outcomes_are_forgotten_first() -> None:
     ended = [
         Operation(
             id=str(i),
@@ -359,7 +359,7 @@ def test_replies_are_as_described(rest: Rest) -> None:
     assert looked_at >= 13
 
 
-def test_the_description_says_what_a_body_must_have_and_that_null_is_nothing(rest: Rest) -> None:
+def test_the_description_lists_required_fields_and_treats_null_as_absent(rest: Rest) -> None:
     described = rest.get("/openapi-heketi.json").json
     body = described["paths"]["/volumes"]["post"]["requestBody"]["content"]["application/json"][
         "schema"
@@ -383,7 +383,7 @@ def test_the_description_says_what_a_body_must_have_and_that_null_is_nothing(res
     assert ask(rest, "POST", "/volumes", {"size": 1, "block": None}).status == 202
 
 
-def test_a_whole_number_may_be_written_with_a_point_and_half_a_gib_is_none(rest: Rest) -> None:
+def test_a_whole_number_may_have_a_decimal_point_but_half_a_gib_is_refused(rest: Rest) -> None:
     assert (
         ask(rest, "POST", "/volumes", {"size": 3.0, "gid": 7.0, "snapshot": {"factor": 1}}).status
         == 202
@@ -391,7 +391,7 @@ def test_a_whole_number_may_be_written_with_a_point_and_half_a_gib_is_none(rest:
     assert refusal(ask(rest, "POST", "/volumes", {"size": 1.5}))[0] == 422
 
 
-def test_heketis_metrics_are_told_beside_ours_of_the_peers_own_devices(rest: Rest) -> None:
+def test_heketis_metrics_for_the_peers_own_devices_are_served_with_ours(rest: Rest) -> None:
     device, _ = equipped(rest)
     make_volume(rest, "v1")
     shown = get(rest, f"/devices/{device}")

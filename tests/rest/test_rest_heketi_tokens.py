@@ -1,4 +1,4 @@
-"""heketi's tokens: who gets in, with the clock as an argument."""
+"""heketi's tokens: which are accepted. The clock is an argument."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ def reason(text: str, **more: Any) -> str:
     return caught.value.message
 
 
-def test_the_administrator_gets_in_everywhere() -> None:
+def test_the_administrator_may_use_every_route() -> None:
     assert enter(token()) == "admin"
     assert enter(token("admin", "DELETE", "/volumes/ab"), "DELETE", "/volumes/ab") == "admin"
 
 
-def test_without_a_key_of_his_own_the_administrator_has_the_pools_secret() -> None:
+def test_without_its_own_key_the_administrator_uses_the_pools_secret() -> None:
     assert enter(token(key=POOL.decode()), keys=Keys()) == "admin"
     assert reason(token(key=POOL.decode())) == "signature is invalid"
 
@@ -72,7 +72,7 @@ def test_a_user_may_do_nothing_else(path: str) -> None:
     assert reason(token("user", path=path), path=path) == "Administrator access required"
 
 
-def test_without_a_configured_key_nobody_is_a_user() -> None:
+def test_without_a_configured_key_there_is_no_user_role() -> None:
     assert (
         reason(
             token("user", path="/volumes", key="x" * 32), path="/volumes", keys=Keys(admin="x" * 32)
@@ -81,7 +81,7 @@ def test_without_a_configured_key_nobody_is_a_user() -> None:
     )
 
 
-def test_an_empty_key_opens_nothing() -> None:
+def test_an_empty_key_grants_no_access() -> None:
     assert (
         reason(token("user", path="/volumes", key=POOL.decode()), path="/volumes", keys=Keys())
         == "Unknown user"
@@ -125,11 +125,11 @@ def test_a_claim_that_is_missing_or_wrong_is_named(claims: dict[str, Any], why: 
         {"exp": 10**300},
     ],
 )
-def test_what_heketi_lets_pass_passes(claims: dict[str, Any]) -> None:
+def test_tokens_that_heketi_accepts_are_accepted(claims: dict[str, Any]) -> None:
     assert enter(token(**claims)) == "admin"
 
 
-def test_a_token_for_a_second_is_good_for_it_though_its_maker_has_cut_off_the_fraction() -> None:
+def test_a_one_second_token_is_valid_although_its_issuer_truncated_the_time() -> None:
     made = token(iat=NOW, exp=NOW + 1)  # at NOW + 0.9
     assert enter(made, now=NOW + 1.9) == "admin"
     assert reason(made, now=NOW + 2.0) == "Token is expired"
@@ -140,7 +140,7 @@ def test_a_token_is_for_one_method_and_one_path_with_its_slashes() -> None:
     assert reason(token(), path="/clusters/") == "Invalid qsh claim in token"
 
 
-def test_a_key_of_the_other_role_does_not_fit() -> None:
+def test_a_key_of_the_other_role_is_refused() -> None:
     assert (
         reason(token("user", path="/volumes", key=KEYS.admin), path="/volumes")
         == "signature is invalid"
@@ -148,7 +148,7 @@ def test_a_key_of_the_other_role_does_not_fit() -> None:
 
 
 @pytest.mark.parametrize("text", ["x", "a.b.c", "....", "\udcff", "a" * 5000])
-def test_what_is_no_token_is_refused(text: str) -> None:
+def test_a_malformed_token_is_refused(text: str) -> None:
     assert "malformed" in reason(text)
 
 

@@ -1,5 +1,6 @@
-"""What heketi's clients change: told at once when it makes no sense, else an operation that is
-waited for. Steps don't run here.
+"""Writes through heketi's API are refused at once or become asynchronous operations.
+
+Steps do not run in these tests.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ pytestmark = pytest.mark.fast
 
 
 def waited(rest: Rest, accepted: Answer) -> Answer:
-    """The end of an operation: what it made, or 204, or 500."""
+    """Wait for an operation and return its final response: the created object, 204 or 500."""
     assert accepted.status == 202, accepted
     path = accepted.headers["location"]
     assert path.startswith("/queue/")
@@ -99,7 +100,7 @@ def test_a_peer_that_is_in_the_pool_is_adopted_once(rest: Rest) -> None:
     assert refusal(ask(rest, "POST", "/nodes", wanted))[0] == 409
 
 
-def test_the_only_peer_is_named_with_its_zone_and_is_no_node_any_more_when_it_is_deleted(
+def test_the_only_peer_is_named_with_its_zone_and_stops_being_a_node_when_deleted(
     rest: Rest,
 ) -> None:
     assert rest.ask("DELETE", "/v1/peers/node2").status == 204
@@ -134,13 +135,13 @@ def test_the_only_peer_is_named_with_its_zone_and_is_no_node_any_more_when_it_is
         ({"tags": {f"t{i}": "" for i in range(33)}}, 400),
     ],
 )
-def test_a_node_that_makes_no_sense_is_refused_at_once(
+def test_an_invalid_node_is_refused_at_once(
     rest: Rest, change: dict[str, Any], expected: int
 ) -> None:
     assert refusal(ask(rest, "POST", "/nodes", node(**change)))[0] == expected
 
 
-def test_a_node_with_devices_stays_and_so_does_the_one_that_is_asked(rest: Rest) -> None:
+def test_a_node_with_devices_and_the_queried_node_cannot_be_deleted(rest: Rest) -> None:
     assert refusal(ask(rest, "DELETE", f"/nodes/{NODE}")) == (
         409,
         "a peer can't remove itself from the pool (ask another peer)",
@@ -174,7 +175,7 @@ def test_a_node_that_is_set_offline_gets_no_bricks(rest: Rest) -> None:
     assert created(rest)["size"] == 2
 
 
-def test_failed_comes_after_offline(rest: Rest) -> None:
+def test_a_node_must_be_offline_before_it_is_failed(rest: Rest) -> None:
     (device, _) = equipped(rest)
     for path in (f"/nodes/{NODE}/state", f"/devices/{device}/state"):
         assert refusal(ask(rest, "POST", path, {"state": "broken"}))[0] == 400
@@ -193,7 +194,7 @@ def test_failed_comes_after_offline(rest: Rest) -> None:
     assert get(rest, f"/devices/{device}")["state"] == "failed"
 
 
-def test_a_resync_is_an_operation_that_a_get_begins(rest: Rest) -> None:
+def test_a_resync_is_an_operation_started_by_a_get(rest: Rest) -> None:
     (device, _) = equipped(rest)
     assert refusal(ask(rest, "GET", f"/devices/{UNKNOWN}/resync"))[0] == 404
     assert waited(rest, ask(rest, "GET", f"/devices/{device}/resync")).status == 204
@@ -234,7 +235,7 @@ def test_the_tags_of_a_node_are_those_of_its_devices_too(rest: Rest) -> None:
 # devices
 
 
-def test_a_folder_is_a_loop_device_and_a_disk_one_of_lvm(rest: Rest) -> None:
+def test_a_directory_becomes_a_loop_device_and_a_disk_an_lvm_device(rest: Rest) -> None:
     for name, provisioner in (
         ("/srv/bricks", "loop"),
         ("/dev/shm/bricks", "loop"),
@@ -262,7 +263,7 @@ def test_a_folder_is_a_loop_device_and_a_disk_one_of_lvm(rest: Rest) -> None:
         ({"destroydata": True}, 501),
     ],
 )
-def test_a_device_that_makes_no_sense_is_refused_at_once(
+def test_an_invalid_device_is_refused_at_once(
     rest: Rest, change: dict[str, Any], expected: int
 ) -> None:
     assert (
@@ -291,7 +292,7 @@ def test_only_a_failed_device_without_bricks_is_removed(rest: Rest) -> None:
 # volumes
 
 
-def test_a_volume_is_made_started_grown_and_deleted(rest: Rest) -> None:
+def test_a_volume_is_created_started_expanded_and_deleted(rest: Rest) -> None:
     equipped(rest)
     made = created(rest)
     assert (
@@ -325,7 +326,7 @@ def test_a_cluster_whose_flag_says_no_file_volumes_gets_none(rest: Rest) -> None
     assert waited(rest, ask(rest, "POST", "/volumes", {"size": 1})).json["size"] == 1
 
 
-def test_a_user_may_make_a_volume_and_wait_for_it(make_rest: Any) -> None:
+def test_a_user_may_create_a_volume_and_wait_for_it(make_rest: Any) -> None:
     from gd2raft.rest.heketi.tokens import Keys
 
     rest = make_rest(heketi_keys=Keys(user="the-users-key-of-thirty-two-bytes!"))
@@ -336,7 +337,7 @@ def test_a_user_may_make_a_volume_and_wait_for_it(make_rest: Any) -> None:
     path = accepted.headers["location"]
     until(
         lambda: ask(rest, "GET", path, role="user", secret=secret).status == 303,
-        "the volume is made",
+        "the volume is created",
     )
     assert refusal(ask(rest, "GET", "/clusters", role="user", secret=secret)) == (
         401,
@@ -344,7 +345,7 @@ def test_a_user_may_make_a_volume_and_wait_for_it(make_rest: Any) -> None:
     )
 
 
-def test_the_words_of_a_volume_become_those_of_a_create() -> None:
+def test_the_fields_of_a_volume_map_to_those_of_a_create() -> None:
     identity = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
     options = [
         "performance.io-cache off",
@@ -413,7 +414,7 @@ def test_the_words_of_a_volume_become_those_of_a_create() -> None:
         {"glustervolumeoptions": ["user.heketi.device-tag-match gold"]},
     ],
 )
-def test_a_volume_that_makes_no_sense_is_refused_at_once(change: dict[str, Any]) -> None:
+def test_an_invalid_volume_is_refused_at_once(change: dict[str, Any]) -> None:
     body = msgspec.convert({"size": 1, **change}, requests.VolumeCreateBody)
     with pytest.raises(Invalid, match="validation failed: "):
         requests.volume_create(body, UNKNOWN, CLUSTER)
@@ -422,12 +423,12 @@ def test_a_volume_that_makes_no_sense_is_refused_at_once(change: dict[str, Any])
 @pytest.mark.parametrize(
     ("size", "bound"), [(0, "no less than 1"), (10**30, "no greater than 1099511627776")]
 )
-def test_a_size_beyond_its_bounds_is_told_which(rest: Rest, size: int, bound: str) -> None:
+def test_a_size_out_of_bounds_is_refused_with_the_bound(rest: Rest, size: int, bound: str) -> None:
     status, said = refusal(ask(rest, "POST", "/volumes", {"size": size}))
     assert status == 400 and f"size: must be {bound}" in said
 
 
-def test_what_is_not_offered_is_told(rest: Rest) -> None:
+def test_unsupported_features_are_reported(rest: Rest) -> None:
     with pytest.raises(NotOffered):
         requests.volume_create(requests.VolumeCreateBody(size=1, block=True), UNKNOWN, CLUSTER)
     with pytest.raises(NotOffered):
@@ -509,7 +510,7 @@ def test_the_same_idempotency_key_means_the_same_operation_and_the_same_volume(r
 
 
 def interrupted(rest: Rest, driver: str) -> Operation:
-    """An operation whose driver has died, before or after its first command."""
+    """Record an operation whose driver died before or after its first command."""
     request = requests.volume_create(
         requests.VolumeCreateBody(size=1), "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b", CLUSTER
     )
@@ -525,16 +526,19 @@ def interrupted(rest: Rest, driver: str) -> Operation:
 
 
 @pytest.mark.parametrize("driver", [PEER, "99999999-9999-4999-8999-999999999999"])
-def test_an_operation_whose_driver_died_is_brought_to_its_end(rest: Rest, driver: str) -> None:
+def test_an_operation_whose_driver_died_is_completed(rest: Rest, driver: str) -> None:
     equipped(rest)
     interrupted(rest, driver)
-    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "another has taken it over")
+    until(
+        lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303,
+        "another peer has taken over the operation",
+    )
     assert get(rest, "/volumes") == {"volumes": ["8f1274b3fe824b68abd1f5ce10f68c2b"]}
     keys = {context.idempotency_key for context in rest.api.contexts}
     assert keys == {f"heketi-{UNKNOWN}-volume-create", f"heketi-{UNKNOWN}-volume-start"}
 
 
-def test_a_volume_that_was_made_before_the_driver_died_is_not_made_again_but_started(
+def test_a_volume_created_before_the_driver_died_is_started_and_not_created_again(
     rest: Rest,
 ) -> None:
     equipped(rest)
@@ -544,12 +548,12 @@ def test_a_volume_that_was_made_before_the_driver_died_is_not_made_again_but_sta
     context = RequestContext(request_id="r", user="heketi", timeout_s=9.0, received=0.0)
     rest.wait(rest.api.run("volume-create", request, context))
     interrupted(rest, PEER)
-    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "it is gone on with")
+    until(lambda: ask(rest, "GET", f"/queue/{UNKNOWN}").status == 303, "the operation is resumed")
     assert record(rest, hex_of(request.identity)).state is model.VolumeState.STARTED
     assert [c.idempotency_key for c in rest.api.contexts[1:]] == [f"heketi-{UNKNOWN}-volume-start"]
 
 
-def test_an_operation_of_a_peer_that_is_there_is_left_to_it(rest: Rest) -> None:
+def test_an_operation_of_an_online_peer_is_left_to_that_peer(rest: Rest) -> None:
     equipped(rest)
     interrupted(rest, OTHER)
     assert ask(rest, "GET", f"/queue/{UNKNOWN}").headers["x-pending"] == "true"
@@ -573,12 +577,12 @@ def test_a_pool_without_a_quorum_keeps_an_operation_until_it_has_one(
     equipped(rest)
     rest.api.fail = plan.Unavailable("no quorum", code="no-quorum")
     accepted = ask(rest, "POST", "/volumes", {"size": 1})
-    until(lambda: len(rest.api.contexts) > 2, "it is tried again")
+    until(lambda: len(rest.api.contexts) > 2, "the operation is retried")
     rest.api.fail = None
     assert waited(rest, accepted).status == 200
 
 
-def test_more_operations_than_may_wait_are_refused_and_told_when_to_come_back(rest: Rest) -> None:
+def test_operations_over_the_queue_limit_are_refused_with_a_retry_time(rest: Rest) -> None:
     async def fill() -> None:
         import asyncio
 

@@ -1,4 +1,4 @@
-"""Bytes that no friend would send: a clear error or a closed connection, and the server goes on."""
+"""Malformed input gets a clear error or a closed connection, and the server keeps running."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def it_goes_on(rest: Rest) -> Iterator[None]:
 
 
 def post(rest: Rest, body: bytes, **headers: str) -> tuple[int, str, dict[str, str]]:
-    """(status, message, fields) of the error that a create with this body gets."""
+    """Return (status, message, fields) of the error for a create with this body."""
     answer = rest.ask(
         "POST",
         CREATE,
@@ -58,7 +58,7 @@ def post(rest: Rest, body: bytes, **headers: str) -> tuple[int, str, dict[str, s
         ('{"name": "v1"}'.encode("utf-16"), "byte 0"),
     ],
 )
-def test_a_body_that_is_not_json_is_refused_with_the_place(
+def test_a_body_that_is_not_json_is_refused_with_the_position(
     rest: Rest, body: bytes, says: str
 ) -> None:
     status, message, fields = post(rest, body)
@@ -90,7 +90,7 @@ def test_a_body_that_is_not_json_is_refused_with_the_place(
         ),
     ],
 )
-def test_a_field_that_does_not_fit_is_named(
+def test_an_invalid_field_is_named(
     rest: Rest, body: dict[str, object], field: str, says: str
 ) -> None:
     status, message, fields = post(rest, json.dumps(body).encode())
@@ -137,7 +137,7 @@ def test_an_empty_body_is_a_request_without_fields(rest: Rest) -> None:
     assert rest.ask("POST", "/v1/volumes/v1/start").status == 200
 
 
-def test_names_of_ten_thousand_characters_are_refused_shortly(rest: Rest) -> None:
+def test_names_of_ten_thousand_characters_are_refused_with_a_short_message(rest: Rest) -> None:
     for name in ("n" * 10_000, "ü" * 10_000, "\x00" * 10_000):
         answer = rest.create(name)
         assert answer.status == 400
@@ -167,7 +167,7 @@ def test_a_body_of_another_type_is_415(rest: Rest, kind: str) -> None:
     "kind",
     ["", "application/json", "application/json; charset=utf-8", "Application/JSON; charset=UTF-8"],
 )
-def test_json_with_or_without_saying_so_is_accepted(rest: Rest, kind: str) -> None:
+def test_json_is_accepted_with_or_without_a_content_type(rest: Rest, kind: str) -> None:
     body = b'{"name": "v1", "bricks": ["node1:/b"]}'
     assert rest.ask("POST", CREATE, body, headers={"Content-Type": kind}).status == 201
 
@@ -177,7 +177,7 @@ def test_compressed_bodies_and_other_charsets_are_415(rest: Rest) -> None:
     assert post(rest, b"x", Content_Type="application/json; charset=utf-16")[0] == 415
 
 
-def test_a_body_that_says_it_is_too_large_is_refused_before_it_comes(rest: Rest) -> None:
+def test_a_body_declared_too_large_is_refused_before_it_arrives(rest: Rest) -> None:
     for length in ("1048577", "99999999999"):
         raw = rest.raw(
             f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nContent-Length: {length}\r\n\r\n".encode(),
@@ -215,7 +215,7 @@ def test_a_large_body_waits_for_100_continue(rest: Rest) -> None:
         assert read_answer_of(file).status == 201
 
 
-def test_a_body_that_breaks_off_changes_nothing(rest: Rest) -> None:
+def test_a_truncated_body_changes_nothing(rest: Rest) -> None:
     body = b'{"name": "v1", "bricks": ["node1:/b"]}'
     head = f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {make_token('POST', CREATE)}\r\nContent-Length: {len(body) + 9}\r\n\r\n"
     rest.raw(head.encode() + body, half_close=True)
@@ -263,7 +263,7 @@ def test_headers_that_trickle_in_while_a_request_is_answered_get_the_connection_
         sock.sendall(head.encode() + body)
         until(
             lambda: any(c._current_request is not None for c in rest.server._http.connections),
-            "it is being answered",
+            "the request is being answered",
         )
         sock.sendall(b"GET /pi")
         rest.loop.call_soon_threadsafe(rest.loop.call_later, 0.3, hang.set)
@@ -271,7 +271,7 @@ def test_headers_that_trickle_in_while_a_request_is_answered_get_the_connection_
         assert file.read() == b""
 
 
-def test_a_connection_that_says_nothing_is_closed(make_rest: Callable[..., Rest]) -> None:
+def test_a_silent_connection_is_closed(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(idle_s=0.1))
     assert rest.raw(b"") == b""
 
@@ -304,7 +304,7 @@ def test_when_all_connections_are_busy_a_new_one_gets_503(make_rest: Callable[..
     assert rest.get("/ping", token=None).status == 200
 
 
-def test_a_client_that_goes_away_does_not_stop_its_command(rest: Rest) -> None:
+def test_a_client_that_disconnects_does_not_stop_its_command(rest: Rest) -> None:
     import asyncio
 
     gate = rest.do(asyncio.Event)
@@ -365,11 +365,11 @@ def test_a_request_line_or_header_that_is_too_long_is_431(rest: Rest) -> None:
         b"",
     ],
 )
-def test_what_is_no_http_at_all_is_shrugged_off(rest: Rest, junk: bytes) -> None:
+def test_the_server_survives_input_that_is_not_http(rest: Rest, junk: bytes) -> None:
     rest.raw(junk, half_close=True)
 
 
-def test_connections_that_are_reset_at_any_point_are_shrugged_off(rest: Rest) -> None:
+def test_the_server_survives_connections_that_are_reset_at_any_point(rest: Rest) -> None:
     whole = f"POST {CREATE} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {make_token('POST', CREATE)}\r\nContent-Length: 20\r\n\r\n{{".encode()
     for length in range(0, len(whole), 7):
         sock = rest.connect()
@@ -408,14 +408,14 @@ def test_head_is_a_get_without_its_body(rest: Rest) -> None:
     assert rest.api.watches == []
 
 
-def test_options_says_what_is_possible(rest: Rest) -> None:
+def test_options_lists_the_allowed_methods(rest: Rest) -> None:
     answer = rest.ask("OPTIONS", "/v1/volumes/v1")
     assert (answer.status, answer.headers["allow"]) == (204, "DELETE, GET, HEAD, OPTIONS")
     assert rest.ask("OPTIONS", "/v1/nothing").status == 404
 
 
 @pytest.mark.parametrize("method", ["PUT", "PATCH", "TRACE", "CONNECT", "FOO", "get"])
-def test_a_method_that_is_not_possible_is_405_with_allow(rest: Rest, method: str) -> None:
+def test_an_unsupported_method_is_405_with_allow(rest: Rest, method: str) -> None:
     answer = rest.ask(method, "/v1/volumes")
     if method in ("CONNECT", "FOO", "get") and answer.status == 400:
         return  # the HTTP parser itself refuses it
@@ -430,13 +430,13 @@ def test_a_method_that_is_not_possible_is_405_with_allow(rest: Rest, method: str
         "/etc/passwd", "/v1/volumes;x", "/v1/volumes/v1%00", "/v1/volumes/%", "/v1/volumes/%zz", "/v1/volumes/%ff", "/v1/volumes/%c0%ae", "/v1/%76olumes2",
     ],
 )  # fmt: skip
-def test_a_path_that_leads_nowhere_is_refused(rest: Rest, path: str) -> None:
+def test_an_unknown_path_is_refused(rest: Rest, path: str) -> None:
     answer = rest.get(path, token=make_token("GET", path))
     assert answer.status in (400, 404)
     assert answer.error["fields"]["code"] in ("no-such-route", "bad-path", "volume-not-found")
 
 
-def test_an_encoded_path_means_what_it_says(rest: Rest) -> None:
+def test_an_encoded_path_is_decoded(rest: Rest) -> None:
     rest.create("v-1")
     assert rest.get("/v1/volumes/v%2D1").json["name"] == "v-1"
     assert rest.get("/v1/%76olumes").status == 200
@@ -496,7 +496,7 @@ def test_the_secret_is_in_no_reply(rest: Rest) -> None:
                 assert secret not in text, endpoint.path
 
 
-def test_a_server_that_closes_waits_for_what_is_being_answered_as_long_as_it_says(
+def test_a_closing_server_waits_for_active_requests_up_to_its_timeout(
     make_rest: Callable[..., Rest],
 ) -> None:
     rest = make_rest(Limits(close_s=2.0))
@@ -507,7 +507,7 @@ def test_a_server_that_closes_waits_for_what_is_being_answered_as_long_as_it_say
         sock.sendall(head.encode() + body)
         until(
             lambda: any(c._current_request is not None for c in rest.server._http.connections),
-            "it is being answered",
+            "the request is being answered",
         )
         began = time.monotonic()
         rest.wait(rest.server.close())

@@ -1,6 +1,4 @@
-"""Volumes that grow and shrink, and jobs, over REST: routes answer as described, and say what is
-wrong when the state forbids it.
-"""
+"""Growing and shrinking volumes over REST, and their jobs: replies and refusals."""
 
 from __future__ import annotations
 
@@ -16,7 +14,7 @@ from gd2raft.core.volumes import jobs
 
 
 def asked(rest: Rest, method: str, path: str, body: object = None, status: int = 200) -> Any:
-    """The body of an answer that must be as the description says."""
+    """Return the body of a response after checking it against the description."""
     answer = rest.ask(method, path.replace("{volume}", "v1").replace("{job}", job_id(rest)), body)
     assert answer.status == status, answer.body
     check(document_of(rest), method, path, answer)
@@ -30,7 +28,7 @@ def job_id(rest: Rest) -> str:
 
 @pytest.fixture
 def two(rest: Rest) -> Rest:
-    """A started distribute volume v1 of two bricks, one on each peer."""
+    """Create a started distribute volume v1 with one brick on each of two peers."""
     bricks = ["node1:/b1", "node2:/b2"]
     assert (
         rest.ask("POST", "/v1/volumes", {"name": "v1", "bricks": bricks, "force": True}).status
@@ -41,14 +39,14 @@ def two(rest: Rest) -> Rest:
 
 
 def end(rest: Rest, **counts: int) -> None:
-    """All peers of the job of v1 say that they are done."""
+    """Report the job of v1 as done on all its peers."""
     progress = jobs.Progress(status=jobs.Status.COMPLETED, **counts)
     job = rest.do(lambda: jobs.of_volume(rest.api.view(), rest.api.view().volume("v1")))
     for peer_id in job.peers:
         rest.do(lambda peer_id=peer_id: rest.api.put(jobs.result_key(job.id, peer_id), progress))
 
 
-def test_a_rebalance_is_started_looked_at_and_stopped(two: Rest) -> None:
+def test_a_rebalance_is_started_shown_and_stopped(two: Rest) -> None:
     started = asked(two, "POST", "/v1/volumes/{volume}/rebalance/start", {"option": "fix-layout"})
     assert (started["kind"], started["option"], started["status"]) == (
         "rebalance",
@@ -69,7 +67,7 @@ def test_the_counts_of_a_job_are_the_sums_of_its_parts(two: Rest) -> None:
     assert (found["status"], found["files"], found["size"]) == ("completed", 6, 200)
 
 
-def test_the_list_shows_how_far_a_job_is_that_runs(
+def test_the_list_shows_the_progress_of_a_running_job(
     two: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked(two, "POST", "/v1/volumes/{volume}/rebalance/start")
@@ -82,13 +80,13 @@ def test_the_list_shows_how_far_a_job_is_that_runs(
     assert (found["status"], found["files"]) == ("in progress", 8)
 
 
-def test_the_jobs_of_one_volume_can_be_asked_for(two: Rest) -> None:
+def test_jobs_can_be_filtered_by_volume(two: Rest) -> None:
     asked(two, "POST", "/v1/volumes/{volume}/rebalance/start")
     assert [j["volume"] for j in two.ask("GET", "/v1/jobs?volume=v1").json] == ["v1"]
     assert two.ask("GET", "/v1/jobs?volume=v2").json == []
 
 
-def test_bricks_leave_by_start_and_commit(two: Rest) -> None:
+def test_bricks_are_removed_by_start_and_commit(two: Rest) -> None:
     body = {"bricks": ["node2:/b2"]}
     started = asked(two, "POST", "/v1/volumes/{volume}/remove-brick/start", body, status=202)
     assert (started["kind"], started["bricks"], [p["peer-id"] for p in started["parts"]]) == (
@@ -122,7 +120,7 @@ def test_bricks_are_added_in_glusterd2s_form_too(two: Rest) -> None:
     assert volume.brick_index_next == 4
 
 
-def test_what_is_not_there_is_said(two: Rest) -> None:
+def test_a_missing_job_or_volume_is_reported(two: Rest) -> None:
     refused(two.ask("GET", "/v1/volumes/v1/rebalance"), 400, "no-rebalance")
     refused(two.ask("POST", "/v1/volumes/v1/rebalance/stop"), 400, "no-rebalance")
     refused(two.ask("GET", "/v1/jobs/nope"), 404, "job-not-found")
@@ -176,7 +174,7 @@ def test_jobs_come_in_pages(two: Rest) -> None:
 # ---- waiting
 
 
-def test_long_work_says_where_its_job_is_and_202_when_it_did_not_end_within_the_wait(
+def test_long_work_links_to_its_job_and_returns_202_if_it_outlasts_the_wait(
     two: Rest,
 ) -> None:
     answer = two.ask("POST", "/v1/volumes/v1/rebalance/start?wait=1s")
@@ -200,6 +198,6 @@ def test_a_client_that_waits_is_answered_as_soon_as_the_job_ends(two: Rest) -> N
 
 
 @pytest.mark.parametrize("wait", ["", "x", "-1", "1.5", "301", "9" * 30])
-def test_a_wait_that_is_no_time_is_refused_and_nothing_is_begun(two: Rest, wait: str) -> None:
+def test_an_invalid_wait_is_refused_and_nothing_starts(two: Rest, wait: str) -> None:
     refused(two.ask("POST", f"/v1/volumes/v1/rebalance/start?wait={wait}"), 400, "bad-parameter")
     assert two.ask("GET", "/v1/jobs").json == []

@@ -1,4 +1,4 @@
-"""/openapi.json is true: every route is in it, and real replies are what it says."""
+"""/openapi.json is accurate: it lists every route, and real replies match it."""
 
 from __future__ import annotations
 
@@ -221,7 +221,7 @@ def test_the_description_covers_exactly_the_routes(rest: Rest) -> None:
     assert described == {(e.method, e.path) for e in rest.server.endpoints}
 
 
-def test_described_parameters_are_those_that_are_understood(rest: Rest) -> None:
+def test_the_described_parameters_are_the_accepted_ones(rest: Rest) -> None:
     document = document_of(rest)
     volumes = [
         p["name"]
@@ -248,7 +248,7 @@ def test_described_parameters_are_those_that_are_understood(rest: Rest) -> None:
         ("1m", False),
     ],
 )
-def test_times_in_the_query_are_described_as_they_are_understood(
+def test_times_in_the_query_are_described_as_they_are_parsed(
     rest: Rest, text: str, fits: bool
 ) -> None:
     described = parameter(document_of(rest), "/v1/volumes/{volume}/start", "timeout")
@@ -267,7 +267,7 @@ def test_times_in_the_query_are_described_as_they_are_understood(
         ('"1" "2"', False),
     ],
 )
-def test_etags_are_described_as_they_are_understood(rest: Rest, text: str, fits: bool) -> None:
+def test_etags_are_described_as_they_are_parsed(rest: Rest, text: str, fits: bool) -> None:
     described = parameter(document_of(rest), "/v1/volumes/{volume}/start", "If-Match")
     assert bool(re.search(described["schema"]["pattern"], text)) == fits
     assert (
@@ -292,7 +292,7 @@ def test_whole_numbers_of_bodies_are_described_with_their_limits(rest: Rest) -> 
 @pytest.mark.parametrize(
     ("text", "status"), [("2", 404), ("2.0", 404), ("2e0", 404), ("2.5", 400), ("1e300", 400)]
 )
-def test_a_whole_number_is_one_however_it_is_written(rest: Rest, text: str, status: int) -> None:
+def test_a_whole_number_is_accepted_in_any_notation(rest: Rest, text: str, status: int) -> None:
     body = f'{{"distribute": {text}}}'.encode()
     assert (
         rest.ask(
@@ -310,7 +310,7 @@ def parameter(document: Json, path: str, name: str) -> Json:
 @pytest.mark.parametrize(
     ("name", "path"), [("v1", "/openapi.json"), ("heketi", "/openapi-heketi.json")]
 )
-def test_what_schemathesis_leaves_out_is_there_and_has_a_reason(
+def test_every_schemathesis_exclusion_exists_and_has_a_reason(
     rest: Rest, name: str, path: str
 ) -> None:
     text = (report.ROOT / "bench" / "openapi" / f"{name}.toml").read_text()
@@ -326,7 +326,7 @@ def test_what_schemathesis_leaves_out_is_there_and_has_a_reason(
     )
 
 
-def test_a_request_body_is_described_without_what_is_in_the_path_or_internal(rest: Rest) -> None:
+def test_a_request_body_is_described_without_path_and_internal_fields(rest: Rest) -> None:
     document = document_of(rest)
 
     def body(method: str, path: str) -> Json:
@@ -341,7 +341,7 @@ def test_a_request_body_is_described_without_what_is_in_the_path_or_internal(res
     assert "FoundPeer" not in document["components"]["schemas"]
 
 
-def test_all_references_lead_somewhere(rest: Rest) -> None:
+def test_all_references_resolve(rest: Rest) -> None:
     document = document_of(rest)
 
     def references(value: Any) -> list[str]:
@@ -357,7 +357,7 @@ def test_all_references_lead_somewhere(rest: Rest) -> None:
             target = target[part]
 
 
-def test_the_checker_of_this_test_finds_what_is_wrong() -> None:
+def test_the_schema_checker_detects_violations() -> None:
     schema = {
         "type": "object",
         "properties": {"a": {"type": "integer"}},
@@ -369,7 +369,7 @@ def test_the_checker_of_this_test_finds_what_is_wrong() -> None:
         assert complaints(wrong, schema, {}) != []
 
 
-# a command that nobody here knows
+# a command that the REST layer does not know
 
 
 class Frobnicate(Request, frozen=True, kw_only=True):

@@ -1,5 +1,5 @@
-"""What REST says of options: a description of all there are, those of the pool, and what a volume's
-volfiles are made from.
+"""Options over REST: the description of all options, pool options, and the input of a volume's
+volfiles.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ def described(rest: Rest) -> dict[str, dict[str, Any]]:
 # the description of all options
 
 
-def test_every_option_that_can_be_set_is_described_once_and_in_the_order_of_the_table(
+def test_every_settable_option_is_described_once_in_table_order(
     rest: Rest,
 ) -> None:
     assert [option["name"] for option in rest.get("/v1/options").json] == list(TABLE)
 
 
-def test_a_description_says_what_the_table_knows(rest: Rest) -> None:
+def test_a_description_matches_the_table(rest: Rest) -> None:
     for name, shown in described(rest).items():
         option = TABLE[name]
         assert shown == {
@@ -78,7 +78,7 @@ def test_single_options_are_described_as_glusterd_has_them(
     assert {field: shown[field] for field in fields} == fields
 
 
-def test_an_option_is_of_a_volume_or_of_the_pool_and_a_word_among_its_values_is_its_default(
+def test_an_option_has_a_volume_or_pool_scope_and_its_default_is_among_its_choices(
     rest: Rest,
 ) -> None:
     for option in described(rest).values():
@@ -93,7 +93,7 @@ def test_an_option_is_of_a_volume_or_of_the_pool_and_a_word_among_its_values_is_
             )
 
 
-def test_the_description_needs_a_token_takes_no_change_and_refuses_what_it_does_not_know(
+def test_the_description_needs_a_token_is_read_only_and_refuses_unknown_parameters(
     rest: Rest,
 ) -> None:
     assert rest.ask("GET", "/v1/options", token=None).status == 401
@@ -126,7 +126,7 @@ def test_no_option_of_the_pool_has_an_empty_value(rest: Rest) -> None:
     assert [o["key"] for o in rest.get("/v1/cluster/options").json if not o["value"]] == []
 
 
-# resetting what is not set
+# resetting unset options
 
 
 @pytest.mark.parametrize(
@@ -136,7 +136,7 @@ def test_no_option_of_the_pool_has_an_empty_value(rest: Rest) -> None:
         ("/v1/cluster/options", "/v1/cluster/options", "cluster.brick-multiplex"),
     ],
 )
-def test_an_option_that_is_not_set_is_reset_only_when_the_request_says_if_set(
+def test_an_unset_option_is_reset_only_when_the_request_says_if_set(
     rest: Rest, path: str, template: str, option: str
 ) -> None:
     started(rest)
@@ -146,7 +146,7 @@ def test_an_option_that_is_not_set_is_reset_only_when_the_request_says_if_set(
 
 
 @pytest.mark.parametrize("path", ["/v1/volumes/v1/options", "/v1/cluster/options"])
-def test_a_reset_without_a_body_is_refused_and_says_how_all_are_meant(
+def test_a_reset_without_a_body_is_refused_and_explains_how_to_reset_all(
     rest: Rest, path: str
 ) -> None:
     started(rest)
@@ -159,17 +159,17 @@ def test_a_reset_without_a_body_is_refused_and_says_how_all_are_meant(
     assert rest.ask("DELETE", path, {"all": True}).status == 200
 
 
-# what a volume's volfiles are made from
+# the input of a volume's volfiles
 
 
-def test_a_volumes_description_is_what_the_daemon_says_of_it(rest: Rest) -> None:
+def test_a_volumes_description_matches_the_daemons(rest: Rest) -> None:
     started(rest)
     answer = rest.get("/v1/volumes/v1/description")
     check(document_of(rest), "GET", "/v1/volumes/{volume}/description", answer)
     assert (answer.status, answer.json) == (200, {"name": "v1", "username": "hidden"})
 
 
-def test_a_volume_is_described_by_its_id_too_and_one_that_is_not_there_is_not_found(
+def test_a_volume_is_described_by_its_id_too_and_an_unknown_one_is_not_found(
     rest: Rest,
 ) -> None:
     volume = started(rest)

@@ -31,7 +31,7 @@ def test_every_route_that_reads_a_list_takes_a_limit(rest: Rest):
 
 
 @pytest.mark.parametrize("path", ["/v1/volumes/v1/bricks", "/v1/health/codes", "/v1/users"])
-def test_pages_are_the_list_in_its_order(rest: Rest, path):
+def test_pages_keep_the_order_of_the_list(rest: Rest, path):
     started(rest)
     for name in ("cy", "al", "bo"):
         assert rest.ask("POST", "/v1/users", {"name": name, "role": "viewer"}).status == 201
@@ -41,11 +41,11 @@ def test_pages_are_the_list_in_its_order(rest: Rest, path):
 
 
 @pytest.mark.parametrize("query", ["limit=0", "limit=x", "cursor=-1", "cursor=x"])
-def test_a_page_that_cannot_be_is_refused(rest: Rest, query):
+def test_an_invalid_page_is_refused(rest: Rest, query):
     assert rest.get(f"/v1/health/codes?{query}").status == 400
 
 
-def test_each_page_of_health_has_the_verdict_on_the_whole(rest: Rest):
+def test_each_page_of_health_has_the_overall_verdict(rest: Rest):
     started(rest)
     rest.api.pids = {PEER: 1}
     whole, found = rest.get("/v1/health").json["findings"], list(pages(rest, "/v1/health", 1))

@@ -1,6 +1,4 @@
-"""Quota over REST: replies are as described, what is used is asked of one peer, and bad requests
-are told.
-"""
+"""Quota over REST: replies match the description, one peer reports usage, and bad requests fail."""
 
 from __future__ import annotations
 
@@ -65,7 +63,7 @@ def test_quota_is_enabled_tuned_and_disabled(rest: Rest) -> None:
     }
 
 
-def test_a_volume_of_an_old_cluster_learns_to_count_files(rest: Rest) -> None:
+def test_a_volume_of_an_old_pool_can_enable_inode_quota(rest: Rest) -> None:
     started(rest)
     good(rest, "POST", QUOTA, "/v1/quota/{volume}")
     volume = rest.api.view().volume("v1")
@@ -77,7 +75,7 @@ def test_a_volume_of_an_old_cluster_learns_to_count_files(rest: Rest) -> None:
     good(rest, "POST", f"{QUOTA}/inodes", "/v1/quota/{volume}/inodes")
 
 
-def test_limits_are_set_listed_with_what_is_used_and_removed(rest: Rest) -> None:
+def test_limits_are_set_listed_with_their_usage_and_removed(rest: Rest) -> None:
     started(rest)
     good(rest, "POST", QUOTA, "/v1/quota/{volume}")
     assert good(rest, "GET", LIMIT, LIMIT_ROUTE) == []
@@ -117,7 +115,7 @@ def test_a_list_warns_while_bricks_are_not_counted(rest: Rest) -> None:
     assert "x-gluster-warning" not in rest.ask("GET", LIMIT).headers
 
 
-def test_a_directory_that_is_gone_is_listed_as_that_and_an_unknown_path_is_404(rest: Rest) -> None:
+def test_a_deleted_directory_is_listed_as_such_and_an_unknown_path_is_404(rest: Rest) -> None:
     started(rest)
     good(rest, "POST", QUOTA, "/v1/quota/{volume}")
     good(rest, "POST", LIMIT, LIMIT_ROUTE, {"path": "/d", "size": "4MB"})
@@ -150,15 +148,13 @@ def test_a_directory_that_is_gone_is_listed_as_that_and_an_unknown_path_is_404(r
         ({"path": "/d", "size": "1MB", "soft-percent": 101}, "bad-soft-limit"),
     ],
 )
-def test_a_limit_that_makes_no_sense_is_refused(
-    rest: Rest, body: dict[str, Any], code: str
-) -> None:
+def test_an_invalid_limit_is_refused(rest: Rest, body: dict[str, Any], code: str) -> None:
     started(rest)
     good(rest, "POST", QUOTA, "/v1/quota/{volume}")
     assert code_of(rest, "POST", LIMIT, body) == (400, code)
 
 
-def test_nobody_can_say_by_himself_which_directory_a_path_is(rest: Rest) -> None:
+def test_a_client_cannot_supply_the_directory_that_a_path_resolves_to(rest: Rest) -> None:
     started(rest)
     answer = rest.ask("POST", LIMIT, {"path": "/d", "size": "1MB", "gfid": rest.api.gfid})
     assert answer.status == 400

@@ -1,6 +1,4 @@
-"""Repairing and inspecting volumes over REST: replies are as described, asks go to the peers
-concerned only, and bad requests are told.
-"""
+"""Repairing and inspecting volumes over REST: replies, which peers are queried, and bad requests."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def test_a_brick_is_replaced_and_keeps_its_place(rest: Rest) -> None:
     assert code_of(rest, "POST", f"{V1}/replacebrick", body) == (400, "no-such-brick")
 
 
-def test_a_lost_peer_is_replaced_and_its_bricks_are_the_new_ones(rest: Rest) -> None:
+def test_a_lost_peer_is_replaced_and_its_bricks_move_to_the_new_peer(rest: Rest) -> None:
     bricks = bricks_of(started(rest))
     body = {"addresses": ["node2"], "force": True}
     assert code_of(rest, "POST", "/v1/peers/node2/replace", body) == (400, "peer-online")
@@ -74,7 +72,7 @@ def test_profile_is_started_shown_and_stopped(rest: Rest) -> None:
     assert code_of(rest, "POST", f"{V1}/profile/stop") == (400, "profile-not-started")
 
 
-def test_status_asks_each_peer_with_bricks_once(rest: Rest) -> None:
+def test_status_queries_each_peer_with_bricks_once(rest: Rest) -> None:
     started(rest)
     found = good(rest, "GET", f"{V1}/status/clients", "/v1/volumes/{volume}/status/{what}")
     assert [b["error"] for b in found] == ["the peer is down"] * 3
@@ -84,7 +82,7 @@ def test_status_asks_each_peer_with_bricks_once(rest: Rest) -> None:
     assert code_of(rest, "GET", f"{V1}/status/everything") == (400, "bad-parameter")
 
 
-def test_the_services_of_a_volume_are_named_peer_by_peer(rest: Rest) -> None:
+def test_the_services_of_a_volume_are_listed_per_peer(rest: Rest) -> None:
     rest.ask(
         "POST",
         "/v1/volumes",
@@ -110,7 +108,7 @@ def test_the_services_of_a_volume_are_named_peer_by_peer(rest: Rest) -> None:
     assert code_of(rest, "GET", "/v1/volumes/nope/services")[0] == 404
 
 
-def test_top_refuses_what_makes_no_sense(rest: Rest) -> None:
+def test_top_refuses_invalid_parameters(rest: Rest) -> None:
     started(rest)
     good(rest, "GET", f"{V1}/top/open?count=5", "/v1/volumes/{volume}/top/{of}")
     for query in (
@@ -152,7 +150,7 @@ def test_a_statedump_says_what_was_written_where(rest: Rest) -> None:
 CLEAR = {"path": "/d/f", "kind": "granted", "type": "inode"}
 
 
-def test_locks_are_cleared_by_the_peer_that_is_asked(rest: Rest) -> None:
+def test_locks_are_cleared_by_the_queried_peer(rest: Rest) -> None:
     assert code_of(rest, "POST", "/v1/volumes/nope/clear-locks", CLEAR)[0] == 404
     started(rest)
     rest.api.answers[PEER] = Answered(
@@ -192,7 +190,7 @@ def test_locks_are_cleared_by_the_peer_that_is_asked(rest: Rest) -> None:
         ),
     ],
 )
-def test_locks_of_nothing_that_can_be_are_refused(rest: Rest, wrong: dict[str, str]) -> None:
+def test_an_invalid_request_to_clear_locks_is_refused(rest: Rest, wrong: dict[str, str]) -> None:
     started(rest)
     assert rest.ask("POST", f"{V1}/clear-locks", {**CLEAR, **wrong}).status == 400
 
@@ -214,7 +212,7 @@ def test_logs_are_rotated_brick_by_brick(rest: Rest) -> None:
     )
 
 
-def test_heal_info_counts_what_is_known(rest: Rest) -> None:
+def test_heal_info_counts_the_known_entries(rest: Rest) -> None:
     started(rest)
     assert code_of(rest, "GET", f"{V1}/heal-info") == (500, "heal-tool")
     brick = {
@@ -237,7 +235,7 @@ def test_heal_info_counts_what_is_known(rest: Rest) -> None:
     assert [c["entries"] for c in counts] == [None] * 3
 
 
-def test_heal_info_that_takes_too_long_says_what_is_known_of_each_brick_and_which_did_not_answer(
+def test_a_timed_out_heal_info_gives_partial_results_and_names_the_silent_bricks(
     rest: Rest,
 ) -> None:
     one, *_ = bricks = bricks_of(started(rest))
@@ -276,7 +274,7 @@ def test_heal_info_that_takes_too_long_says_what_is_known_of_each_brick_and_whic
     )
 
 
-def test_heal_tells_the_daemons_and_says_who_has_not_begun(rest: Rest) -> None:
+def test_heal_triggers_the_daemons_and_reports_those_that_did_not_start(rest: Rest) -> None:
     started(rest)
     assert code_of(rest, "POST", f"{V1}/heal?type=half") == (400, "bad-parameter")
     assert code_of(rest, "POST", f"{V1}/heal") == (500, "not-begun")
@@ -288,7 +286,7 @@ def test_heal_tells_the_daemons_and_says_who_has_not_begun(rest: Rest) -> None:
     assert code_of(rest, "POST", f"{V1}/heal") == (400, "shd-off")
 
 
-def test_split_brain_is_settled_by_a_file_or_a_brick_that_exists(rest: Rest) -> None:
+def test_split_brain_is_resolved_by_an_existing_file_or_brick(rest: Rest) -> None:
     started(rest)
     rest.api.answers[PEER] = Answered(value={"done": True, "message": "Healed /f."})
     found = good(
@@ -315,7 +313,7 @@ def test_split_brain_is_settled_by_a_file_or_a_brick_that_exists(rest: Rest) -> 
 
 
 @pytest.mark.parametrize("path", ["heal-info", "heal-count", "status/mem", "top/open"])
-def test_nothing_is_asked_about_a_volume_that_is_not_started(rest: Rest, path: str) -> None:
+def test_no_peer_is_queried_about_a_volume_that_is_not_started(rest: Rest, path: str) -> None:
     rest.create("v1", "/b1", "/b2", "/b3", replica=3, force=True)
     assert code_of(rest, "GET", f"{V1}/{path}") == (400, "not-started")
     assert rest.api.asked == []

@@ -10,13 +10,13 @@ from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 
-def test_ping_answers_everybody(rest: Rest) -> None:
+def test_ping_needs_no_token(rest: Rest) -> None:
     answer = rest.get("/ping", token=None)
     assert answer.status == 200
     assert answer.json == {"status": "ok"}
 
 
-def test_version_says_daemon_and_api(rest: Rest) -> None:
+def test_version_reports_the_daemon_and_api_versions(rest: Rest) -> None:
     assert rest.get("/version").json == {"glusterd-version": "1.2.3", "api-version": 1}
 
 
@@ -38,7 +38,7 @@ def test_peers_have_glusterd2s_shape(rest: Rest) -> None:
     assert [p["id"] for p in peers] == [PEER, OTHER]
 
 
-def test_a_peer_offline_is_not_online(rest: Rest) -> None:
+def test_an_offline_peer_is_not_shown_as_online(rest: Rest) -> None:
     rest.do(lambda: rest.api.pids.pop(OTHER))
     assert [p["online"] for p in rest.get("/v1/peers").json] == [True, False]
 
@@ -50,7 +50,7 @@ def test_a_peer_is_found_by_id_and_by_name(rest: Rest) -> None:
     assert (missing.status, missing.error["fields"]["code"]) == (404, "peer-not-found")
 
 
-def test_adding_a_peer_answers_201_with_its_place(rest: Rest) -> None:
+def test_adding_a_peer_answers_201_with_its_location(rest: Rest) -> None:
     answer = rest.ask("POST", "/v1/peers", {"addresses": ["node3"], "zone": "z"})
     assert answer.status == 201
     assert answer.headers["location"] == f"/v1/peers/{answer.json['id']}"
@@ -58,7 +58,7 @@ def test_adding_a_peer_answers_201_with_its_place(rest: Rest) -> None:
     assert answer.json["online"] is False
 
 
-def test_what_the_daemon_finds_out_about_a_peer_cannot_be_given_by_a_client(rest: Rest) -> None:
+def test_a_client_cannot_supply_what_the_daemon_discovers_about_a_peer(rest: Rest) -> None:
     answer = rest.ask("POST", "/v1/peers", {"addresses": ["node3"], "found": None})
     assert answer.status == 400
     assert answer.error["fields"]["field"] == "found"
@@ -76,7 +76,7 @@ def test_removing_a_peer_with_bricks_is_forbidden(rest: Rest) -> None:
     assert rest.ask("DELETE", f"/v1/peers/{OTHER}").status == 403
 
 
-def test_creating_a_volume_answers_201_with_its_place_and_info(rest: Rest) -> None:
+def test_creating_a_volume_answers_201_with_its_location_and_info(rest: Rest) -> None:
     answer = rest.create("v1", "/b1", "/b2", "/b3", replica=3, force=True, metadata={"owner": "me"})
     assert answer.status == 201
     assert answer.headers["location"] == "/v1/volumes/v1"
@@ -123,13 +123,13 @@ def test_type_names_and_counts_are_glusterd2s(rest: Rest) -> None:
     assert shape("de", 6, disperse=3) == ("Dist-Disperse", 2, 1, 3, 1)
 
 
-def test_an_arbiter_brick_says_so(rest: Rest) -> None:
+def test_an_arbiter_brick_is_marked_as_such(rest: Rest) -> None:
     info = rest.create("v1", "/1", "/2", "/3", replica=3, arbiter=1, force=True).json
     assert [b["type"] for b in info["subvols"][0]["bricks"]] == ["Brick", "Brick", "Arbiter"]
     assert info["arbiter-count"] == 1
 
 
-def test_a_volumes_life_start_stop_delete(rest: Rest) -> None:
+def test_a_volume_is_started_stopped_and_deleted(rest: Rest) -> None:
     rest.create("v1")
     assert rest.ask("POST", "/v1/volumes/v1/start").json["state"] == "Started"
     again = rest.ask("POST", "/v1/volumes/v1/start", {})
@@ -220,7 +220,7 @@ def test_options_show_value_default_and_whether_they_were_set(rest: Rest) -> Non
     assert rest.get("/v1/volumes/v1/options/performance.io-cache").json["modified"] is False
 
 
-def test_an_option_that_does_not_exist_is_not_found_and_a_near_one_is_named(rest: Rest) -> None:
+def test_an_unknown_option_is_not_found_and_a_similar_one_is_suggested(rest: Rest) -> None:
     rest.create("v1")
     answer = rest.get("/v1/volumes/v1/options/performance.io-cach")
     assert answer.status == 404
@@ -243,7 +243,7 @@ def test_options_of_the_pool_are_read_and_set(rest: Rest) -> None:
     ) == ("51%", True)
 
 
-def test_cluster_status_is_what_the_daemon_says(rest: Rest) -> None:
+def test_cluster_status_returns_the_daemons_status(rest: Rest) -> None:
     status = rest.get("/v1/cluster/status").json
     assert (status["leader"], status["quorum"], status["voters"], status["learners"]) == (
         PEER,
@@ -291,7 +291,7 @@ def test_endpoints_lists_every_route(rest: Rest) -> None:
     assert ("POST", "/v1/volumes") in listed
 
 
-def test_statedump_counts_and_keeps_secrets(rest: Rest) -> None:
+def test_statedump_has_counts_and_no_secrets(rest: Rest) -> None:
     rest.create("v1")
     dump = rest.get("/statedump")
     assert dump.json["keys"]["volumes"] == 1

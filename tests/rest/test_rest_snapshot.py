@@ -41,7 +41,7 @@ def test_a_snapshot_is_created_served_cloned_restored_and_deleted(rest: Rest) ->
     assert code_of(rest, "GET", S1) == (404, "snapshot-not-found")
 
 
-def test_the_status_tells_a_brick_that_is_down_from_a_peer_that_does_not_answer(rest: Rest) -> None:
+def test_the_status_distinguishes_an_offline_brick_from_an_unresponsive_peer(rest: Rest) -> None:
     body = {"name": "v1", "bricks": ["node1:/b", "node2:/b"], "force": True}
     bricks = bricks_of(rest.ask("POST", "/v1/volumes", body).json)
     rest.ask("POST", f"{V1}/start")
@@ -55,7 +55,7 @@ def test_the_status_tells_a_brick_that_is_down_from_a_peer_that_does_not_answer(
 
 
 @pytest.mark.parametrize("field", ["survey", "suffix", "periods"])
-def test_a_client_cannot_supply_what_the_daemon_finds_out(rest: Rest, field: str) -> None:
+def test_a_client_cannot_supply_what_the_daemon_discovers(rest: Rest, field: str) -> None:
     started(rest)
     assert "cannot be set" in rest.ask("POST", ALL, {**CREATE, field: {}}).error["message"]
 

@@ -35,7 +35,7 @@ def test_resume_asks_the_leader_to_undo_again(rest: Rest) -> None:
     assert (record_of(rest).phase, record_of(rest).giving_up) == (Phase.UNDOING, False)
 
 
-def test_what_is_not_stuck_is_not_resumed(rest: Rest) -> None:
+def test_a_transaction_that_is_not_stuck_is_not_resumed(rest: Rest) -> None:
     for phase in (Phase.PREPARING, Phase.UNDOING, Phase.COMPLETING):
         put(rest, phase)
         answer = rest.ask("POST", f"/v1/transactions/{ID}/resume")
@@ -54,14 +54,14 @@ def test_abort_gives_up_what_cannot_be_undone_and_keeps_the_cause(rest: Rest) ->
         assert record_of(rest).cause["error"] == "disk full"
 
 
-def test_what_is_committed_stays_so_when_it_is_aborted(rest: Rest) -> None:
+def test_an_abort_keeps_committed_changes(rest: Rest) -> None:
     put(rest, Phase.COMPLETING)
     answer = rest.ask("POST", f"/v1/transactions/{ID}/abort")
     assert (answer.status, answer.json["phase"]) == (202, "completing")
     assert record_of(rest).giving_up
 
 
-def test_a_transaction_that_is_not_there_is_404(rest: Rest) -> None:
+def test_an_unknown_transaction_is_404(rest: Rest) -> None:
     for how in ("resume", "abort", "forget"):
         for identity in (ID, "x" * 2000, "%00", ".."):
             answer = rest.ask("POST", f"/v1/transactions/{identity}/{how}")
@@ -69,7 +69,7 @@ def test_a_transaction_that_is_not_there_is_404(rest: Rest) -> None:
     assert rest.ask("POST", f"/v1/transactions/{ID}/abort", {"transaction": "other"}).status == 400
 
 
-def test_how_a_command_ended_is_known_for_a_while(rest: Rest) -> None:
+def test_the_outcome_of_a_command_is_kept_for_a_while(rest: Rest) -> None:
     done, failed = (
         Remembered(command="volume-start"),
         Remembered(command="volume-create", error={"error": "disk full"}),
@@ -82,7 +82,7 @@ def test_how_a_command_ended_is_known_for_a_while(rest: Rest) -> None:
     assert (shown["phase"], shown["error"]) == ("failed", "disk full")
 
 
-def test_what_a_peer_still_has_to_undo_is_listed_also_when_the_answer_is_forgotten(
+def test_leftovers_are_listed_even_after_the_response_is_forgotten(
     rest: Rest,
 ) -> None:
     undo = (

@@ -1,4 +1,4 @@
-"""The dashboard: who gets a session, what a session is good for, and what a browser is let do."""
+"""The dashboard: who gets a session, what a session permits, and what a browser may do."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def cookie(rest: Rest) -> dict[str, str]:
     return {"Cookie": log_in(rest).headers["set-cookie"].partition(";")[0]}
 
 
-def test_who_knows_the_secret_gets_a_cookie_that_scripts_and_other_sites_cannot_use(rest):
+def test_the_right_secret_gets_a_cookie_that_scripts_and_other_sites_cannot_use(rest):
     answer = log_in(rest)
     assert answer.status == 200 and answer.json["user"] == "gd2"
     assert {"HttpOnly", "SameSite=Strict"} <= set(answer.headers["set-cookie"].split("; "))
@@ -31,7 +31,7 @@ def test_who_knows_the_secret_gets_a_cookie_that_scripts_and_other_sites_cannot_
 
 
 @pytest.mark.parametrize("secret", ["", "x", SECRET.decode()[:-1], "é"])
-def test_a_wrong_secret_gets_none(rest, secret):
+def test_a_wrong_secret_gets_no_cookie(rest, secret):
     answer = log_in(rest, secret)
     assert answer.status == 401 and "set-cookie" not in answer.headers
 
@@ -47,13 +47,13 @@ def test_a_page_of_another_site_changes_nothing_through_a_logged_in_browser(rest
     assert answer.status == 403 and answer.error["fields"]["code"] == "other-site"
 
 
-def test_a_session_ends_with_the_secret_that_it_was_made_with(rest):
+def test_a_session_ends_when_its_secret_changes(rest):
     session = cookie(rest)
     rest.api.secret = lambda: b"another" * 8
     assert rest.get("/v1/volumes", token=None, headers=session).status == 401
 
 
-def test_a_cookie_is_no_token_and_a_token_is_no_cookie(rest):
+def test_cookies_and_tokens_are_not_interchangeable(rest):
     value = cookie(rest)["Cookie"].partition("=")[2]
     assert rest.get("/v1/volumes", token=value).status == 401
 
@@ -62,7 +62,7 @@ def test_pages_load_nothing_from_elsewhere(rest):
     page = rest.get("/ui", token=None)
     assert page.status == 200 and "default-src 'none'" in page.headers["content-security-policy"]
     named = re.findall(r'(?:src|href)="([^"]+)"', page.body.decode())
-    for path in named:  # which grows
+    for path in named:  # the list grows during the loop
         file = rest.get(path, token=None)
         assert file.status == 200, path
         imported = [f"/ui/{name}" for name in re.findall(r'from "\./([\w.]+)"', file.body.decode())]

@@ -1,4 +1,4 @@
-"""Users with roles: who may what, and what their secrets are worth."""
+"""Users with roles: their permissions and their secrets."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def pool(rest: Rest) -> Rest:
     return rest
 
 
-def test_every_route_that_changes_something_says_whom_it_takes(rest: Rest) -> None:
+def test_every_route_that_changes_something_declares_its_role(rest: Rest) -> None:
     silent = [e.name for e in rest.server.endpoints if e.method != "GET" and e.role is None]
     assert silent == ["log-in"]  # anybody may try
 
 
-def test_what_deletes_detaches_or_gives_keys_away_takes_an_admin(rest: Rest) -> None:
+def test_routes_that_delete_detach_or_hand_out_keys_need_an_admin(rest: Rest) -> None:
     takes = {e.name: e.least_role for e in rest.server.endpoints}
     for name in (
         *("volume-delete", "peer-remove", "peer-add", "peers-add", "peer-replace", "device-remove"),
@@ -39,7 +39,7 @@ def test_what_deletes_detaches_or_gives_keys_away_takes_an_admin(rest: Rest) -> 
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_a_role_may_do_what_it_says(pool: Rest, role: str) -> None:
+def test_a_role_has_exactly_its_permissions(pool: Rest, role: str) -> None:
     ask = added(pool, "ann", role)
     rank = ROLES.index(role)  # type: ignore[arg-type]
     assert ask("GET", "/v1/volumes").status == 200
@@ -75,7 +75,7 @@ def test_a_user_of_one_volume_sees_and_changes_nothing_else(pool: Rest) -> None:
     assert ask("GET", "/v1/volumes/v1").status == 403, "another volume of that name is not theirs"
 
 
-def test_a_secret_ends_when_it_is_renewed_and_with_its_user(pool: Rest) -> None:
+def test_a_secret_is_revoked_when_it_is_renewed_or_its_user_is_removed(pool: Rest) -> None:
     old = added(pool, "ann", "viewer")
     answer = pool.ask("POST", "/v1/users/ann/renew", {})
     new = asking(pool, "ann", answer.json["secret"])
@@ -86,7 +86,7 @@ def test_a_secret_ends_when_it_is_renewed_and_with_its_user(pool: Rest) -> None:
     assert new("GET", "/v1/volumes").status == 401 and again("GET", "/v1/volumes").status == 200
 
 
-def test_nobody_is_somebody_else(pool: Rest) -> None:
+def test_a_user_cannot_impersonate_another(pool: Rest) -> None:
     secret = pool.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"}).json["secret"]
     added(pool, "bob", "admin")
     assert asking(pool, "bob", secret)("GET", "/v1/volumes").status == 401
@@ -94,7 +94,7 @@ def test_nobody_is_somebody_else(pool: Rest) -> None:
     assert asking(pool, "ann", SECRET.decode())("GET", "/v1/volumes").status == 401
 
 
-def test_the_state_does_not_give_a_secret_away(pool: Rest) -> None:
+def test_the_state_does_not_reveal_a_secret(pool: Rest) -> None:
     secret = pool.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"}).json["secret"]
     kept = b"".join(item.value for _, item in pool.api.state.list(""))
     assert b"ann" in kept and secret.encode() not in kept
@@ -103,18 +103,18 @@ def test_the_state_does_not_give_a_secret_away(pool: Rest) -> None:
 
 
 @pytest.mark.parametrize("name", ["gd2", "anonymous", "", "a b", "../x", "é", "x" * 65])
-def test_a_name_that_logs_or_tokens_have_for_others_is_refused(pool: Rest, name: str) -> None:
+def test_a_name_that_logs_or_tokens_reserve_is_refused(pool: Rest, name: str) -> None:
     answer = pool.ask("POST", "/v1/users", {"name": name, "role": "viewer"})
     assert answer.status == 400 and answer.error["fields"]["code"] == "bad-name"
 
 
-def test_an_old_daemon_in_the_pool_keeps_users_away(rest: Rest) -> None:
+def test_users_are_refused_while_the_pool_has_an_old_daemon(rest: Rest) -> None:
     rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=1)))
     answer = rest.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"})
     assert answer.status == 400 and answer.error["fields"]["code"] == "old-peer"
 
 
-def test_the_dashboard_knows_what_its_user_may(pool: Rest) -> None:
+def test_the_dashboard_knows_its_users_permissions(pool: Rest) -> None:
     body = {"name": "ann", "role": "operator", "volume": "v1"}
     secret = pool.ask("POST", "/v1/users", body).json["secret"]
     wish = {"user": "ann", "secret": secret}
@@ -130,11 +130,11 @@ def test_the_dashboard_knows_what_its_user_may(pool: Rest) -> None:
 
 
 def signed(name: str, secret: str, ago_s: int = 0) -> str:
-    """As gd2 does it."""
+    """Sign a request as gd2 does."""
     return bearer(name, secret.encode(), "GET", "/v1/volumes", int(time.time()) - ago_s)
 
 
-def test_a_users_key_outlasts_the_pools_secret_and_what_peers_could_sign_with_does_not(
+def test_a_users_key_survives_a_change_of_the_pools_secret_but_keys_derived_from_it_do_not(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ann, bob = (
@@ -161,14 +161,14 @@ def test_a_users_key_outlasts_the_pools_secret_and_what_peers_could_sign_with_do
         assert rest.get("/v1/volumes", token=token).status == 401
 
 
-def test_a_user_of_the_release_before_goes_on(rest: Rest) -> None:
+def test_a_user_from_the_previous_release_keeps_working(rest: Rest) -> None:
     rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=2)))
     secret = rest.ask("POST", "/v1/users", {"name": "ann", "role": "viewer"}).json["secret"]
     rest.do(lambda: rest.api.put(model.CLUSTER, model.Cluster(id="c", feature_level=3)))
     assert len(secret) == 64 and rest.get("/v1/volumes", token=signed("ann", secret)).status == 200
 
 
-def test_a_bound_token_is_good_for_its_own_request_only(pool: Rest) -> None:
+def test_a_bound_token_is_valid_only_for_its_own_request(pool: Rest) -> None:
     path, body = "/v1/volumes/v1/options", b'{"options": {"features.shard": "on"}}'
     token = bearer("gd2", SECRET, "POST", path, int(time.time()), rsh=request_hash("", "k", body))
 

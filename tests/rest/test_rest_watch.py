@@ -1,6 +1,4 @@
-"""GET /v1/watch: what changes, as it changes, without secrets, and without end unless someone ends
-it.
-"""
+"""GET /v1/watch streams changes as they happen, without secrets, until it is closed."""
 
 from __future__ import annotations
 
@@ -34,7 +32,7 @@ def watching(rest: Rest, query: str = "", **headers: str) -> Iterator[Stream]:
         stream.close()
 
 
-def test_changes_come_in_the_shapes_that_a_get_gives(rest: Rest) -> None:
+def test_changes_have_the_same_shapes_as_get_replies(rest: Rest) -> None:
     with watching(rest, "?prefix=volumes/") as stream:
         assert (stream.status, stream.headers["content-type"]) == (
             200,
@@ -58,14 +56,14 @@ def test_changes_come_in_the_shapes_that_a_get_gives(rest: Rest) -> None:
         assert int(event["id"]) == event["data"]["revision"] == rest.api.state.revision
 
 
-def test_a_watch_from_a_revision_brings_what_came_after_it(rest: Rest) -> None:
+def test_a_watch_from_a_revision_delivers_the_later_changes(rest: Rest) -> None:
     first = int(rest.create("v1").headers["x-gluster-revision"])
     rest.create("v2")
     with watching(rest, f"?prefix=volumes/&from-revision={first}") as stream:
         assert stream.event()["data"]["name"] == "v2"
 
 
-def test_a_client_that_comes_back_with_its_last_event_id_misses_nothing(rest: Rest) -> None:
+def test_a_client_that_reconnects_with_its_last_event_id_misses_nothing(rest: Rest) -> None:
     with watching(rest, "?prefix=volumes/") as stream:
         rest.create("v1")
         last = stream.event()["id"]
@@ -74,7 +72,7 @@ def test_a_client_that_comes_back_with_its_last_event_id_misses_nothing(rest: Re
         assert stream.event()["data"]["name"] == "v2"
 
 
-def test_the_id_stands_only_at_the_end_of_a_revision(rest: Rest) -> None:
+def test_the_id_is_sent_only_at_the_end_of_a_revision(rest: Rest) -> None:
     with watching(rest, "?prefix=volumes/") as stream:
         rest.create("v1")
         rest.create("v2")
@@ -90,7 +88,7 @@ def test_the_id_stands_only_at_the_end_of_a_revision(rest: Rest) -> None:
         assert int(events[1]["id"]) == rest.api.state.revision
 
 
-def test_secrets_and_transactions_never_come_out(rest: Rest) -> None:
+def test_secrets_and_transactions_are_never_streamed(rest: Rest) -> None:
     with watching(rest) as stream:
         rest.create("v1")
         rest.do(
@@ -133,24 +131,24 @@ def test_other_kinds_have_a_shape_too(rest: Rest) -> None:
         assert (event["data"]["kind"], event["data"]["name"]) == ("brick", "p//b")
 
 
-def test_a_quiet_watch_has_a_heartbeat(make_rest: Callable[..., Rest]) -> None:
+def test_an_idle_watch_has_a_heartbeat(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(heartbeat_s=0.05))
     with watching(rest) as stream:
         until(lambda: stream._line() == ": still here", "a heartbeat")
 
 
-def test_a_watch_from_a_forgotten_revision_is_410(rest: Rest) -> None:
+def test_a_watch_from_a_compacted_revision_is_410(rest: Rest) -> None:
     rest.api.compacted_below = 3
     answer = rest.get("/v1/watch?from-revision=2")
     assert (answer.status, answer.error["fields"]["code"]) == (410, "compacted")
 
 
-def test_a_watch_from_a_revision_that_does_not_come_is_504(make_rest: Callable[..., Rest]) -> None:
+def test_a_watch_from_a_revision_that_never_arrives_is_504(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(catch_up_s=0.05))
     assert rest.get("/v1/watch?from-revision=999").status == 504
 
 
-def test_a_reader_that_is_too_slow_for_the_store_is_told_so(rest: Rest) -> None:
+def test_a_reader_that_is_too_slow_for_the_store_is_notified(rest: Rest) -> None:
     async def compacted() -> None:
         raise Compacted("too slow")
 
@@ -178,7 +176,7 @@ def test_a_reader_that_is_too_slow_for_the_store_is_told_so(rest: Rest) -> None:
         "?since=1",
     ],
 )
-def test_a_watch_for_what_is_not_shown_is_refused(rest: Rest, query: str) -> None:
+def test_a_watch_for_an_unexposed_kind_is_refused(rest: Rest, query: str) -> None:
     assert rest.get(f"/v1/watch{query}").status == 400
 
 
@@ -187,12 +185,12 @@ def test_too_many_watches_are_429(make_rest: Callable[..., Rest]) -> None:
     with watching(rest) as stream:
         assert stream.status == 200
         assert rest.get("/v1/watch").status == 429
-    until(lambda: rest.server._watches.open == 0, "the watch of the client that is gone to end")
+    until(lambda: rest.server._watches.open == 0, "the watch of the disconnected client to end")
     with watching(rest) as stream:
         assert stream.status == 200
 
 
-def test_a_watch_ends_after_its_longest_time(make_rest: Callable[..., Rest]) -> None:
+def test_a_watch_ends_after_its_maximum_duration(make_rest: Callable[..., Rest]) -> None:
     rest = make_rest(Limits(heartbeat_s=0.02, watch_s_max=0.1))
     with watching(rest) as stream, pytest.raises(EOFError):
         stream.event()

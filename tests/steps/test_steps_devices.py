@@ -185,7 +185,7 @@ def test_a_directory_becomes_a_device_once(folder: Path) -> None:
 
 
 @pytest.mark.fast
-def test_a_directorys_size_includes_its_own_files_and_is_never_counted_as_another_device(
+def test_a_directory_is_measured_including_our_own_files_and_only_as_its_own_device(
     folder: Path,
 ) -> None:
     def measured(asked: int = 0) -> int:
