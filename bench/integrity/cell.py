@@ -15,7 +15,7 @@ from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone
 
-SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 2.0
+SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 3.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 
 
@@ -83,6 +83,8 @@ class Cell:
         self.mount = self.pool.fresh_mount(self.volume)
         self.workload = self.pool.clients.workload(self.mount, seed, self.kind)
         self.workload.populate()
+        if self.kind.redundant and not self.kind.data_bricks:
+            self.limits.append(limits.surplus_link(self.workload.linked_paths))
 
     def attempt(self, *arguments: str, pool: Pool | None = None) -> str:
         """Run a `gd2` command that may be refused, and return its output.
@@ -132,7 +134,7 @@ class Cell:
             if self.kind.redundant and now > max(since, crawled) + CRAWL_S:
                 pool.gluster("volume", "heal", volume, check=False)
                 crawled = now
-            time.sleep(POLL_S)
+            time.sleep(POLL_S / 2)
         return found
 
     def judge_mount(

@@ -64,6 +64,8 @@ class Changes:
         self.tree: Tree = {}
         self.frozen: set[str] = set()
         """Paths that are not changed again, because they are fixtures or a change of them failed."""
+        self.linked: set[int] = set()
+        """The inodes that have ever had several names."""
         self.hot_writes = 4
         """The number of writes between two fsync calls."""
         self._random = random.Random(seed)
@@ -84,7 +86,8 @@ class Changes:
         yield self._symlink(f"{top}/symlink", "a/deep")
         if not self._kind.sharded:  # The shard xlator refuses a hard link to a symbolic link.
             yield self._link(f"{top}/symlink", f"{top}/a/symlink")
-        self.frozen |= {f"{top}/setuid", f"{top}/a/setuid"}
+        yield self._create(f"{top}/untouched", 20_000)
+        self.frozen |= {f"{top}/setuid", f"{top}/a/setuid", f"{top}/untouched"}
         yield self._create(f"{top}/large", SHARD + 150_001)
         yield self._create(f"{top}/sparse", 1000)
         yield self._truncate(f"{top}/sparse", 2 * SHARD + 70_001)
@@ -292,6 +295,7 @@ class Changes:
         def link(source: str, target: str) -> None:
             os.link(source, target, follow_symlinks=False)
 
+        self.linked.add(self.tree[path].inode)
         return self._on_names("link", self.tree | {new: self.tree[path]}, link, path, new)
 
     def _rename(self, old: str, new: str) -> Step:

@@ -28,5 +28,12 @@ UNSYNCED_NAMES = "bricks ignore the fsync of a directory, so a power cut can und
 WRITE_HOLE = "a power cut of all peers can damage a dispersed file that is being written"
 
 
+def surplus_link(linked_paths: Callable[[], Collection[str]]) -> Limit:
+    return Limit(
+        "self-heal can leave an old name of a hard-linked file on the replica that was offline",
+        lambda fault: any(fault.endswith(f"{path!r} should not exist") for path in linked_paths()),
+    )
+
+
 def confined_to(reason: str, paths: Callable[[], Collection[str]]) -> Limit:
     return Limit(reason, lambda fault: any(repr(path) in fault for path in paths()))

@@ -16,7 +16,7 @@ from typing import NamedTuple, cast
 
 from bench.common.report import ROOT
 from bench.georep import machine
-from bench.georep.sites import GD2RAFT, GLUSTERD, PROGRAMS, Done, Site
+from bench.georep.sites import COMMAND_S, GD2RAFT, GLUSTERD, PROGRAMS, Done, Site
 from bench.integrity import bricks, disks
 from bench.integrity.disks import Disk
 from bench.integrity.volume_types import VolumeType
@@ -26,7 +26,7 @@ from bench.rig.namespaces import Host, Rig
 from bench.rig.sides import NotDone, wait_for
 
 PEERS = 3
-POLL_S = 0.4
+POLL_S = 0.6
 NOT_ABOUT_DATA = ("LOG_LOST",)
 """This warning stays after a peer was restored, until that daemon restarts."""
 BRICK_DIRECTORY = "brick"
@@ -101,7 +101,8 @@ class Pool(Site):
     def run(self, *command: str | Path, at: int = 0, check: bool = True) -> Done:
         """Run a command on a peer, and record it with its output in `commands.log`."""
         began = time.strftime("%T", time.gmtime())
-        done = super().run(*command, at=at, check=False)
+        # A command that is stopped in this way still yields its output.
+        done = super().run("timeout", f"{COMMAND_S - 10}", *command, at=at, check=False)
         line = f"{self.hosts[at].name}: {' '.join(map(str, command))}: exit {done.returncode}"
         with (self.rig.folder / "commands.log").open("a") as log:
             output = "" if "--xml" in command else done.stdout + done.stderr
@@ -161,8 +162,9 @@ class Pool(Site):
         ]
 
     def dump(self, volume: str) -> str:
-        """Return the pending heals and the bricks' attributes, to explain a failure."""
-        parts = [self.gluster("volume", "heal", volume, "info", check=False).stdout]
+        """Return the findings, the pending heals and the bricks' attributes, to explain a failure."""
+        parts = [str(finding) for finding in self.problems(volume)]
+        parts.append(self.gluster("volume", "heal", volume, "info", check=False).stdout)
         for brick in self.bricks_of(volume):
             at, path = self.locate(brick)
             listing = 'ls -lR "$0" "$0"/.glusterfs/indices; getfattr -Rhdm. -ehex "$0"/*'
@@ -189,10 +191,11 @@ class Pool(Site):
         ]
 
     def _ask_for_health(self) -> ours.Json:
-        """Cells that ask at the same time share one request, if it began after they asked."""
+        """Return the answer to the next request, which all cells that are waiting share."""
         asked = time.monotonic()
         with self._asking:
             if self._health[0] < asked:
+                time.sleep(max(0.0, self._health[0] + POLL_S - time.monotonic()))
                 self._health = (time.monotonic(), self.rest("GET", "/v1/health"))
             return self._health[1]
 

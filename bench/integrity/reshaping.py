@@ -46,6 +46,7 @@ def _move_files(cell: Cell, *command: str) -> None:
     def completed() -> bool:
         status = ET.fromstring(cell.pool.gluster("--xml", *command, "status").stdout)
         states = {node.findtext("statusStr") for node in status.iter("node")}
+        cell.workload.run()  # Keep the full pace until the files move.
         if "failed" in states:
             raise NotDone(f"`{' '.join(command)}` has the status failed")
         return states == {"completed"}

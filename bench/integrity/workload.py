@@ -20,7 +20,8 @@ from bench.integrity.model import Change
 from bench.integrity.tree import Tree, read_tree
 from bench.integrity.volume_types import VolumeType
 
-PACE_S = 0.2
+PACE_S, SLOWDOWN, SLOWEST_S = 0.2, 1.05, 2.0
+"""A writer slows down as an operation goes on, so that it cannot starve a slow machine."""
 AFTER_ERROR_S = 1.5
 """Each failed change retires its file, so a writer slows down during an outage."""
 DEADLINE_S = 120.0
@@ -110,6 +111,8 @@ class Writer:
             succeeded = self.perform(self._choose())
             with self._state:
                 self._busy = False
+                if self._pace_s and not self._owed:
+                    self._pace_s = min(self._pace_s * SLOWDOWN, SLOWEST_S)
                 self._owed = max(0, self._owed - succeeded)
                 self._state.notify_all()
             if not succeeded:
@@ -228,6 +231,11 @@ class Workload:
                 paths |= record.paths
                 inodes |= record.inodes
         return paths
+
+    def linked_paths(self) -> set[str]:
+        """Return all names that hard-linked files have ever had."""
+        linked = self._mixed.changes.linked
+        return {path for one in self._mixed.records if one.inodes & linked for path in one.paths}
 
     def interrupted_paths(self) -> set[str]:
         return {path for writer in self._writers for one in writer.failed for path in one.paths()}
