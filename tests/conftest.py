@@ -35,11 +35,9 @@ SYSTEM_PATH = "/usr/local/sbin:/usr/sbin:/sbin"
 
 
 def lacking_for_real() -> list[str]:
-    """What a test with daemons, bricks and mounts needs and this machine lacks, in words."""
+    """Return what this machine lacks for bricks and mounts, apart from root."""
     path = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
     lacks = []
-    if os.geteuid() != 0:
-        lacks.append("root")
     if not Path("/dev/fuse").exists():
         lacks.append("/dev/fuse")
     if shutil.which("glusterfsd", path=path) is None:
@@ -178,12 +176,13 @@ def restore_logging() -> Iterator[None]:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    if item.get_closest_marker("real") is None:
+    real = item.get_closest_marker("real")
+    if (real or item.get_closest_marker("root")) and os.geteuid() != 0:
+        reason = "they need root"
+    elif real and (lacks := lacking_for_real()):
+        reason = f"real bricks and mounts need {' and '.join(lacks)}"
+    else:
         return
-    lacks = lacking_for_real()
-    if not lacks:
-        return
-    reason = f"real bricks and mounts need {' and '.join(lacks)}"
     if os.environ.get("CI", "").lower() in ("true", "1"):
         pytest.fail(f"{reason} (CI may not skip it)", pytrace=False)
     pytest.skip(reason)

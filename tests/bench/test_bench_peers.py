@@ -107,7 +107,8 @@ def test_how_far_it_is_is_a_bar_on_a_terminal_and_lines_elsewhere() -> None:
     assert b"experiment: fast" in shown and b"2/2" in shown
 
 
-@pytest.mark.fast
+@pytest.mark.root
+@pytest.mark.system  # It needs the tools of the rig.
 def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_started(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

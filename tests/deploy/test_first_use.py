@@ -99,7 +99,7 @@ def test_the_demo_and_the_tests_pass_and_enable_no_service(release: int) -> None
         assert demo_mb <= DEMO_MB_MAX
         output = system.run("./dev test")
         print(f"Debian {release}: both commands added {system.size_mb() - empty_mb} MB")
-        assert "real bricks and mounts need" not in output
+        assert "Skipped tests:" not in output
         assert_is_quiet(output)
         assert system.enabled_services() == services
         assert not (system.root / "usr/sbin/policy-rc.d").exists()
@@ -111,5 +111,5 @@ def test_the_tests_pass_without_root_and_without_glusterfs() -> None:
         system.run("useradd --create-home newcomer && chown -R newcomer .")
         output = system.run("su newcomer -c './dev test'")
         (skipped,) = (line for line in output.splitlines() if line.startswith("Skipped tests:"))
-        assert "real bricks and mounts need root" in skipped
+        assert skipped.endswith("because they need root.")
         assert_is_quiet(output)

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.fast
 
 TESTS = Path(__file__).resolve().parents[1]
 LACKING = """
+os.geteuid = lambda: int(os.environ.get("PRETENDED_UID", "0"))
 
 def lacking_for_real() -> list[str]:
     return os.environ.get("LACKS", "").split()
@@ -32,6 +33,7 @@ def test_listed(): pass
 def test_real(): pass
 
 @pytest.mark.system
+@pytest.mark.root
 def test_system(): pass
 
 @pytest.mark.real
@@ -46,7 +48,9 @@ ONLY_LONG = "import pytest\n@pytest.mark.long\ndef test_alone(): pass\n"
 def project(tmp_path: Path) -> Path:
     (tmp_path / "conftest.py").write_text((TESTS / "conftest.py").read_text() + LACKING)
     shutil.copy(TESTS / "tiers.py", tmp_path)
-    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers =\n real\n first\n system\n long\n")
+    (tmp_path / "pytest.ini").write_text(
+        "[pytest]\nmarkers =\n real\n root\n first\n system\n long\n"
+    )
     (tmp_path / "test_mixed.py").write_text(MIXED)
     (tmp_path / "test_only_long.py").write_text(ONLY_LONG)
     return tmp_path
@@ -112,9 +116,9 @@ def test_the_listed_failures_of_a_parallel_run_can_be_run_again(project: Path) -
 
 
 def test_one_line_reports_the_tests_that_need_root(project: Path) -> None:
-    done = run(project, ".", LACKS="root")
-    assert (done.returncode, passed(done)) == (0, "plain system")
-    assert "\nSkipped tests: 2 because real bricks and mounts need root.\n" in done.stdout
+    done = run(project, ".", PRETENDED_UID="1000")
+    assert (done.returncode, passed(done)) == (0, "plain")
+    assert "\nSkipped tests: 3 because they need root.\n" in done.stdout
 
 
 def test_ci_fails_a_real_test_that_it_cannot_run(project: Path) -> None:

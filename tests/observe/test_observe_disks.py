@@ -34,7 +34,7 @@ def test_a_file_needs_healing_when_no_active_write_explains_its_marks(
     assert told == heals
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="trusted attributes need root")
+@pytest.mark.root
 @pytest.mark.parametrize(
     ("folder", "dirty", "heals"), [(False, 1, False), (False, 2, True), (True, 1, True)]
 )
@@ -53,7 +53,7 @@ def test_a_fragment_needs_healing_at_once_unless_its_marks_come_from_a_write(
     assert first.heals == look_at(brick, first, 3600.0).heals == heals, "however long the write is"
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="trusted attributes need root")
+@pytest.mark.root
 @pytest.mark.parametrize(
     ("members", "marked", "heals"),
     [

@@ -49,6 +49,7 @@ def compare(good: Path, back: Path) -> None:
     asyncio.run(brick_compare.do(Context(), arguments))  # type: ignore[arg-type]
 
 
+@pytest.mark.root
 @pytest.mark.parametrize("number", range(len(FILES)))
 @pytest.mark.parametrize("deleted", [False, True])
 def test_a_difference_anywhere_is_refused_unless_it_is_marked_for_that_brick(

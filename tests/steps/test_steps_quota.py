@@ -23,7 +23,7 @@ from gd2raft.steps.step import DiskAway, StepFailed
 
 pytestmark = [
     pytest.mark.fast,
-    pytest.mark.skipif(os.geteuid() != 0, reason="trusted.* attributes need root"),
+    pytest.mark.root,
 ]
 
 GFID = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"

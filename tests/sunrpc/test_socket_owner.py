@@ -24,7 +24,7 @@ def connected(host, user):
             return client, describe(accepted, 1)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to give a socket away")
+@pytest.mark.root
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
 @pytest.mark.parametrize("user", [0, NOBODY])
 def test_the_user_of_a_connection_is_found(host, user):

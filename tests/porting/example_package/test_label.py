@@ -22,7 +22,7 @@ from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.step import DiskAway
 
 VOLUME_ID_1 = "5f9c5a0e-0d8a-4c4c-9a35-5e4cb1d3b8a1"
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="trusted.* attributes need root")
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="they need root")
 
 
 def state_with_a_volume(*paths: str) -> KeyValueState:
