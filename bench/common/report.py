@@ -23,6 +23,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
+RESULTS = ROOT / "bench" / "results"
 HEADING = "# Benchmarks\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
 
 

@@ -1,5 +1,5 @@
 """The section of docs/benchmarks.md about many peers and its plot, from the results that are kept
-in docs/plots. Measures nothing.
+in bench/results. Measures nothing.
 """
 
 from __future__ import annotations
@@ -50,11 +50,11 @@ EXTRAPOLATED = (100, 1000)
 
 
 def result_path(name: str, peers: int) -> Path:
-    return report.DOCS / "plots" / f"{name}-{peers}.json"
+    return report.RESULTS / f"{name}-{peers}.json"
 
 
 def keep(found: Result) -> None:
-    """Store the result of a run in docs/plots, and write the section again."""
+    """Store the result of a run in bench/results, and write the section again."""
     result_path(found["name"], found["peers"]).write_text(json.dumps(found, indent=1) + "\n")
     write_docs()
 
@@ -70,7 +70,7 @@ def write_docs() -> None:
         "- The voters, the volume's peers and the client have a raised scheduling priority, as if they had their own machines. [The design note](design/many-peers.md) explains the set-up.",
         "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
         "- Each table comes from one commit on one machine. Do not compare times between the tables.",
-        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in docs/plots/peers-N.json, and `--report` rebuilds this section from them.", "",
+        "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",
         *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
         *(_beside(rivals) if rivals else []),
         "The plot shows the longest series of each daemon. Dashed lines are extrapolations.", "", "![Many peers](plots/peers.svg)",
@@ -80,7 +80,7 @@ def write_docs() -> None:
 
 def _results(name: str) -> list[Result]:
     """Those that are kept, by size."""
-    kept = [json.loads(path.read_text()) for path in (report.DOCS / "plots").glob(f"{name}-*.json")]
+    kept = [json.loads(path.read_text()) for path in report.RESULTS.glob(f"{name}-*.json")]
     return sorted(kept, key=lambda found: int(found["peers"]))
 
 
@@ -140,7 +140,7 @@ def _beside(rivals: list[Result]) -> list[str]:
         "- The peers are probed one at a time. A replica 3 volume is created on the last three, through the first peer's RPC. Times are medians of five.",
         "- Packets are counted on all peers until 2 s after the work is done, without pure acknowledgements and idle traffic. They correspond roughly to the messages above. However, several "
         "messages can share a packet, and gd2raft's message counts exclude the commit and its replication.",
-        "- Repeat: `./dev bench peers --glusterd --peers N --write-docs`. The raw results are in docs/plots/glusterd-N.json.", "",
+        "- Repeat: `./dev bench peers --glusterd --peers N --write-docs`. The raw results are in bench/results/glusterd-N.json.", "",
         *(line for runs in series for line in _runs(runs, name_and_version, ROWS_OF_GLUSTERD)),
         "The following curves are fitted to the longest series, by least squares of the relative errors. Each uses those terms of c0 + c1 n + c2 n² that leave the smallest residual. "
         "The last two columns are extrapolations, not measurements.",

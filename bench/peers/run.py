@@ -2,7 +2,7 @@
 many.
 
 The daemons are whole ones, forked from a zygote (crowd/crowd.py), joined over the peer RPC, many by one
-request. Each experiment prints what it found at once; raw results go to docs/plots/peers-N.json
+request. Each experiment prints what it found at once; raw results go to bench/results/peers-N.json
 with --write-docs. Bricks are real ones. With --glusterd it is the opponent's pool instead
 (rivals.py).
 """
@@ -143,7 +143,7 @@ def main(words: list[str]) -> int:
         help="where the daemons' folders go (default: the system's for temporary files)",
     )
     arguments.output(
-        parser, "write docs/plots/peers-N.json (glusterd-N.json), and the table and plots"
+        parser, "write bench/results/peers-N.json (glusterd-N.json), and the table and plots"
     )
     parser.add_argument(
         "--report",

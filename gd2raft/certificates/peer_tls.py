@@ -4,7 +4,7 @@ The files are in the directory `tls` of the state directory, with mode 0600. PEE
 POOL-ID.pem, one per pool, holds the peer's certificate followed by the authority's.
 
 Missing files are regenerated, and so is a certificate that is damaged or belongs to another key. A
-key that the pool already knows must be restored from a backup instead (peers/standing.py reports
+key that the pool already knows must be restored from a backup instead (peers/membership/standing.py reports
 that).
 
 These certificates never expire. The pool's state decides who is a member, and a wrong clock must

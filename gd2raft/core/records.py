@@ -97,7 +97,7 @@ class Peer(Record, frozen=True, kw_only=True, omit_defaults=True):
     other_names: Additional names given by administrators.
     own_names: The names and addresses that the machine reports for itself.
     state, tags: These apply to all of the peer's devices, in addition to each device's own.
-    tls_key: The digest of the public key that proves its membership (peers/standing.py). It is
+    tls_key: The digest of the public key that proves its membership (peers/membership/standing.py). It is
         empty for a daemon that predates TLS.
     """
 

@@ -27,7 +27,7 @@ from gd2raft.daemon.start import CantStart, listen, make_folders
 from gd2raft.daemon.systemd import Supervisor
 from gd2raft.daemon.tls_port import TlsPort
 from gd2raft.peers.identity import IdentityError
-from gd2raft.peers.pool_membership import OrphanedLog, PoolMembership
+from gd2raft.peers.membership.pool_membership import OrphanedLog, PoolMembership
 from gd2raft.port_mux import PortMux
 from gd2raft.process.mount import forget_mounts
 from gd2raft.rpc.errors import RpcError

@@ -13,7 +13,7 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered

@@ -5,9 +5,9 @@ from __future__ import annotations
 import hmac
 
 from gd2raft.core.security.former_peers import FORMER_PEERS
-from gd2raft.peers.continuity import Continuity
-from gd2raft.peers.history_client import Other, proof_of_secret
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.history.continuity import Continuity
+from gd2raft.peers.history.history_client import Other, proof_of_secret
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.replication.null_log import WHY
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

@@ -66,20 +66,20 @@ from gd2raft.gluster_cli.server import GlusterCli
 from gd2raft.observe import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.address_change import Mover, Movers
-from gd2raft.peers.duplicate_identity import RUNS_TWICE, DuplicateIdentity
-from gd2raft.peers.member import MemberDependencies
+from gd2raft.peers.history.duplicate_identity import RUNS_TWICE, DuplicateIdentity
+from gd2raft.peers.history.recovery_listener import RecoveryListener
+from gd2raft.peers.history.recovery_notice import RecoveryNotifier
+from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.joining.probed import Probed
+from gd2raft.peers.joining.token_join import TokenJoin
+from gd2raft.peers.membership.member import MemberDependencies
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
 from gd2raft.peers.own_info import OwnInfo
 from gd2raft.peers.peer_client import PeerClient, explain
-from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
-from gd2raft.peers.probe import Prober
-from gd2raft.peers.probed import Probed
 from gd2raft.peers.reach import Reach
-from gd2raft.peers.recovery_listener import RecoveryListener
-from gd2raft.peers.recovery_notice import RecoveryNotifier
 from gd2raft.peers.secret_change import SecretChange
-from gd2raft.peers.token_join import TokenJoin
 from gd2raft.peers.upgrade import is_too_old, too_old
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace

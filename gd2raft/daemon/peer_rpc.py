@@ -13,7 +13,7 @@ import structlog
 
 from gd2raft.core.kv import Expect
 from gd2raft.daemon.monitoring.machine import Machine
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.replication.feed import BATCH_BYTES, message_of
 from gd2raft.replication.follower import UNKNOWN_WAIT_S
 from gd2raft.rpc import methods

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gd2raft.peers.history_choice import HistoryChoice
-from gd2raft.peers.last_survivor import LastSurvivor
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.recovery_listener import RecoveryListener
+from gd2raft.peers.history.history_choice import HistoryChoice
+from gd2raft.peers.history.last_survivor import LastSurvivor
+from gd2raft.peers.history.recovery_listener import RecoveryListener
+from gd2raft.peers.membership.pool_membership import PoolMembership
 
 
 class RecoveryApi:

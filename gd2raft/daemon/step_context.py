@@ -20,8 +20,8 @@ from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.probe import Prober
+from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process.mount import MountFailed, MountPlace
 from gd2raft.rpc import methods
 from gd2raft.steps import calling

@@ -23,8 +23,8 @@ from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
 from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
-from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.queries import built_in
 from gd2raft.queries.kind import UNSUPPORTED
 from gd2raft.rest.backend import Answered, BrickFacts

@@ -27,10 +27,10 @@ from gd2raft.config import CLIENT_PORT, join_address
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical, hosts_of, ip_address, is_any, port_of
 from gd2raft.core.plan import Conflict, Failed
-from gd2raft.peers.duplicate_identity import RUNS_TWICE, message
+from gd2raft.peers.history.duplicate_identity import RUNS_TWICE, message
+from gd2raft.peers.joining.probe import found_peer, parse_address
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import LOOKUP_S
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.probe import found_peer, parse_address
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

@@ -12,7 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.pool.membership import voters_wanted
-from gd2raft.peers.member import Member
+from gd2raft.peers.membership.member import Member
 
 
 def cluster_status(member: Member) -> dict[str, Any]:

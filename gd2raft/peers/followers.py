@@ -14,8 +14,8 @@ from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.pool.liveness import Liveness
 from gd2raft.membership import Membership
-from gd2raft.peers.exit_check import ExitCheck
-from gd2raft.peers.member_list import PEERS_GUARD
+from gd2raft.peers.history.exit_check import ExitCheck
+from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.replication.fan_out import FanOut
 from gd2raft.replication.feed import Feed

@@ -13,8 +13,8 @@ from gd2raft.core import model
 from gd2raft.core.pool.membership import upstreams
 from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.online_peers import OnlinePeers
-from gd2raft.peers.standing import Standing
+from gd2raft.peers.membership.online_peers import OnlinePeers
+from gd2raft.peers.membership.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.replication.follower import OPEN_TIMEOUT_S, Follower, Upstream
 from gd2raft.replication.null_log import NoLog

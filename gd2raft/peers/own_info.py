@@ -12,7 +12,7 @@ from gd2raft.config import Config, ConfigError, read_secret
 from gd2raft.core import model
 from gd2raft.core.pool import feature_levels
 from gd2raft.gluster.hooks import Hooks
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import installed
 from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, key_id_of

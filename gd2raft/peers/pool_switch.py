@@ -20,16 +20,17 @@ from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool import feature_levels
 from gd2raft.peers import identity as identities
-from gd2raft.peers import store_backend, takeover_arrival
-from gd2raft.peers.continuity import Consequences, Continuity
-from gd2raft.peers.divergence import DETACHED_NOTE, Divergence
-from gd2raft.peers.duplicate_identity import DuplicateIdentity
-from gd2raft.peers.history_client import HistoryClient, proof_of_secret
+from gd2raft.peers import store_backend
+from gd2raft.peers.history.continuity import Consequences, Continuity
+from gd2raft.peers.history.divergence import DETACHED_NOTE, Divergence
+from gd2raft.peers.history.duplicate_identity import DuplicateIdentity
+from gd2raft.peers.history.history_client import HistoryClient, proof_of_secret
+from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.member import Member, MemberDependencies
-from gd2raft.peers.member_list import PEERS_GUARD
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.second_copy import SecondCopy
+from gd2raft.peers.joining import takeover_arrival
+from gd2raft.peers.membership.member import Member, MemberDependencies
+from gd2raft.peers.membership.member_list import PEERS_GUARD
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
 from gd2raft.replication.feed import LARGE_POOL

@@ -17,8 +17,8 @@ from gd2raft.core.monitoring.reachability import find_brick, thin_arbiter_of
 from gd2raft.core.volumes.option_values import integer
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.membership import Membership
+from gd2raft.peers.joining.service_detection import REST_OF_OURS, who_answers
 from gd2raft.peers.names import LOOKUP_S, DnsSilent, LookupFailed, Names
-from gd2raft.peers.service_detection import REST_OF_OURS, who_answers
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.hello import H_NOT_GD2R, H_WRONG_KEY, H_WRONG_PEER

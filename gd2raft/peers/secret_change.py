@@ -20,7 +20,7 @@ from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.model import dump, load
 from gd2raft.core.security import secret_rotation, volume_authority
 from gd2raft.peers.identity import IdentityError
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.store.interface import StoreError
 
 SPREADS_S = 2.0

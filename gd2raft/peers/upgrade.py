@@ -18,7 +18,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.pool import feature_levels
 from gd2raft.membership import Membership
-from gd2raft.peers.member_list import PEERS_GUARD
+from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.rpc.hello import HelloInfo, Refusal
 from gd2raft.store.interface import StoreError
 

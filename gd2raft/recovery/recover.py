@@ -30,7 +30,7 @@ from gd2raft.core.pool import recovered_pools
 from gd2raft.core.security import exposure, restored_access
 from gd2raft.durable_files import write_durably
 from gd2raft.peers import identity as identities
-from gd2raft.peers import recovery_notice
+from gd2raft.peers.history import recovery_notice
 from gd2raft.peers.identity import Former, Identity, IdentityError, raft_folder
 from gd2raft.store.raft import history, offline_log
 from gd2raft.store.raft.disk import FULL, DiskFull

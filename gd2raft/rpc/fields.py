@@ -1,4 +1,4 @@
-"""Field types for messages. Each has a limit, which codegen/schema.py requires of every field.
+"""Field types for messages. Each has a limit, which docs/rpc/codegen requires of every field.
 
 Limits are checked when a message is decoded. A later version may raise a limit but never lower it,
 and an older peer still refuses values beyond its own limit. A message whose fields are all at their

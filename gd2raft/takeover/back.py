@@ -31,7 +31,7 @@ from gd2raft.features.georep.commands.going_back import against_going_back
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.gluster.glusterd_files import logs, volume_files
 from gd2raft.peers import identity as identities
-from gd2raft.peers import takeover_arrival
+from gd2raft.peers.joining import takeover_arrival
 from gd2raft.process.inherited import DIRECTORY as INHERITED
 from gd2raft.recovery import recover
 from gd2raft.recovery.recover import stopped

@@ -1,6 +1,6 @@
 """The token that a peer prints for the next peers, and its use to fetch the pool's keys.
 
-This is the client side. The daemon's side is in peers/takeover_arrival.py.
+This is the client side. The daemon's side is in peers/joining/takeover_arrival.py.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.security import invitations
 from gd2raft.core.security.invitations import Invitation, Token
 from gd2raft.durable_files import write_durably
-from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity
+from gd2raft.peers.joining import takeover_arrival
 from gd2raft.rpc import methods, opening
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError

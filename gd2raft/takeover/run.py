@@ -31,8 +31,8 @@ from gd2raft.features.quota.quotad import QUOTAD
 from gd2raft.gluster import glusterd_directory as glusterd
 from gd2raft.gluster.generations import stamp_file
 from gd2raft.peers import identity as identities
-from gd2raft.peers import takeover_arrival
 from gd2raft.peers.identity import Identity, raft_folder
+from gd2raft.peers.joining import takeover_arrival
 from gd2raft.process import inherited
 from gd2raft.recovery.recover import stopped
 from gd2raft.store.raft import offline_log

@@ -12,7 +12,8 @@ import msgspec
 
 from gd2raft.config import Config
 from gd2raft.gluster import glusterd_directory as glusterd
-from gd2raft.peers import identity, takeover_arrival
+from gd2raft.peers import identity
+from gd2raft.peers.joining import takeover_arrival
 from gd2raft.takeover import back, services, settings, stock
 from gd2raft.takeover import journal as journals
 from gd2raft.takeover.journal import TakeoverRefused

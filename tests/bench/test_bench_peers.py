@@ -198,7 +198,7 @@ def test_a_limit_of_the_kernel_is_set_back_when_the_last_benchmark_that_needs_it
 def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A manual of the test's own, with a whole run of 30 peers and a partial run of 2,000."""
     monkeypatch.setattr(report, "DOCS", tmp_path)
-    (tmp_path / "plots").mkdir()
+    monkeypatch.setattr(report, "RESULTS", tmp_path)
     peers_report.result_path("peers", 30).write_text("{}")
     peers_report.result_path("peers", 2000).write_text('{"left_out": ["fast", "thirty"]}')
 
@@ -278,7 +278,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(report, "DOCS", tmp_path)
-    (tmp_path / "plots").mkdir()
+    monkeypatch.setattr(report, "RESULTS", tmp_path)
     for name, sizes in (("peers", (3, 1000)), ("glusterd", (3, 8, 32))):
         for n in sizes:
             everywhere = {
@@ -296,7 +296,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
                 "version": "10.3",
                 "left_out": ["behind", "thirty"] if n == 1000 else [],
             }
-            (tmp_path / "plots" / f"{name}-{n}.json").write_text(json.dumps(found))
+            peers_report.result_path(name, n).write_text(json.dumps(found))
     peers_report.write_docs()
     page = (tmp_path / "benchmarks.md").read_text()
     assert (

@@ -10,12 +10,12 @@ from typing import Any
 import msgspec
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 
 import gd2raft.daemon
 from gd2raft.core.plan import Failed, Refused, Request
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
 from gd2raft.extension.admission import Admission
-from gd2raft.store.memory import MemoryStore
 from gd2raft.transaction.messages import Done
 
 pytestmark = pytest.mark.fast

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft import tasks
@@ -18,7 +19,6 @@ from gd2raft.core.plan import BadExtension, Unavailable
 from gd2raft.daemon.controllers import runner
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.extension.controller import Controller
-from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
 

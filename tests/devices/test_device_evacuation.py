@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
@@ -31,7 +32,6 @@ from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.rest.backend import Answered
-from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
 

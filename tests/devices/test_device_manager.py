@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.commands.step_kinds import MakeStorage, MeasureDevice
@@ -22,7 +23,6 @@ from gd2raft.core.storage.devices import Device, Space
 from gd2raft.devices import manager, mounter
 from gd2raft.devices.manager import Storage
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
-from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
 

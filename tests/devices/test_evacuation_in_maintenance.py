@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from memory_store import MemoryStore
 
 from gd2raft.core import model
 from gd2raft.core.plan import make_commit, put
 from gd2raft.core.records import Maintenance
 from gd2raft.daemon.controllers.device_evacuation import is_needed_for_maintenance
-from gd2raft.store.memory import MemoryStore
 
 
 @pytest.mark.fast

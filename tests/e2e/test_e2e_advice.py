@@ -128,7 +128,7 @@ def test_the_last_peer_of_a_pool_that_another_founded_can_join_again(make_pool: 
 
 
 DEPOSED = """
-from gd2raft.peers.leader_commands import LeaderCommands
+from gd2raft.peers.membership.leader_commands import LeaderCommands
 usual = LeaderCommands._without_vote
 async def deposed(self, peer, call):
     heir = {*self._store.status().voters} - {peer.id, self._membership.peer_id}

@@ -291,7 +291,8 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
     pool = make_pool(3, spare=1)
     copy = Peer(pool.spare[0])
     copy.altered(
-        "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
+        "import gd2raft.peers.history.duplicate_identity as d; d.PATIENCE_S = 5.0",
+        after_imports=True,
     )
     pool.start().form()
     original = follower(pool)

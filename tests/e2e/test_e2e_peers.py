@@ -113,7 +113,7 @@ def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_t
 ) -> None:
     pool = make_pool(3)
     pool[2].altered(
-        "from gd2raft.peers import probed\nfrom gd2raft.rpc.errors import RpcRefusal\n"
+        "from gd2raft.peers.joining import probed\nfrom gd2raft.rpc.errors import RpcRefusal\n"
         "async def refuse(*_): raise RpcRefusal('refuses', 'not today')\nprobed.Probed.on_invite = refuse",
         after_imports=True,
     )

@@ -192,7 +192,8 @@ def test_a_copy_of_the_leader_ends_by_itself_with_a_message_and_the_original_goe
     original = pool.leader(members)
     copy_state(original, copy)
     copy.altered(
-        "import gd2raft.peers.duplicate_identity as d; d.PATIENCE_S = 5.0", after_imports=True
+        "import gd2raft.peers.history.duplicate_identity as d; d.PATIENCE_S = 5.0",
+        after_imports=True,
     )
     copy.start()
     assert copy.ended(120) == 1

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import msgspec
 import pytest
+from memory_store import MemoryStore
 
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Put
@@ -21,7 +22,6 @@ from gd2raft.features.snapshot.commands import create
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.rest.backend import Answered
 from gd2raft.steps import brick_redundant
-from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
 

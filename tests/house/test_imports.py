@@ -26,7 +26,7 @@ ONLY_IN = {
     "pysyncobj": ("gd2raft/store/raft",),
     "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd"),
     "cbor2": ("gd2raft/rpc", "gd2raft/store"),
-    "jinja2": ("volgen/gd2volgen", "gd2raft/rpc/codegen"),
+    "jinja2": ("volgen/gd2volgen",),
     "click": ("cli/gd2cli",),
     "rich": (),  # only bench/ uses it
     "pickle": ("gd2raft/features/georep/programs",),  # It restricts what gsyncd may unpickle.

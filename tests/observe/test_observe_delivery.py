@@ -13,13 +13,13 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.core import events, model
 from gd2raft.core.kv import Commit, Put
 from gd2raft.core.monitoring import health_checks, webhooks
 from gd2raft.observe import delivery
-from gd2raft.store.memory import MemoryStore
 
 KEPT = 10
 

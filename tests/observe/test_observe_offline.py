@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.core import events
 from gd2raft.core.monitoring import conditions
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.pool_watch import PoolWatch
-from gd2raft.store.memory import MemoryStore
 
 pytestmark = pytest.mark.fast
 

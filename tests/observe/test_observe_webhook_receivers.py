@@ -10,6 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.certificates.orders import Order, fill
@@ -22,7 +23,6 @@ from gd2raft.core.monitoring.webhooks import WEBHOOKS, Webhook
 from gd2raft.core.plan import Refused
 from gd2raft.observe import delivery
 from gd2raft.rest.v1.webhooks import TEMPORARY, NotTaken, Sender, proxy_for
-from gd2raft.store.memory import MemoryStore
 from gd2raft.takeover import webhooks as of_glusterd
 
 MESSAGE = {"id": "1", "event": "TEST", "message": {}, "nodeid": "p", "ts": 1}

@@ -14,7 +14,7 @@ import pytest
 from gd2raft.core.model import Peer
 from gd2raft.core.plan import Conflict, Failed
 from gd2raft.peers.address_change import Mover, address_now, is_as_configured, is_local, unseen
-from gd2raft.peers.duplicate_identity import RUNS_TWICE
+from gd2raft.peers.history.duplicate_identity import RUNS_TWICE
 from gd2raft.rpc.errors import DialFailed, HelloRefused
 from gd2raft.rpc.hello import H_WRONG_PEER
 

@@ -11,8 +11,8 @@ import pytest
 from waiting import until
 
 from gd2raft.core.pool.membership import STABLE_S, Candidate, VotersWished
-from gd2raft.peers import autopilot
-from gd2raft.peers.autopilot import Autopilot
+from gd2raft.peers.membership import autopilot
+from gd2raft.peers.membership.autopilot import Autopilot
 
 pytestmark = pytest.mark.fast
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from gd2raft.peers.duplicate_identity import (
+from gd2raft.peers.history.duplicate_identity import (
     MUTE_S,
     PATIENCE_S,
     PAUSE_S_MAX,

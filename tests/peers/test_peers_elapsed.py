@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from gd2raft.peers import elapsed
-from gd2raft.peers.elapsed import Moment
+from gd2raft.peers.history import elapsed
+from gd2raft.peers.history.elapsed import Moment
 
 pytestmark = pytest.mark.fast
 

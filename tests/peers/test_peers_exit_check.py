@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 
-from gd2raft.peers.exit_check import ExitCheck
+from gd2raft.peers.history.exit_check import ExitCheck
 
 
 def test_a_peer_whose_port_is_closed_has_exited_and_one_that_listens_has_not() -> None:

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from gd2raft.core import model
-from gd2raft.peers import health_notices
-from gd2raft.peers.health_notices import HealthNotices
+from gd2raft.peers.membership import health_notices
+from gd2raft.peers.membership.health_notices import HealthNotices
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import DialFailed, HelloRefused
 from gd2raft.rpc.hello import H_OTHER_POOL, H_WRONG_KEY

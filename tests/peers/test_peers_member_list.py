@@ -6,7 +6,7 @@ import asyncio
 import random
 
 from gd2raft.core.kv import Commit, Event, KeyValueState, Operation, Put
-from gd2raft.peers.member_list import PEERS_GUARD, MemberList
+from gd2raft.peers.membership.member_list import PEERS_GUARD, MemberList
 
 
 def change(state: KeyValueState, *put: str, delete: tuple[str, ...] = ()) -> list[Event]:

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from structlog.testing import capture_logs
 
-from gd2raft.peers.online_peers import STATE_VALID_S, TRANSITIONS_LOGGED, OnlinePeers
+from gd2raft.peers.membership.online_peers import STATE_VALID_S, TRANSITIONS_LOGGED, OnlinePeers
 from gd2raft.rpc import methods
 
 pytestmark = pytest.mark.fast

@@ -11,8 +11,9 @@ import pytest
 from structlog.testing import capture_logs
 
 from gd2raft.core.plan import Refused
-from gd2raft.peers import identity, service_detection
-from gd2raft.peers.probe import cause_of, parse_address
+from gd2raft.peers import identity
+from gd2raft.peers.joining import service_detection
+from gd2raft.peers.joining.probe import cause_of, parse_address
 from gd2raft.rpc.errors import DialFailed
 
 pytestmark = pytest.mark.fast
@@ -69,7 +70,7 @@ def test_a_host_that_runs_glusterd_is_recognised_by_its_port(
     refused.cause = "Connection refused"
 
     async def cause(host: str, port: int) -> str:
-        monkeypatch.setattr("gd2raft.peers.probe.CLIENT_PORT", port)
+        monkeypatch.setattr("gd2raft.peers.joining.probe.CLIENT_PORT", port)
         return await cause_of(refused, host, 24008)
 
     assert (

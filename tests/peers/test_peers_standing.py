@@ -14,8 +14,8 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.peers.identity import new_identity
-from gd2raft.peers.member_list import MemberList
-from gd2raft.peers.standing import CLEAR_TEXT, OTHER_KEY, Standing
+from gd2raft.peers.membership.member_list import MemberList
+from gd2raft.peers.membership.standing import CLEAR_TEXT, OTHER_KEY, Standing
 from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, Refusal
 from gd2raft.rpc.link import CLEAR, Link

@@ -10,7 +10,7 @@ from gd2raft.commands.old_daemons import OP_VERSION_LOCK
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, KeyValueState, Operation, Put, Result
 from gd2raft.core.pool import feature_levels
-from gd2raft.peers.member_list import PEERS_GUARD
+from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.peers.upgrade import PoolUpgrade, is_too_old, too_old
 from gd2raft.rpc.hello import HelloInfo
 

@@ -7,7 +7,6 @@ Each line is one promise. A release keeps its list; a later one may have more li
 
 from __future__ import annotations
 
-import ast
 import asyncio
 import json
 import re
@@ -173,10 +172,14 @@ def imports(guide: str) -> Iterator[str]:
 
 
 def modules() -> list[str]:
-    """Return the modules of the packages that the porting guide opens to extensions."""
-    files = (f for name in OPEN_PACKAGES for f in (ROOT / "gd2raft" / name).rglob("*.py"))
-    paths = (".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files)
-    return sorted(path.removesuffix(".__init__") for path in paths)
+    """Return the modules that the last release opened to extensions, and those of `names`."""
+    return sorted({*_released("modules.txt"), *(line.split()[0] for line in names())})
+
+
+def _released(file: str) -> set[str]:
+    lists = Path(__file__).parent.glob(f"*/{file}")
+    latest = max(lists, key=lambda path: tuple(map(int, path.parent.name.split("."))))
+    return set(latest.read_text().splitlines())
 
 
 # between peers
@@ -220,14 +223,13 @@ def steps() -> Iterator[str]:
 
 
 def names() -> list[str]:
-    """Return "MODULE NAME" for each public name that one of `modules` defines."""
-    found = set()
-    for module in modules():
-        file = ROOT / f"{module.replace('.', '/')}.py"
-        for node in ast.parse(file.read_text()).body if file.exists() else ():
-            if isinstance(node, ast.Assign | ast.AnnAssign):
-                stored = (n for n in ast.walk(node) if isinstance(getattr(n, "ctx", 0), ast.Store))
-                found |= {(module, n.id) for n in stored if hasattr(n, "id") and n.col_offset == 0}
-            elif hasattr(node, "name"):
-                found.add((module, node.name))
-    return sorted(f"{module} {name}" for module, name in found if not name.startswith("_"))
+    """Return "MODULE NAME" for each released name, and for each that the porting guide imports."""
+    guide = (ROOT / "docs" / "porting-guide.md").read_text()
+    listed = (line.split()[1::2][:2] for line in imports(guide))
+    added = {
+        f"{module} {name}"
+        for module, name in listed
+        if module.partition(".")[2].partition(".")[0] in OPEN_PACKAGES
+        and not (ROOT / module.replace(".", "/")).is_dir()
+    }
+    return sorted(_released("names.txt") | added)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from gd2raft.rpc.codegen import schema, vectors, zcbor_tool
+from docs.rpc.codegen import schema, vectors, zcbor_tool
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"

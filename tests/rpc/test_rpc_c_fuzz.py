@@ -15,9 +15,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from searches import CHARACTERS, LONG
 
+from docs.rpc.codegen import vectors
+from docs.rpc.codegen.schema import Record, Type
 from gd2raft.rpc import cbor, wire
-from gd2raft.rpc.codegen import vectors
-from gd2raft.rpc.codegen.schema import Record, Type
 from gd2raft.rpc.errors import FrameError
 
 pytestmark = pytest.mark.system

@@ -11,8 +11,8 @@ import pytest
 from c_kit import BUILD_S, ROOT, Reencoder
 from msgspec import Meta
 
+from docs.rpc.codegen import c_tree, output, schema, vectors, zcbor_tool
 from gd2raft.rpc import cbor
-from gd2raft.rpc.codegen import c_tree, output, schema, vectors, zcbor_tool
 from gd2raft.rpc.fields import Count, Name
 from gd2raft.rpc.service import Method, notification
 

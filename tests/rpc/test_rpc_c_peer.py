@@ -15,8 +15,8 @@ from c_kit import DOCS, NOW, PROGRAM_S, ROOT, c_server
 from rpc_kit import KEY, POOL, RawPeer, policy, run
 from waiting import until
 
+from docs.rpc.codegen import c_tree, output
 from gd2raft.rpc import handshake, methods, wire
-from gd2raft.rpc.codegen import c_tree, output
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Endpoint
 from gd2raft.rpc.errors import HelloRefused, RemoteError, RpcRefusal

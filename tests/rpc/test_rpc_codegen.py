@@ -11,11 +11,11 @@ import msgspec
 import pytest
 from msgspec import Meta
 
+from docs.rpc.codegen import __main__ as codegen
+from docs.rpc.codegen import c_tree, schema, vectors
+from docs.rpc.codegen.compatible import broken
+from docs.rpc.codegen.schema import Schema, SchemaError
 from gd2raft.rpc import cbor, wire
-from gd2raft.rpc.codegen import __main__ as codegen
-from gd2raft.rpc.codegen import c_tree, schema, vectors
-from gd2raft.rpc.codegen.compatible import broken
-from gd2raft.rpc.codegen.schema import Schema, SchemaError
 from gd2raft.rpc.fields import Count, Name
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.rpc.service import Method, notification

@@ -38,7 +38,7 @@ SETTLE_S = 40.0
 
 
 class RestoreSim(Sim):
-    """Plays the part of peers/continuity.py and peers/second_copy.py around the real store."""
+    """Plays the part of peers/history/continuity.py and peers/history/second_copy.py around the real store."""
 
     starts_suspended = True
 

@@ -169,7 +169,7 @@ class Engine:
                 task.cancel()
 
     async def _become_current(self) -> None:
-        """Catch up with the pool, as peers/member.py does.
+        """Catch up with the pool, as peers/membership/member.py does.
 
         Only a current state shows what to undo here.
         """
@@ -181,7 +181,7 @@ class Engine:
                 await asyncio.sleep(0.5)
 
     async def _lead(self) -> None:
-        """Take over when this peer becomes leader and recheck while it leads, as peers/member.py
+        """Take over when this peer becomes leader and recheck while it leads, as peers/membership/member.py
         does.
         """
         led = False

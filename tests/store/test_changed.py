@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from memory_store import MemoryStore
 
 from gd2raft.core.kv import Commit, Put
 from gd2raft.store.changed_keys import ChangedKeys
 from gd2raft.store.interface import BATCH_MAX
-from gd2raft.store.memory import MemoryStore
 from gd2raft.store.watch import History
 
 pytestmark = pytest.mark.fast

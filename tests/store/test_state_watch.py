@@ -9,10 +9,10 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 import pytest
+from memory_store import MemoryStore
 
 from gd2raft.core.changes import Changes
 from gd2raft.core.kv import Commit, Put
-from gd2raft.store.memory import MemoryStore
 from gd2raft.store.state_watch import StateWatch
 
 pytestmark = pytest.mark.fast

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from memory_store import MemoryStore
 
 from gd2raft.store.etcd import mirror
 from gd2raft.store.etcd.store import EtcdStore, Settings, endpoints
-from gd2raft.store.memory import MemoryStore
 from gd2raft.store.watch import History
 from tests.store.etcd_servers import EtcdServers, etcd_servers
 from tests.store.pool import FAST, POOL, Pool

@@ -14,7 +14,8 @@ from bench.rig.namespaces import Host
 from bench.takeover import run
 from bench.takeover.kills import at_point
 from gd2raft.core.security import pasted
-from gd2raft.peers import identity, takeover_arrival
+from gd2raft.peers import identity
+from gd2raft.peers.joining import takeover_arrival
 
 __all__ = ["pytestmark"]  # pytest finds these by name.
 

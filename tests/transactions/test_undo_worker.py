@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 from memberships import KnownPool
+from memory_store import MemoryStore
 from waiting import until
 
 from gd2raft.core import model
@@ -18,7 +19,6 @@ from gd2raft.core.plan import Arguments, Change, Plan, StepKind
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo, touched
 from gd2raft.steps.notes import FOLDER, NotesOnDisk
 from gd2raft.store.interface import NoQuorum
-from gd2raft.store.memory import MemoryStore
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
 from gd2raft.transaction.step_runner import StepError, StepRunner

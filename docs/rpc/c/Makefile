@@ -1,4 +1,4 @@
-# Written by gd2raft.rpc.codegen: do not edit.
+# Written by docs.rpc.codegen: do not edit.
 # ZCBOR is the directory of zcbor's C library, which holds include/ and src/. README.md explains how to get it.
 CFLAGS ?= -O2 -g
 WARNINGS = -Wall -Wextra -Werror

@@ -1,4 +1,4 @@
-/* An example client that queries a daemon's identity or watches a volume's volfile. Written by gd2raft.rpc.codegen: do not edit.
+/* An example client that queries a daemon's identity or watches a volume's volfile. Written by docs.rpc.codegen: do not edit.
  *
  *     example_client HOST PORT ask [SECRET_FILE]
  *         Connects in join mode, like a probing peer, and prints the daemon's identity.

@@ -1,4 +1,4 @@
-/* An example server that offers two methods to any client with the key, one connection at a time. Written by gd2raft.rpc.codegen: do not edit.
+/* An example server that offers two methods to any client with the key, one connection at a time. Written by docs.rpc.codegen: do not edit.
  *
  *     example_server ADDRESS PORT POOL_ID KEY_FILE DIRECTORY
  *

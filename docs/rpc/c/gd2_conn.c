@@ -1,4 +1,4 @@
-/* See gd2_conn.h. Written by gd2raft.rpc.codegen: do not edit. */
+/* See gd2_conn.h. Written by docs.rpc.codegen: do not edit. */
 #define _GNU_SOURCE
 #include "gd2_conn.h"
 

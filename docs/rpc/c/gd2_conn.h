@@ -1,4 +1,4 @@
-/* One connection to a daemon. The handshake, calls and serving all block until a deadline. Written by gd2raft.rpc.codegen: do not edit.
+/* One connection to a daemon. The handshake, calls and serving all block until a deadline. Written by docs.rpc.codegen: do not edit.
  *
  * Use a connection from only one thread. The data that a caller or handler receives points into the connection's buffers, and is
  * valid until the next call on the connection.

@@ -1,4 +1,4 @@
-/* Wraps zcbor's message codecs with the checks that its CDDL cannot express. Written by gd2raft.rpc.codegen: do not edit.
+/* Wraps zcbor's message codecs with the checks that its CDDL cannot express. Written by docs.rpc.codegen: do not edit.
  *
  * gd2_read_NAME returns false unless the bytes are a valid message. It must be within its limits, have its fields in order, and have
  * unknown fields only after all known ones. Fields that an older sender omits are set to their defaults, so every field can be used.

@@ -1,4 +1,4 @@
-/* See gd2_sha256.h. Written by gd2raft.rpc.codegen: do not edit. */
+/* See gd2_sha256.h. Written by docs.rpc.codegen: do not edit. */
 #include "gd2_sha256.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* SHA-256 (FIPS 180-4) and HMAC (RFC 2104), for the handshake's proofs. Written by gd2raft.rpc.codegen: do not edit. */
+/* SHA-256 (FIPS 180-4) and HMAC (RFC 2104), for the handshake's proofs. Written by docs.rpc.codegen: do not edit. */
 #ifndef GD2_SHA256_H
 #define GD2_SHA256_H
 

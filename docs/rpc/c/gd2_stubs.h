@@ -1,4 +1,4 @@
-/* A calling function and a handler slot for each method. Written by gd2raft.rpc.codegen: do not edit.
+/* A calling function and a handler slot for each method. Written by docs.rpc.codegen: do not edit.
  *
  * gd2_call_NAME waits for at most deadline_ms. If it returns GD2_ANSWERED, *error holds the other peer's error. The data that *reply
  * points to is valid until the next call.

@@ -1,4 +1,4 @@
-/* See gd2_wire.h. Written by gd2raft.rpc.codegen: do not edit. */
+/* See gd2_wire.h. Written by docs.rpc.codegen: do not edit. */
 #include "gd2_wire.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Encodes and decodes frames without I/O. docs/wire.cddl and docs/wire-services.md define the protocol. Written by gd2raft.rpc.codegen: do not edit.
+/* Encodes and decodes frames without I/O. docs/wire.cddl and docs/wire-services.md define the protocol. Written by docs.rpc.codegen: do not edit.
  *
  * The texts and body of a decoded frame point into the input.
  */

@@ -1,4 +1,4 @@
-/* zcbor's library and generated codecs. They form one unit so that their compiler warnings can be disabled here. Written by gd2raft.rpc.codegen: do not edit. */
+/* zcbor's library and generated codecs. They form one unit so that their compiler warnings can be disabled here. Written by docs.rpc.codegen: do not edit. */
 #pragma GCC diagnostic ignored "-Wtype-limits"
 #pragma GCC diagnostic ignored "-Wunused-but-set-variable"
 

@@ -1,4 +1,4 @@
-/* Decodes messages from standard input and encodes them again, so that tests can compare C with Python. Written by gd2raft.rpc.codegen: do not edit.
+/* Decodes messages from standard input and encodes them again, so that tests can compare C with Python. Written by docs.rpc.codegen: do not edit.
  *
  * Each input is a 4-byte index into gd2_messages (or GD2_MESSAGES for a whole frame), a 4-byte length, and CBOR.
  * Each output is a 4-byte length and CBOR. A length of 0 means that the input was refused.

@@ -2,7 +2,7 @@
 
     recovered-from/POOL-ID    RecoveredPool
 
-The leader uses the record to let the peers of the old pool rejoin (peers/recovery_notice.py).
+The leader uses the record to let the peers of the old pool rejoin (peers/history/recovery_notice.py).
 """
 
 from __future__ import annotations

@@ -28,9 +28,9 @@ from gd2raft.daemon.admission.runner import unknown_hosts
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.peers.address_change import Movers, local_addresses_towards
+from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.names import Names
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.probe import Prober
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction.initiator import QUORUM_GRACE_S, RETRY_EVERY_S
 from gd2raft.transaction.results import unavailable

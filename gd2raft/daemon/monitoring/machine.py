@@ -17,7 +17,7 @@ from gd2raft.core.wording import some
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster import machine_notices as machine
 from gd2raft.gluster.server_quorum import ServerQuorum
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc import methods
 from gd2raft.rpc.fields import cut

@@ -21,7 +21,7 @@ from gd2raft.core.monitoring.health_checks import Seen, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.usage_metrics import usage
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.rpc.traffic import Traffic
 

@@ -21,8 +21,8 @@ from gd2raft.core.monitoring.reachability import Check, VolumeClients
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
 from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
-from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.reach import CHECK_S, Reach
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

@@ -13,6 +13,7 @@ from functools import wraps
 from typing import Any
 
 from memberships import KnownPool
+from memory_store import MemoryStore
 from pool_kit import TABLE, Pool, World, peer_id
 
 from gd2raft.core import model
@@ -21,7 +22,6 @@ from gd2raft.core.plan import Arguments, Command, Ids, Plan, Request, Route, Ste
 from gd2raft.core.transactions.phases import StepOutcome, StepProblem
 from gd2raft.daemon.registry import commands, steps
 from gd2raft.store.interface import StoreStatus
-from gd2raft.store.memory import MemoryStore
 from gd2raft.transaction.initiator import Initiator
 from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import CommandCall, Done, StepCall

@@ -20,8 +20,8 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.membership import Membership
-from gd2raft.peers.probe import parse_address
-from gd2raft.peers.standing import other_key
+from gd2raft.peers.joining.probe import parse_address
+from gd2raft.peers.membership.standing import other_key
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import HelloRefused, RpcError
 from gd2raft.rpc.fields import NOTICES_MAX, cut

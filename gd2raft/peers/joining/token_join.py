@@ -19,10 +19,10 @@ from gd2raft.core.addresses import host_of
 from gd2raft.core.plan import CommandError, Conflict, Failed, Refused
 from gd2raft.core.security import invitations
 from gd2raft.core.security.invitations import Invitation, Token
-from gd2raft.peers.pool_membership import PoolMembership
-from gd2raft.peers.probe import Prober, parse_address
-from gd2raft.peers.probed import why_not
-from gd2raft.peers.takeover_arrival import Arrivals
+from gd2raft.peers.joining.probe import Prober, parse_address
+from gd2raft.peers.joining.probed import why_not
+from gd2raft.peers.joining.takeover_arrival import Arrivals
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import msgspec
 
-from gd2raft.rpc.codegen import c_tree, cddl, output, page, schema, vectors
-from gd2raft.rpc.codegen.compatible import broken
-from gd2raft.rpc.codegen.schema import Schema, SchemaError
-from gd2raft.rpc.codegen.zcbor_tool import ZcborError
+from docs.rpc.codegen import c_tree, cddl, output, page, schema, vectors
+from docs.rpc.codegen.compatible import broken
+from docs.rpc.codegen.schema import Schema, SchemaError
+from docs.rpc.codegen.zcbor_tool import ZcborError
 from gd2raft.rpc.handshake import PROTOCOL_VERSION
 
 SCHEMA = "wire-schema.json"
@@ -92,7 +92,7 @@ def main(words: list[str] | None = None) -> int:
 
 def _options(words: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="python -m gd2raft.rpc.codegen", description=(__doc__ or "").split("\n\n")[0]
+        prog="python -m docs.rpc.codegen", description=(__doc__ or "").split("\n\n")[0]
     )
     parser.add_argument(
         "out",
@@ -134,7 +134,7 @@ def _options(words: list[str] | None) -> argparse.Namespace:
 def _no(code: int, *lines: str) -> int:
     """Print the error lines and return `code`, or return 0 if there are none."""
     for line in lines:
-        print(f"gd2raft.rpc.codegen: {line}", file=sys.stderr)
+        print(f"docs.rpc.codegen: {line}", file=sys.stderr)
     return code if lines else 0
 
 

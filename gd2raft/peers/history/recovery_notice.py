@@ -18,7 +18,7 @@ import structlog
 from gd2raft.core.pool import recovered_pools
 from gd2raft.durable_files import write_durably
 from gd2raft.peers.identity import Former, Identity
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError

@@ -14,10 +14,10 @@ import structlog
 from gd2raft.core.plan import Conflict, Refused
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.wording import some
-from gd2raft.peers.continuity import Continuity
-from gd2raft.peers.history_client import Other, Report
-from gd2raft.peers.member import Member
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.history.continuity import Continuity
+from gd2raft.peers.history.history_client import Other, Report
+from gd2raft.peers.membership.member import Member
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rest.recovery_backend import RecoveryInfo
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft.history import History

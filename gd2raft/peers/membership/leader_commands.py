@@ -16,7 +16,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import REGAIN_QUORUM, NotFound, Refused, View
 from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
 from gd2raft.membership import Membership
-from gd2raft.peers.autopilot import Autopilot
+from gd2raft.peers.membership.autopilot import Autopilot
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.store.interface import StoreError

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from gd2raft.rpc.codegen.schema import Field, Record, Schema, Type
+from docs.rpc.codegen.schema import Field, Record, Schema, Type
 
 
 def broken(old: Schema, new: Schema) -> list[str]:

@@ -19,8 +19,8 @@ from gd2raft.config import CLIENT_PORT, PEER_PORT, join_address
 from gd2raft.core.addresses import canonical, host_of, identifies, ip_address, misspelt
 from gd2raft.core.plan import Conflict, Failed, Refused
 from gd2raft.core.security.invitations import id_of
+from gd2raft.peers.joining.service_detection import who_answers
 from gd2raft.peers.names import LookupFailed, Names
-from gd2raft.peers.service_detection import who_answers
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import DialFailed, HelloRefused, RemoteError, RpcError

@@ -22,7 +22,7 @@ from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.security import secret_rotation
 from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.member_list import MemberList
+from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Refusal, Verdict

@@ -13,16 +13,16 @@ from typing import Any
 import jinja2
 import msgspec
 
+from docs.rpc.codegen import cddl, zcbor_tool
+from docs.rpc.codegen.schema import Field, Record, Schema, Service, Type
 from gd2raft.rpc import errors, handshake, hello
-from gd2raft.rpc.codegen import cddl, zcbor_tool
-from gd2raft.rpc.codegen.schema import Field, Record, Schema, Service, Type
 from gd2raft.rpc.limits import RpcLimits
 
 DIRECTORY = "rpc/c"
 STEM = "gd2_messages"
 MANIFEST = "generated.json"
 TEMPLATES = Path(__file__).with_name("templates")
-STAMP = "Written by gd2raft.rpc.codegen: do not edit."
+STAMP = "Written by docs.rpc.codegen: do not edit."
 ERRORS = (
     errors.UNKNOWN_METHOD, errors.BAD_REQUEST, errors.INTERNAL, errors.DEADLINE, errors.BUSY, errors.JOIN_ONLY, errors.TOO_LARGE,
 )  # fmt: skip

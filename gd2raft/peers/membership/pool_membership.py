@@ -21,7 +21,7 @@ from gd2raft.core.plan import Request
 from gd2raft.core.pool.lost_state import BEGIN_ANEW
 from gd2raft.peers import identity as identities
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.member import Member
+from gd2raft.peers.membership.member import Member
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.hello import HelloInfo, Verdict

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import structlog
 
 from gd2raft.core.pool.liveness import Liveness, Told
-from gd2raft.peers.member_list import MemberList
+from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.rpc import methods
 
 STATE_VALID_S = 5.0

@@ -19,10 +19,10 @@ from gd2raft.core.storage import devices
 from gd2raft.core.wording import counted
 from gd2raft.peers import store_backend
 from gd2raft.peers.identity import Identity
+from gd2raft.peers.joining.probe import NEW_KEY
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.own_info import OwnInfo
-from gd2raft.peers.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
-from gd2raft.peers.probe import NEW_KEY
 from gd2raft.peers.reach import why_no_seed
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection

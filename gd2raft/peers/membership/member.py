@@ -24,24 +24,24 @@ from gd2raft.core.pool.membership import FAN_OUT, VotersWished
 from gd2raft.core.transactions.phases import StepOutcome
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.gluster.hooks import Hooks
-from gd2raft.peers.autopilot import Autopilot
-from gd2raft.peers.continuity import Continuity
 from gd2raft.peers.followers import Followers
 from gd2raft.peers.following import Following
-from gd2raft.peers.health_notices import HealthNotices
+from gd2raft.peers.history.continuity import Continuity
+from gd2raft.peers.history.second_copy import SecondCopy
 from gd2raft.peers.identity import Identity
-from gd2raft.peers.leader_commands import LeaderCommands
-from gd2raft.peers.member_list import PEERS_GUARD, MemberList
+from gd2raft.peers.joining.probe import Prober
+from gd2raft.peers.membership.autopilot import Autopilot
+from gd2raft.peers.membership.health_notices import HealthNotices
+from gd2raft.peers.membership.leader_commands import LeaderCommands
+from gd2raft.peers.membership.member_list import PEERS_GUARD, MemberList
+from gd2raft.peers.membership.online_peers import OnlinePeers
+from gd2raft.peers.membership.standing import Standing
+from gd2raft.peers.membership.vote_candidates import VoteCandidates
 from gd2raft.peers.names import Names
-from gd2raft.peers.online_peers import OnlinePeers
 from gd2raft.peers.peer_client import PeerClient
-from gd2raft.peers.probe import Prober
 from gd2raft.peers.relayed_reads import RelayedReads
-from gd2raft.peers.second_copy import SecondCopy
-from gd2raft.peers.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
-from gd2raft.peers.vote_candidates import VoteCandidates
 from gd2raft.process import installed
 from gd2raft.replication.catch_up import Missed
 from gd2raft.replication.feed import LARGE_POOL, Feed, State

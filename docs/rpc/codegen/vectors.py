@@ -18,8 +18,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from docs.rpc.codegen.schema import Record, Schema, Type
 from gd2raft.rpc import cbor
-from gd2raft.rpc.codegen.schema import Record, Schema, Type
 
 KINDS = ("minimal", "typical", "limits", "older", "newer")
 SAME_AS = {"older": "minimal", "newer": "typical"}
@@ -34,7 +34,7 @@ def document(schema: Schema) -> str:
         "# Golden vectors of the messages between daemons, peer protocol version "
         + str(schema.version)
         + ".",
-        "# Written by `python -m gd2raft.rpc.codegen`: do not edit.",
+        "# Written by `python -m docs.rpc.codegen`: do not edit.",
         "# Each line holds a message or frame name, a variant, and its CBOR in hex. Frames have no",
         "# length prefix. {65536x61} stands for the byte 61 repeated 65536 times.",
         "# A receiver must read `older` as `minimal`, and `newer` as `typical`.",

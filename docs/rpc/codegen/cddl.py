@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import textwrap
 
-from gd2raft.rpc.codegen.schema import Field, Record, Schema, Type
+from docs.rpc.codegen.schema import Field, Record, Schema, Type
 from gd2raft.rpc.limits import RpcLimits
 
 UTF8_BYTES_MAX = 4
@@ -33,7 +33,7 @@ def document(schema: Schema) -> str:
         "; The messages between daemons of gd2raft, peer protocol version "
         + str(schema.version)
         + ".",
-        "; Written by `python -m gd2raft.rpc.codegen` from gd2raft/rpc: do not edit.",
+        "; Written by `python -m docs.rpc.codegen` from gd2raft/rpc: do not edit.",
         ";",
         "; Each frame is a 4-byte big-endian length followed by that many bytes of CBOR.",
         f"; The length is 1 to {limits.frame_bytes_max}. It is at most "
@@ -72,7 +72,7 @@ def for_zcbor(schema: Schema) -> str:
     It omits the frames, which our own template parses.
     """
     lines = [
-        "; What zcbor is given: the rules of docs/wire.cddl with names for C. Written by gd2raft.rpc.codegen: do not edit.",
+        "; What zcbor is given: the rules of docs/wire.cddl with names for C. Written by docs.rpc.codegen: do not edit.",
         "",
     ]
     for record in schema.records:

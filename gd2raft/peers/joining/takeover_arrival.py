@@ -28,7 +28,7 @@ from gd2raft.core.glusterd import glusterd_versions, takeover
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.security import invitations
 from gd2raft.core.security.invitations import Invitation
-from gd2raft.peers.pool_membership import PoolMembership
+from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal

@@ -1,6 +1,6 @@
 """Generates documentation, CDDL, test vectors and C code from the peer RPC's methods.
 
-Run it with `python -m gd2raft.rpc.codegen`.
+Run it with `python -m docs.rpc.codegen`.
 
     schema.py      converts the msgspec structs into plain records
     compatible.py  finds the changes that would break older peers

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from docs.rpc.codegen.schema import Schema
 from gd2raft.rpc import errors, handshake, hello
-from gd2raft.rpc.codegen.schema import Schema
 from gd2raft.rpc.limits import RpcLimits
 
 _ERRORS = {
@@ -30,7 +30,7 @@ def _head(schema: Schema) -> list[str]:
         "# Methods between daemons",
         "",
         f"This page describes version {schema.version} of the peer protocol."
-        " Written by `python -m gd2raft.rpc.codegen`: do not edit.",
+        " Written by `python -m docs.rpc.codegen`: do not edit.",
         "",
         "[wire.cddl](wire.cddl) defines the messages, and [wire-vectors.txt](wire-vectors.txt)"
         " shows their encodings. [rpc.md](rpc.md) explains how to use and change them."

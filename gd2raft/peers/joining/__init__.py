@@ -1,0 +1,1 @@
+"""Both sides of joining and leaving a pool: by a probe, with a token, or in a takeover."""
