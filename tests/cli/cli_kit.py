@@ -27,7 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PEER_1, PEER_2, PEER_3 = (f"{d * 8}-{d * 4}-{d * 4}-{d * 4}-{d * 12}" for d in "123")
 
 
-class Seen(NamedTuple):
+class ReceivedRequest(NamedTuple):
     """A received request. `body` is its decoded JSON."""
 
     method: str
@@ -43,7 +43,7 @@ class Raw(NamedTuple):
     reset: bool = False
 
 
-Reply = tuple[int, Any] | Raw | Callable[[Seen], "tuple[int, Any] | Raw"]
+Reply = tuple[int, Any] | Raw | Callable[[ReceivedRequest], "tuple[int, Any] | Raw"]
 
 
 class Peer:
@@ -63,7 +63,7 @@ class Peer:
             "GET /v1/devices": (200, []),
             "GET /v1/jobs": (200, []),
         }  # empty unless a test sets them
-        self.seen: list[Seen] = []
+        self.seen: list[ReceivedRequest] = []
         self.headers: dict[str, str] = {}
         self.released = threading.Event()
         self.frozen = False
@@ -85,12 +85,12 @@ class Peer:
         self._server.shutdown()
         self._server.server_close()
 
-    def hang(self, seen: Seen) -> Raw:
+    def hang(self, seen: ReceivedRequest) -> Raw:
         """Return a reply that never arrives."""
         self.released.wait(DEADLINE_S)
         return Raw(b"")
 
-    def reply_to(self, seen: Seen) -> tuple[int, Any] | Raw:
+    def reply_to(self, seen: ReceivedRequest) -> tuple[int, Any] | Raw:
         if self.frozen:
             self.ignored += 1
             return self.hang(seen)
@@ -118,7 +118,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _answer(self) -> None:
         content = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        seen = Seen(
+        seen = ReceivedRequest(
             self.command,
             self.path,
             dict(self.headers.items()),
@@ -151,7 +151,7 @@ class _Handler(BaseHTTPRequestHandler):
         pass
 
 
-def wrong_token(seen: Seen) -> str:
+def wrong_token(seen: ReceivedRequest) -> str:
     """Return what is wrong with the request's token, or an empty string.
 
     The check uses an implementation that is independent of gd2's.

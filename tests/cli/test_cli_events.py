@@ -42,6 +42,6 @@ def test_following_starts_after_the_last_event(gd2, peer, monkeypatch):
     monkeypatch.setattr("gd2cli.event_commands.EVERY_S", 0.0)
     replies = [(200, [event(1)]), (200, [event(2)]), (400, {"errors": []})]
     peer.answers["GET /v1/events"] = replies
-    told = gd2("events", "--follow", peers=peer)
-    assert [line[-2:] for line in told.out.replace(", by ann", "").splitlines()] == ["v1", "v2"]
+    result = gd2("events", "--follow", peers=peer)
+    assert [line[-2:] for line in result.out.replace(", by ann", "").splitlines()] == ["v1", "v2"]
     assert [seen.target.rpartition("=")[2] for seen in peer.seen[1:]] == ["id-1", "id-2"]

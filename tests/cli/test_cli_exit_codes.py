@@ -56,12 +56,12 @@ def test_a_failed_step_is_shown_with_peer_step_and_cause(gd2, peer):
 
 
 def test_several_failed_steps_print_one_line_each_without_repetition(gd2, peer):
-    told = ["brick.prepare on p-2: /b is a file", "brick.prepare on p-3: /c is a file"]
+    failures = ["brick.prepare on p-2: /b is a file", "brick.prepare on p-3: /c is a file"]
     fields = {
         "peer-id": "p-2",
         "step": "brick.prepare",
         "error": "/b is a file",
-        "all": json.dumps(told),
+        "all": json.dumps(failures),
     }
     peer.answers["POST /v1/volumes"] = (500, error("/b is a file", **fields))
     err = gd2("volume", "create", "v1", "n1:/b", peers=peer).err

@@ -15,13 +15,13 @@ DATA = bytes(range(256)) * 256
 @pytest.fixture
 def small(tmp_path: Path) -> Iterator[Path]:
     """A tmpfs with less space than an export needs."""
-    folder = tmp_path / "small"
-    folder.mkdir()
+    directory = tmp_path / "small"
+    directory.mkdir()
     subprocess.run(
-        ["mount", "-t", "tmpfs", "-o", f"size={len(DATA) // 2}", "tmpfs", folder], check=True
+        ["mount", "-t", "tmpfs", "-o", f"size={len(DATA) // 2}", "tmpfs", directory], check=True
     )
-    yield folder
-    subprocess.run(["umount", "-l", folder], check=True)
+    yield directory
+    subprocess.run(["umount", "-l", directory], check=True)
 
 
 @pytest.fixture

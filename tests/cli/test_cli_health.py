@@ -31,11 +31,11 @@ def test_health_shows_each_problem_with_its_age_and_one_remedy_per_code(gd2, pee
         *(finding("BRICK_OFFLINE", f"brick node{i}:/b") for i in (1, 2)),
     ]
     peer.answers["GET /v1/health"] = (200, health_of(*found))
-    told = gd2("health", peers=peer)
-    assert told.code == 0
-    assert told.out.startswith("not healthy, 3 found: 2 peers, 1 volume (1 started)\n")
-    assert re.search(r"^VOLUME_OFFLINE +volume v1 +\d+ d$", told.out, re.MULTILINE)
-    assert told.out.count("BRICK_OFFLINE: mend BRICK_OFFLINE") == 1
+    result = gd2("health", peers=peer)
+    assert result.code == 0
+    assert result.out.startswith("not healthy, 3 found: 2 peers, 1 volume (1 started)\n")
+    assert re.search(r"^VOLUME_OFFLINE +volume v1 +\d+ d$", result.out, re.MULTILINE)
+    assert result.out.count("BRICK_OFFLINE: mend BRICK_OFFLINE") == 1
     assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
 
 
@@ -51,26 +51,26 @@ def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
 def test_json_has_the_findings_and_notices_that_do_not_fit_a_screen(gd2, peer, healthy):
     found = [finding("SOME", f"number {i}") for i in range(32)]
     peer.answers["GET /v1/health"] = (200, health_of(*found) | {"healthy": healthy})
-    told = gd2("health", peers=peer)
-    assert "... and 2 more (--json shows all)" in (told.err if healthy else told.out)
+    result = gd2("health", peers=peer)
+    assert "... and 2 more (--json shows all)" in (result.err if healthy else result.out)
     assert json.loads(gd2("health", "--json", peers=peer).out)["findings"] == found
 
 
 def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
     notice = finding("PLAIN_HTTP", "it is open", severity="info")
     peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
-    told = gd2("health", "--check", peers=peer)
-    assert (told.code, told.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
-    assert told.err == "notice PLAIN_HTTP: it is open\n  mend PLAIN_HTTP\n"
+    result = gd2("health", "--check", peers=peer)
+    assert (result.code, result.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
+    assert result.err == "notice PLAIN_HTTP: it is open\n  mend PLAIN_HTTP\n"
     assert not gd2("health", "--json", peers=peer).err
 
 
 def test_an_unhealthy_pool_counts_problems_and_notices_separately(gd2, peer):
     found = [finding("DISK_FULL", "node1"), finding("PLAIN_HTTP", "it is open", severity="info")]
     peer.answers["GET /v1/health"] = (200, health_of(*found))
-    told = gd2("health", peers=peer)
-    assert told.out.startswith("not healthy, 1 problem and 1 notice found:")
-    assert re.search(r"^PLAIN_HTTP +it is open", told.out, re.MULTILINE)
+    result = gd2("health", peers=peer)
+    assert result.out.startswith("not healthy, 1 problem and 1 notice found:")
+    assert re.search(r"^PLAIN_HTTP +it is open", result.out, re.MULTILINE)
 
 
 def test_check_reports_health_through_the_exit_code(gd2, peer):

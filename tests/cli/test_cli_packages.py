@@ -22,17 +22,17 @@ SPEC = "\nNOTE = Spec(Grammar('VOLUME', names=('VOLUME',)), 'Note a volume.', no
 class Package:
     """A directory with an installed package `gd2-note`, which provides `gd2 volume note`."""
 
-    def __init__(self, folder: Path, peer: Peer, gd2: Cli) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, peer: Peer, gd2: Cli) -> None:
+        self.directory = directory
         self.peer = peer
         self._gd2 = gd2
-        info = folder / "gd2_note-1.0.dist-info"
+        info = directory / "gd2_note-1.0.dist-info"
         info.mkdir(parents=True)
         (info / "METADATA").write_text("Metadata-Version: 2.1\nName: gd2-note\nVersion: 1.0\n")
         (info / "entry_points.txt").write_text("[gd2cli.commands]\nvolume.note = gd2_note:NOTE\n")
 
     def brings(self, source: str) -> None:
-        (self.folder / "gd2_note.py").write_text(HEAD + source)
+        (self.directory / "gd2_note.py").write_text(HEAD + source)
 
     def does(self, *lines: str) -> None:
         self.brings("\n    ".join(("def note(session, words):", *lines)) + SPEC)
@@ -41,7 +41,7 @@ class Package:
         return self._gd2(*words, peers=self.peer)
 
     def run_process(self, *words: str, stdout: int = subprocess.PIPE) -> Result:
-        environment = {"PYTHONPATH": str(self.folder)}
+        environment = {"PYTHONPATH": str(self.directory)}
         with gd2_process(
             "--endpoints", self.peer.url, *words, env=environment, stdout=stdout
         ) as process:
@@ -60,7 +60,7 @@ def package(
 
 
 @pytest.mark.parametrize(
-    ("line", "told"),
+    ("line", "expected"),
     [
         ("raise ValueError('boom')", "ValueError: boom"),
         ("{}['name']", "KeyError: 'name'"),
@@ -80,14 +80,14 @@ def package(
     ],
 )
 def test_an_exception_is_reported_in_one_line_that_names_the_package_and_command(
-    package: Package, line: str, told: str
+    package: Package, line: str, expected: str
 ) -> None:
     package.does(line)
     result = package.run("volume", "note", "v1")
     head, *rest = result.err.splitlines()
     assert (result.code, result.out) == (1, "")
-    assert head == f"gd2: volume note: package gd2-note failed: {told}"
-    assert rest[0] == f"  where: {package.folder / 'gd2_note.py'}, line 7"
+    assert head == f"gd2: volume note: package gd2-note failed: {expected}"
+    assert rest[0] == f"  where: {package.directory / 'gd2_note.py'}, line 7"
     assert "what to do" in rest[1]
     assert len(rest) == 2
 
@@ -101,12 +101,12 @@ def test_a_response_that_the_package_cannot_display_is_reported_with_its_name(
     assert result.err.splitlines()[:3] == [
         "gd2: volume note: the answer has an unexpected shape (KeyError: 'nme')",
         "  package: gd2-note",
-        f"  where: {package.folder / 'gd2_note.py'}, line 7",
+        f"  where: {package.directory / 'gd2_note.py'}, line 7",
     ]
 
 
 @pytest.mark.parametrize(
-    ("line", "code", "told"),
+    ("line", "code", "expected"),
     [
         (
             "raise Problem('no way', exit_code=5, hint='another')",
@@ -120,12 +120,12 @@ def test_a_response_that_the_package_cannot_display_is_reported_with_its_name(
     ],
 )
 def test_a_deliberate_error_of_a_package_is_printed_unchanged(
-    package: Package, line: str, code: int, told: str
+    package: Package, line: str, code: int, expected: str
 ) -> None:
     package.does(line)
     result = package.run("volume", "note", "v1")
     assert result.code == code
-    assert told in result.err
+    assert expected in result.err
     assert "broke" not in result.err
 
 
@@ -146,7 +146,7 @@ def test_a_full_disk_under_stdout_is_not_blamed_on_the_package(package: Package)
 
 
 @pytest.mark.parametrize(
-    ("source", "told"),
+    ("source", "expected"),
     [
         ("import nonexistent", "is broken: ModuleNotFoundError: No module named 'nonexistent'"),
         ("raise SystemExit(0)", "is broken: SystemExit: 0"),
@@ -174,12 +174,12 @@ def test_a_full_disk_under_stdout_is_not_blamed_on_the_package(package: Package)
     ],
 )
 def test_a_broken_subcommand_is_reported_with_its_package_and_stays_listed(
-    package: Package, source: str, told: str
+    package: Package, source: str, expected: str
 ) -> None:
     package.brings(source)
     result = package.run("volume", "note", "v1")
     assert result.code == 1
-    assert result.err.startswith(f"gd2: package gd2-note, which provides 'volume.note', {told}")
+    assert result.err.startswith(f"gd2: package gd2-note, which provides 'volume.note', {expected}")
     assert "Traceback" not in result.err
     listed = package.run("volume", "--help")
     assert listed.code == 0, listed.err

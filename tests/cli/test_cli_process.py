@@ -123,10 +123,10 @@ def test_characters_that_the_terminal_cannot_show_break_nothing(peer):
 
 
 @pytest.mark.parametrize(
-    ("line", "told"),
+    ("line", "expected"),
     [("volume start v1", "it may still be executed"), ("volume list", "interrupted")],
 )
-def test_ctrl_c_exits_with_130_and_says_whether_something_may_have_been_done(peer, line, told):
+def test_ctrl_c_exits_with_130_and_says_whether_something_may_have_been_done(peer, line, expected):
     arrived = threading.Event()
 
     def hang(seen: object) -> object:
@@ -139,7 +139,7 @@ def test_ctrl_c_exits_with_130_and_says_whether_something_may_have_been_done(pee
         process.send_signal(signal.SIGINT)
         _, err = process.communicate(timeout=DEADLINE_S)
     assert process.returncode == 130
-    assert told in err
+    assert expected in err
     assert "Traceback" not in err
 
 

@@ -10,8 +10,10 @@ VOLUME = "/v1/volumes/v"
 
 
 def connected(*bricks):
-    told = [[{"name": "fuse", "hostname": f"{host}:1023"} for host in hosts] for hosts in bricks]
-    return 200, [{"details": {"client": clients}} for clients in told]
+    client_lists = [
+        [{"name": "fuse", "hostname": f"{host}:1023"} for host in hosts] for hosts in bricks
+    ]
+    return 200, [{"details": {"client": clients}} for clients in client_lists]
 
 
 @pytest.mark.parametrize(

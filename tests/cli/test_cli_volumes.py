@@ -168,12 +168,12 @@ def test_process_details_are_shown_for_all_started_volumes(gd2, peer, what, line
         [volume_info(), volume_info(name="v2"), volume_info(name="v3", state="Stopped")],
     )
     for name in ("v1", "v2"):
-        told = {
+        details = {
             "info": brick_info("node1", f"/{name}"),
             "error": "",
             "details": {"client": [{"hostname": name}]},
         }
-        peer.answers[f"GET /v1/volumes/{name}/status/{what}"] = (200, [told])
+        peer.answers[f"GET /v1/volumes/{name}/status/{what}"] = (200, [details])
     peer.answers["GET /v1/jobs"] = (
         200,
         [job(), job(id="j2", volume="v2"), job(id="j3", volume="v3")],

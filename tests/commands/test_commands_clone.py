@@ -124,17 +124,17 @@ def test_a_failed_clone_leaves_nothing_and_resumes_the_paused_bricks() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fields", "code", "said"),
+    ("fields", "code", "expected"),
     [
         ({"name": "v"}, "volume-exists", "volume v already exists"),
         ({"name": "a b"}, "bad-name", "invalid volume name"),
         ({"volume": "w"}, "volume-not-found", "volume w does not exist"),
     ],
 )
-def test_invalid_names_are_refused(fields: dict[str, str], code: str, said: str) -> None:
+def test_invalid_names_are_refused(fields: dict[str, str], code: str, expected: str) -> None:
     pool, _ = given()
     why = refused(pool, "volume-clone", **{"volume": "v", "name": "c", **fields})
-    assert why.code == code and said in why.message
+    assert why.code == code and expected in why.message
 
 
 def test_the_clone_of_a_brick_without_a_device_is_a_disk_copy_deleted_with_its_volume() -> None:

@@ -41,10 +41,10 @@ def test_setting_a_lower_or_equal_op_version_is_refused(value: int) -> None:
 
 
 def test_an_op_version_that_one_peer_does_not_support_is_refused() -> None:
-    said = refusal(upgraded(1, 2), NEWER)
+    message = refusal(upgraded(1, 2), NEWER)
     assert (
         f"higher than {model.OP_VERSION}, the highest that all peers support: peer node3 supports up to {model.OP_VERSION}"
-        in said
+        in message
     )
 
 
@@ -90,17 +90,19 @@ def test_a_daemon_below_the_feature_level_cannot_join_and_keeps_the_level_from_r
 
 
 def test_an_old_leader_that_does_not_know_a_command_or_a_field_is_named_with_its_version() -> None:
-    def told(leader: model.Peer, code: str, message: str) -> str:
+    def explained(leader: model.Peer, code: str, message: str) -> str:
         return told_by_old_leader(leader, "webhook-add", Refused(message, code=code)).message
 
     old, today = peer_record(2, steps=("brick.check",)), peer_record(2, steps=abilities())
     says = "peer node2 leads the pool and runs gd2raft 0.1.0, which does not support "
     unknown = ("unknown-command", "command 'webhook-add' is not known to the leader")
     field = "the request of webhook-add is malformed: Object contains unknown field `new`"
-    assert told(old, *unknown) == says + "webhook-add"
-    assert told(old, "bad-request", field) == says + "new of webhook-add"
-    assert told(old, "bad-request", "nothing is given to change") == "nothing is given to change"
-    assert told(today, *unknown) == unknown[1]
+    assert explained(old, *unknown) == says + "webhook-add"
+    assert explained(old, "bad-request", field) == says + "new of webhook-add"
+    assert (
+        explained(old, "bad-request", "nothing is given to change") == "nothing is given to change"
+    )
+    assert explained(today, *unknown) == unknown[1]
 
 
 def of_glusterfs_11() -> Pool:

@@ -23,7 +23,7 @@ KINDS: dict[str, tuple[int, dict[str, Any]]] = {
     "disp": (6, {"disperse": 6, "redundancy": 2}),
     "distdisp": (6, {"disperse": 3, "redundancy": 1}),
 }
-"""Bricks, and glusterd's words."""
+"""The bricks, and the arguments in glusterd's syntax."""
 
 
 def volume(kind: str) -> model.Volume:

@@ -24,7 +24,7 @@ def with_bridges() -> Pool:
 
 
 @pytest.mark.parametrize(
-    ("allow", "more", "told"),
+    ("allow", "more", "expected"),
     [
         ("*", {}, ""),
         (f"10.*,{BRIDGE}", {}, "auth.allow"),
@@ -32,14 +32,14 @@ def with_bridges() -> Pool:
     ],
 )
 def test_a_password_that_protects_something_in_clear_text_is_reported(
-    allow: str, more: dict[str, str], told: str
+    allow: str, more: dict[str, str], expected: str
 ) -> None:
     pool = with_bridges()
     volume = replace(pool.volume("v", "node1:/a"), options={"auth.allow": allow, **more})
     seen = peer_access.for_brick(pool.view(), volume, volume.subvols[0].bricks[0])
-    said = exposure.overheard(volume)
-    assert told in said
-    assert bool(said) == bool(told)
+    warning = exposure.overheard(volume)
+    assert expected in warning
+    assert bool(warning) == bool(expected)
     assert seen == volume, "the brick's volfile is glusterd's"
 
 

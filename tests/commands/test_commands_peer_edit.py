@@ -72,7 +72,7 @@ def test_an_existing_brick_is_found_by_a_former_name_until_another_peer_has_that
 
 
 @pytest.mark.parametrize(
-    ("calls_itself", "new", "told"),
+    ("calls_itself", "new", "expected"),
     [
         ("store2", "store2", "store2"),
         ("node2.lan", "backend2", "node2"),
@@ -80,7 +80,7 @@ def test_an_existing_brick_is_found_by_a_former_name_until_another_peer_has_that
     ],
 )
 def test_bricks_follow_a_new_name_even_if_their_peer_was_probed_by_address(
-    calls_itself: str, new: str, told: str
+    calls_itself: str, new: str, expected: str
 ) -> None:
     pool, key = Pool(), model.peer_key(peer_id(2))
     by_address = {"name": "10.0.0.2", "hostname": "10.0.0.2"}
@@ -93,7 +93,7 @@ def test_bricks_follow_a_new_name_even_if_their_peer_was_probed_by_address(
     pool.store(model.volume_key("v"), msgspec.structs.replace(volume, subvols=(subvol,)))
     pool.store(key, peer_record(2, **by_address, own_names=(calls_itself,)))
     pool.do("peer-edit", None, peer="Node2", address=new, found=at(2, new))
-    assert pool.view().brick_host(brick) == told
+    assert pool.view().brick_host(brick) == expected
 
 
 def test_a_host_name_that_clones_share_places_no_brick() -> None:

@@ -124,7 +124,7 @@ def test_a_peer_with_another_op_version_is_refused_and_the_pools_op_version_stay
 
 
 OLD = ("storage.make", "brick.prepare")
-"""Steps of a daemon from before there were clones."""
+"""The steps of a daemon that predates clones."""
 
 
 def cloned(*origins: str) -> Pool:

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.fast
 def made(replica: int, started: bool = True, feature_level: int = FEATURE_LEVEL) -> Pool:
     pool = Pool()
     pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=feature_level))
-    bricks = [f"node{n}:/{folder}" for folder in "ab" for n in (1, 2, 3)]
+    bricks = [f"node{n}:/{directory}" for directory in "ab" for n in (1, 2, 3)]
     pool.volume("v", *bricks, force=True, **({"replica": replica} if replica else {}))
     if started:
         assert pool.do("volume-start", None, volume="v").outcome == "done"

@@ -105,8 +105,10 @@ def test_peers_that_share_a_machine_have_no_localhost() -> None:
 
 def test_clients_get_the_chosen_name_while_the_peer_has_it() -> None:
     peer = peer_record(1, hostname="node1", former=("old",), own_names=("192.168.7.1",))
-    told = {name: told_host(peer, name) for name in ("", "files", "old", "192.168.7.1", "10.9.9.9")}
-    assert told == {
+    hosts = {
+        name: told_host(peer, name) for name in ("", "files", "old", "192.168.7.1", "10.9.9.9")
+    }
+    assert hosts == {
         "": "node1",
         "files": "files",
         "old": "node1",

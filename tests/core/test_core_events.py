@@ -63,8 +63,8 @@ def test_events_of_one_revision_are_dropped_together_so_that_ids_stay_stable() -
 @pytest.mark.parametrize(("count", "ending"), [(3, "n0, n1, n2"), (500, "n180 and 319 more")])
 def test_a_join_of_several_peers_names_them(count: int, ending: str) -> None:
     changes = tuple(Change(f"peers/{n}", {"hostname": f"n{n}"}) for n in range(count))
-    told = about(model.View(kv.KeyValueState()), Plan(changes=changes))
-    assert told["host"].endswith(ending) and told["count"] == str(count)
+    details = about(model.View(kv.KeyValueState()), Plan(changes=changes))
+    assert details["host"].endswith(ending) and details["count"] == str(count)
 
 
 def test_an_option_change_is_reported_without_the_volumes_secrets() -> None:
@@ -75,8 +75,8 @@ def test_an_option_change_is_reported_without_the_volumes_secrets() -> None:
     )  # fmt: skip
     state.apply(kv.Operation(commit=kv.Commit(put=(kv.Put("volumes/v1", model.dump(volume)),))))
     record = {"id": "v", "name": "v1", "password": "s3cret", "options": {"a.b": "3"}}
-    told = about(model.View(state), Plan(changes=(Change("volumes/v1", record),)))
-    assert told == {"volume": "v1", "options": "a.b=3 c.d reset"}
+    details = about(model.View(state), Plan(changes=(Change("volumes/v1", record),)))
+    assert details == {"volume": "v1", "options": "a.b=3 c.d reset"}
 
 
 def test_the_end_of_a_command_reports_its_user_and_outcome() -> None:

@@ -137,12 +137,12 @@ def test_a_stopped_volume_has_no_bricks_offline() -> None:
 
 
 def test_the_leaders_notices_become_findings_except_for_unknown_codes() -> None:
-    told = [
+    reported = [
         Notice("LOG_LOST", "p2", "peer node2 had lost entries"),
         Notice("PEER_STRANGER", "p2", "node2:24008 answers as another"),
         Notice("OF_TOMORROW", "p2", "?"),
     ]
-    assert codes(findings(pool(), seen(notices=told))) == ["PEER_STRANGER", "LOG_LOST"]
+    assert codes(findings(pool(), seen(notices=reported))) == ["PEER_STRANGER", "LOG_LOST"]
 
 
 def test_full_disks_and_a_missing_leader_are_reported() -> None:

@@ -51,7 +51,7 @@ def test_non_events_and_events_that_the_daemon_reports_itself_are_skipped(data: 
 
 
 @pytest.mark.parametrize(
-    ("happens", "told"),
+    ("happens", "expected"),
     [
         ("down up .", ""),  # a client that starts
         ("down . down . up .", "down up"),
@@ -69,7 +69,7 @@ def test_non_events_and_events_that_the_daemon_reports_itself_are_skipped(data: 
     ],
 )
 def test_an_outage_is_reported_but_the_teardown_of_a_clients_graph_is_not(
-    happens: str, told: str
+    happens: str, expected: str
 ) -> None:
     """Each full stop lets the events settle."""
     settling, now, stored = Settling(), 0.0, {}
@@ -77,11 +77,11 @@ def test_an_outage_is_reported_but_the_teardown_of_a_clients_graph_is_not(
         for word in sentence.split():
             now += 100 if word == "later" else 1
             if number := {"down": 109, "up": 108, "switch": 108}.get(word):
-                said = taken(f"1 {number} subvol=v1-replicate-0", now)
-                settling.put(said, switching=word == "switch")
+                event = taken(f"1 {number} subvol=v1-replicate-0", now)
+                settling.put(event, switching=word == "switch")
         if out := settling.settled(exited=sentence.count("exit"), intact="failed" not in sentence):
             stored[out.key] = out.event.name.rpartition("_")[2].lower()
-    assert " ".join(stored.values()) == told
+    assert " ".join(stored.values()) == expected
 
 
 @pytest.mark.parametrize(
@@ -96,13 +96,15 @@ def test_only_a_process_that_may_be_starting_is_waited_for(
     assert next(s for s in (0, 0.4, 4, 5) if settling.is_due(s, intact=intact)) == due_s
 
 
-@pytest.mark.parametrize(("said", "told"), [([109], True), ([109, 108], False)])
-def test_bricks_confirm_an_explained_down_unless_it_is_over(said: list[int], told: bool) -> None:
+@pytest.mark.parametrize(("event", "expected"), [([109], True), ([109, 108], False)])
+def test_bricks_confirm_an_explained_down_unless_it_is_over(
+    event: list[int], expected: bool
+) -> None:
     settling = Settling(900, unheard=[100.0])
-    for number in said:
+    for number in event:
         settling.put(taken(f"1 {number} subvol=v-replicate-0"), switching=False)
         assert settling.settled(exited=0, intact=True) is None
-    assert bool(settling.confirmed()) == told
+    assert bool(settling.confirmed()) == expected
     assert settling.confirmed() is None
 
 
@@ -112,21 +114,23 @@ def test_an_up_event_from_one_machine_says_nothing_about_another() -> None:
     assert subject_of(other, "a") is None
 
 
-@pytest.mark.parametrize(("downs", "told"), [([400], False), ([400, 401], True), ([1100], True)])
-def test_a_graph_from_before_a_restart_explains_one_down(downs: list[int], told: bool) -> None:
+@pytest.mark.parametrize(
+    ("downs", "expected"), [([400], False), ([400, 401], True), ([1100], True)]
+)
+def test_a_graph_from_before_a_restart_explains_one_down(downs: list[int], expected: bool) -> None:
     settling = Settling(900, unheard=[100.0])
     for at in downs:
         settling.put(taken("1 109 subvol=v-replicate-0", at), switching=False)
-    assert bool(settling.settled(exited=0, intact=True)) == told
+    assert bool(settling.settled(exited=0, intact=True)) == expected
 
 
 def test_only_split_brains_since_a_volumes_heals_began_count() -> None:
-    old, file, folder, other = (f"{n * 8}-0000-4000-8000-{n * 12}" for n in "abcd")
+    old, file, directory, other = (f"{n * 8}-0000-4000-8000-{n * 12}" for n in "abcd")
     puts = []
     for at, volume, what in (
         (100.0, "v1", f"type=data;file={old}"),
         (200.0, "v1", f"type=data;file={file}"),
-        (300.0, "v1", f"type=gfid;file=<gfid:{folder}>/{old}>;count=2"),
+        (300.0, "v1", f"type=gfid;file=<gfid:{directory}>/{old}>;count=2"),
         (300.0, "v1", "type=data;file=../../etc"),
         (300.0, "v2", f"type=data;file={other}"),
     ):
@@ -134,4 +138,4 @@ def test_only_split_brains_since_a_volumes_heals_began_count() -> None:
         puts.append(kv.Put(found.key, model.dump(found.event)))
     state = kv.KeyValueState()
     state.apply(kv.Operation(commit=kv.Commit(put=tuple(puts))))
-    assert split_brains(model.View(state), {"v1": 150.0}) == {"v1": {file, folder}}
+    assert split_brains(model.View(state), {"v1": 150.0}) == {"v1": {file, directory}}

@@ -90,7 +90,7 @@ CASES: dict[str, tuple[Callable[[], Pool], str, dict[str, Any]]] = {
 }
 
 
-class Drama:
+class Simulation:
     """One transaction, the leaders that drive it, and the steps in transit."""
 
     def __init__(self, case: str, choose: Callable[[str, int], int]) -> None:
@@ -233,36 +233,36 @@ def test_a_transaction_is_completed_or_undone_under_any_schedule_of_leaders(case
     @sample_of(40)
     @given(st.data())
     def play(data: st.DataObject) -> None:
-        drama = Drama(
+        simulation = Simulation(
             case, lambda what, options: data.draw(st.integers(0, options - 1), label=what)
         )
         for _ in range(data.draw(st.integers(0, 25), label="acts")):
-            drama.act()
-        drama.end()
-        drama.judge()
+            simulation.act()
+        simulation.end()
+        simulation.judge()
 
     play()
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_the_check_distinguishes_completed_from_undone(case: str) -> None:
-    calm, short = (Drama(case, lambda what, options: 0) for _ in range(2))
+    calm, short = (Simulation(case, lambda what, options: 0) for _ in range(2))
     calm.go_on(*calm.drivers.pop())
     while calm.drivers:
         calm.go_on(*calm.drivers.pop())
     short.die(*short.drivers.pop())
-    for drama, happened in ((calm, True), (short, False)):
-        drama.end()
-        assert drama.judge() == happened
+    for simulation, happened in ((calm, True), (short, False)):
+        simulation.end()
+        assert simulation.judge() == happened
 
 
 def points(case: str) -> int:
     """Return the number of instructions in a run without faults."""
-    drama = Drama(case, lambda what, options: 0)
-    count, instruction = 0, drama.drivers[0][1]
+    simulation = Simulation(case, lambda what, options: 0)
+    count, instruction = 0, simulation.drivers[0][1]
     while not isinstance(instruction, Finish):
         count += 1
-        instruction = answer(drama.pool, drama.begin, instruction, drama.world)
+        instruction = answer(simulation.pool, simulation.begin, instruction, simulation.world)
     return count
 
 
@@ -272,17 +272,17 @@ def test_a_leader_that_pauses_at_any_point_and_is_replaced_is_fenced(case: str) 
     finished.
     """
     for at in range(points(case)):
-        drama = Drama(case, lambda what, options: 0)
-        life, instruction = drama.drivers.pop()
+        simulation = Simulation(case, lambda what, options: 0)
+        life, instruction = simulation.drivers.pop()
         for _ in range(at):
-            following = answer(drama.pool, life, instruction, drama.world)  # type: ignore[arg-type]
+            following = answer(simulation.pool, life, instruction, simulation.world)  # type: ignore[arg-type]
             assert not isinstance(following, Finish)
             instruction = following
-        found = drama.pool.resumed()
+        found = simulation.pool.resumed()
         if found is None:
             continue  # nothing has begun, so it still may
-        assert drive(drama.pool, *found, drama.world).outcome in ("done", "failed")
-        revision = drama.pool.state.revision
-        assert drive(drama.pool, life, instruction, drama.world).outcome == "lost"
-        assert drama.pool.state.revision == revision
-        drama.judge()
+        assert drive(simulation.pool, *found, simulation.world).outcome in ("done", "failed")
+        revision = simulation.pool.state.revision
+        assert drive(simulation.pool, life, instruction, simulation.world).outcome == "lost"
+        assert simulation.pool.state.revision == revision
+        simulation.judge()

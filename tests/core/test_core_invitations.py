@@ -14,7 +14,7 @@ FRESH = Invitation(secret="5e" * 20, until=1000.0)
 
 
 @pytest.mark.parametrize(
-    ("invitation", "now", "said"),
+    ("invitation", "now", "expected"),
     [
         (None, 0.0, "this pool does not recognize the join token"),
         (Invitation(secret="5e", until=1000.0, used_by="node9"), 0.0, "node9 joined with it"),
@@ -23,9 +23,9 @@ FRESH = Invitation(secret="5e" * 20, until=1000.0)
     ],
 )
 def test_each_kind_of_invalid_token_has_its_own_message(
-    invitation: Invitation | None, now: float, said: str
+    invitation: Invitation | None, now: float, expected: str
 ) -> None:
-    with pytest.raises(CommandError, match=said) as refused:
+    with pytest.raises(CommandError, match=expected) as refused:
         check(invitation, now)
     assert "gd2 peer invite" in refused.value.hint
     assert check(FRESH, 999.0) is FRESH

@@ -178,14 +178,14 @@ def test_a_peer_that_received_nothing_for_a_while_keeps_its_last_online_list() -
     """During a short partition it saw no peer, its connection survived, and nothing changed
     upstream.
     """
-    told = Told()
-    told.hear(["a", "b", "c"], (), ())
-    told.hear(None, (), ())
-    assert told.online == {"a", "b", "c"}
-    told.hear(None, ["d"], ["a"])
-    assert told.online == {"b", "c", "d"}
-    told.hear(["a"], (), ())
-    assert told.online == {"a"}
+    online_list = Told()
+    online_list.hear(["a", "b", "c"], (), ())
+    online_list.hear(None, (), ())
+    assert online_list.online == {"a", "b", "c"}
+    online_list.hear(None, ["d"], ["a"])
+    assert online_list.online == {"b", "c", "d"}
+    online_list.hear(["a"], (), ())
+    assert online_list.online == {"a"}
 
 
 def test_the_peers_below_a_resubscribing_relay_stay_online_but_do_not_return_with_it():

@@ -261,16 +261,18 @@ NAMES = st.lists(st.sampled_from(["a", "a-b", "a!", "b"]), min_size=1, max_size=
 @sample_of(100)
 @given(st.lists(NAMES, max_size=8, unique=True), NAMES)
 def test_the_bricks_near_a_directory_are_those_at_above_or_below_it(
-    paths: list[str], folder: str
+    paths: list[str], directory: str
 ) -> None:
     pool = Pool(2)
     for path in paths:
         pool.store(model.brick_key(peer_id(1), path), model.BrickClaim(volume="v", brick=path))
     near = {
-        path for path, claim in pool.view().bricks_near(peer_id(1), folder) if claim.brick == path
+        path
+        for path, claim in pool.view().bricks_near(peer_id(1), directory)
+        if claim.brick == path
     }
-    assert near == {path for path in paths if overlap(path, folder)}
-    assert pool.view().bricks_near(peer_id(2), folder) == []
+    assert near == {path for path in paths if overlap(path, directory)}
+    assert pool.view().bricks_near(peer_id(2), directory) == []
 
 
 def test_the_cached_bricks_of_a_peer_match_the_state() -> None:

@@ -401,8 +401,8 @@ def test_the_error_names_the_peer_and_describes_its_state_in_words() -> None:
     pool, _, _ = trace(
         plan(before=(barrier(1, 2),)), anyway(on(1, undo=False), on(2, undo=True, how=unreachable))
     )
-    told = "the command's changes on this peer have not been undone; the peer will undo this automatically when it can (the peer can't be reached)"
-    assert remembered(pool).warnings[-1] == f"peer {hostname(2)}: {told}"
+    message = "the command's changes on this peer have not been undone; the peer will undo this automatically when it can (the peer can't be reached)"
+    assert remembered(pool).warnings[-1] == f"peer {hostname(2)}: {message}"
 
 
 def test_a_description_that_needs_a_missing_argument_is_omitted() -> None:
@@ -422,14 +422,14 @@ def on_bricks(number: int, *others: int) -> tuple[Barrier, ...]:
     return ((Step(DO.name, peer_id(number), {"path": "/d/b1"}), *(step(n) for n in others)),)
 
 
-def disk_away(step: Step) -> StepProblem:
+def disk_missing(step: Step) -> StepProblem:
     return StepProblem(peer_id=step.peer_id, step=step.kind, error="its disk is away", away=True)
 
 
 def test_an_undo_on_a_missing_disk_becomes_a_leftover_that_blocks_only_that_step_on_that_brick() -> (
     None
 ):
-    fails = anyway(on(1, undo=False), on(2, undo=True, how=disk_away))
+    fails = anyway(on(1, undo=False), on(2, undo=True, how=disk_missing))
     pool, lines, _ = trace(plan(before=on_bricks(2, 1)), fails)
     assert lines == [
         "commit preparing",

@@ -70,7 +70,7 @@ class World:
     def __init__(self) -> None:
         self.store = MemoryStore()
         self.disk = Disk()
-        self.told = 0
+        self.notifications = 0
         self.known = KnownPool(ME, self.store)
         self.storage = Storage(
             membership=self.known,
@@ -81,7 +81,7 @@ class World:
         self.storage._provisioner = lambda name: self.disk  # type: ignore[assignment, method-assign, return-value]
 
     def on_mounted(self, path: str) -> None:
-        self.told += 1
+        self.notifications += 1
 
     async def commit(self, commit: Commit) -> None:
         result = await self.store.commit(commit, timeout_s=1)
@@ -157,7 +157,7 @@ async def test_startup_mounts_only_this_peers_bricks_before_it_returns(
     await world.brick("d1", "half-made", claimed=False)
     await world.brick("d1", "gone", leaving=True, claimed=False)
     await world.storage.start()
-    assert world.disk.mounted == {"a"} and world.told == 1
+    assert world.disk.mounted == {"a"} and world.notifications == 1
 
 
 @with_world
@@ -171,7 +171,7 @@ async def test_a_brick_that_cannot_be_mounted_blocks_nothing_and_is_retried(
     await world.storage.start()
     assert world.disk.mounted == {"b"}
     world.disk.broken = set()
-    await until(lambda: world.disk.mounted == {"a", "b"} and world.told == 2)
+    await until(lambda: world.disk.mounted == {"a", "b"} and world.notifications == 2)
 
 
 @with_world
@@ -187,12 +187,12 @@ async def test_a_hanging_disk_delays_only_its_own_bricks_and_they_are_reported(
     await world.brick("d2", "old", leaving=True, claimed=False)
     world.disk.hanging = {"d1"}
     await world.storage.start()
-    assert world.disk.mounted == {"good"} and world.told == 1
+    assert world.disk.mounted == {"good"} and world.notifications == 1
     await until(lambda: world.disk.gone == ["old"])
     assert [code for code, _ in world.storage.problems()] == ["BRICK_NOT_MOUNTED"] * len(stuck)
     world.disk.hanging = set()
     await until(lambda: world.disk.mounted == {"good", *stuck} and not world.storage.problems())
-    assert world.told == 1 + len(stuck)
+    assert world.notifications == 1 + len(stuck)
 
 
 @with_world

@@ -24,7 +24,7 @@ GIB = 1 << 30
 
 
 @pytest.fixture
-def folder(tmp_path: Path) -> Iterator[Path]:
+def directory(tmp_path: Path) -> Iterator[Path]:
     disk = tmp_path / "disk"
     disk.mkdir()
     yield disk
@@ -33,21 +33,23 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 
 
 @pytest.fixture
-def storage(folder: Path) -> None:
+def storage(directory: Path) -> None:
     """Make the directory a device, with a brick on it."""
     work = Loop("p1", (), [])
     asyncio.run(
-        work.set_up(SetUpDevice(provisioner="loop", device=DEVICE, path=str(folder), size=3 * GIB))
+        work.set_up(
+            SetUpDevice(provisioner="loop", device=DEVICE, path=str(directory), size=3 * GIB)
+        )
     )
-    asyncio.run(work.make(part(folder, SOURCE)))
+    asyncio.run(work.make(part(directory, SOURCE)))
 
 
-def part(folder: Path, brick: str) -> MakeStorage:
-    mount = str(folder.parent / "m" / brick)
+def part(directory: Path, brick: str) -> MakeStorage:
+    mount = str(directory.parent / "m" / brick)
     return MakeStorage(
         provisioner="loop",
         device=DEVICE,
-        device_path=str(folder),
+        device_path=str(directory),
         brick=brick,
         mount=mount,
         size=GIB,
@@ -65,9 +67,9 @@ def is_frozen(mount: str) -> bool:
 
 @pytest.mark.real
 @pytest.mark.usefixtures("storage")
-def test_a_freeze_expires_automatically(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_freeze_expires_automatically(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(freeze, "HOLD_S", 2)
-    mount = part(folder, SOURCE).mount
+    mount = part(directory, SOURCE).mount
 
     async def late() -> None:
         hold = await freeze.freeze(mount)
@@ -81,8 +83,8 @@ def test_a_freeze_expires_automatically(folder: Path, monkeypatch: pytest.Monkey
 
 @pytest.mark.real
 @pytest.mark.usefixtures("storage")
-def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
-    mount = part(folder, SOURCE).mount
+def test_a_daemon_that_is_killed_leaves_nothing_frozen(directory: Path) -> None:
+    mount = part(directory, SOURCE).mount
     code = (
         "import asyncio, sys\n"
         "from gd2raft.devices.freeze import freeze\n"
@@ -102,20 +104,20 @@ def test_a_daemon_that_is_killed_leaves_nothing_frozen(folder: Path) -> None:
 
 
 @pytest.mark.real
-def test_nothing_is_frozen_where_no_brick_is_mounted(folder: Path, storage: None) -> None:
+def test_nothing_is_frozen_where_no_brick_is_mounted(directory: Path, storage: None) -> None:
     """The file system that contains the directory is not ours to freeze."""
-    asyncio.run(Loop("p1", (), []).unmake(part(folder, SOURCE)))
+    asyncio.run(Loop("p1", (), []).unmake(part(directory, SOURCE)))
     with pytest.raises(ProvisionFailed, match="can't be opened"):
-        asyncio.run(freeze.freeze(part(folder, SOURCE).mount))
-    Path(part(folder, SOURCE).mount).mkdir()
+        asyncio.run(freeze.freeze(part(directory, SOURCE).mount))
+    Path(part(directory, SOURCE).mount).mkdir()
     with pytest.raises(ProvisionFailed, match="nothing is mounted at"):
-        asyncio.run(freeze.freeze(part(folder, SOURCE).mount))
+        asyncio.run(freeze.freeze(part(directory, SOURCE).mount))
 
 
 @pytest.mark.real
 @pytest.mark.usefixtures("storage")
-def test_a_file_system_frozen_by_another_program_is_reported(folder: Path) -> None:
-    mount = part(folder, SOURCE).mount
+def test_a_file_system_frozen_by_another_program_is_reported(directory: Path) -> None:
+    mount = part(directory, SOURCE).mount
     subprocess.run(["fsfreeze", "-f", mount], check=True)
 
     async def tried() -> Hold:

@@ -21,7 +21,7 @@ UUID = re.compile(r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b")
 JOB = re.compile(r"line \d+: +\d+ (Killed|Terminated) ")
 
 
-class Said(NamedTuple):
+class Output(NamedTuple):
     """`lines` combines stdout and stderr, without trailing spaces and the shell's job messages."""
 
     code: int
@@ -34,10 +34,10 @@ class Shell:
     Daemons leave the session on purpose, so stop them by their directory.
     """
 
-    def __init__(self, folder: Path, **env: str) -> None:
+    def __init__(self, directory: Path, **env: str) -> None:
         self.process = subprocess.Popen(
             ["bash", "--norc", "--noprofile"],
-            cwd=folder,
+            cwd=directory,
             env={
                 **os.environ,
                 "NO_COLOR": "1",
@@ -50,16 +50,16 @@ class Shell:
             start_new_session=True,
         )
 
-    def run(self, command: str) -> Said:
+    def run(self, command: str) -> Output:
         """Run the command and wait for it. Raises AssertionError if it does not finish."""
         assert self.process.stdin is not None
         end = f"end-{uuid.uuid4()}"
         self.process.stdin.write(f"{command}\nprintf '%s %s\\n' {end} $?\n".encode())
         self.process.stdin.flush()
         text = self._read_until(end, command)
-        said, _, code = text.partition(end)
-        lines = (line.rstrip() for line in said.splitlines())
-        return Said(int(code), tuple(line for line in lines if not JOB.search(line)))
+        output, _, code = text.partition(end)
+        lines = (line.rstrip() for line in output.splitlines())
+        return Output(int(code), tuple(line for line in lines if not JOB.search(line)))
 
     def _read_until(self, end: str, command: str) -> str:
         stdout = self.process.stdout

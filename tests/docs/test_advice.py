@@ -21,12 +21,12 @@ PROSE = re.compile(
     r"(?:^| )(?:shows|says|lists|names|gives|prints|moves|takes|makes|starts|ends|does|and|or|where"
     r"|brings|when|there|empty|on (?:the|this|a|each))(?: .*)?$"
 )
-"""Where a sentence goes on after a command that has no backticks around it."""
+"""Matches where a sentence continues after a command that has no backticks around it."""
 SAMPLES = {
     word: ["v", "on", "node1:/b"]
     for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
 } | {"ROLE": ["viewer"]}
-"""One of them has to fit where the advice leaves a gap."""
+"""One of these values must fit each placeholder in the advice."""
 
 
 class Understood(Exception):

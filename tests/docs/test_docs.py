@@ -19,7 +19,7 @@ from pathlib import Path
 import click
 import pytest
 from docs_console import ROOT, Block, blocks, steps
-from docs_shell import BIN, COMMAND_S, Said, Shell
+from docs_shell import BIN, COMMAND_S, Output, Shell
 from kit.peer import REST_PORT
 from kit.pool import Pool, open_pool
 
@@ -56,8 +56,8 @@ INLINE = re.compile(r"`(gd2 [^`]*)`")
 @pytest.mark.fast
 def test_the_reference_matches_the_generated_one() -> None:
     generate = DOCS / "reference" / "generate.py"
-    said = subprocess.run([sys.executable, generate, "--check"], capture_output=True, text=True)
-    assert said.returncode == 0, said.stdout + said.stderr
+    output = subprocess.run([sys.executable, generate, "--check"], capture_output=True, text=True)
+    assert output.returncode == 0, output.stdout + output.stderr
 
 
 def gd2_lines(path: Path) -> list[str]:
@@ -115,8 +115,8 @@ def test_every_link_to_a_heading_resolves() -> None:
 def pool() -> Iterator[Pool]:
     """Three fresh daemons. Their directory has a short path, because it contains sockets."""
     with (
-        tempfile.TemporaryDirectory(prefix="gd2-guide-") as folder,
-        open_pool(PEERS, Path(folder), "loopback") as made,
+        tempfile.TemporaryDirectory(prefix="gd2-guide-") as directory,
+        open_pool(PEERS, Path(directory), "loopback") as made,
     ):
         for peer, name in itertools.product(made.peers, ("b1", "b2", "devices")):
             peer.brick_folder(name).mkdir()
@@ -160,11 +160,11 @@ def test_the_marked_commands_work_in_order(pool: Pool, monkeypatch: pytest.Monke
             command = on_this_machine(step.command, pool)
             if re.fullmatch(r"gd2 [\w .,:/=%-]*", command):
                 done = first.machine.run([BIN / "gd2", *command.split()[1:]], COMMAND_S)
-                said = Said(done.returncode, tuple((done.stdout + done.stderr).splitlines()))
+                output = Output(done.returncode, tuple((done.stdout + done.stderr).splitlines()))
             else:
-                said = shell.run(command)
-            assert said.code == 0, "\n".join([f"# {command}", *said.lines])
-            assert said.lines or "list" in command or " > " in command
+                output = shell.run(command)
+            assert output.code == 0, "\n".join([f"# {command}", *output.lines])
+            assert output.lines or "list" in command or " > " in command
 
 
 @pytest.mark.fast

@@ -12,25 +12,25 @@ from pathlib import Path
 import psutil
 import pytest
 from docs_console import ROOT, Step, blocks
-from docs_shell import Said, Shell, alike
+from docs_shell import Output, Shell, alike
 
 from bench import demo
 
 pytestmark = pytest.mark.real
 
 PAGE = ROOT / "docs" / "quickstart.md"
-FOLDER, NET = "/tmp/gd2-tour", "127.77.0."
+DIRECTORY, NET = "/tmp/gd2-tour", "127.77.0."
 STEPS = [step for block in blocks(PAGE) for step in block.steps]
 ONLY_LOOKS = re.compile(
     r"^(gd2 (--\S+ \S+ )*(status|peer list|cluster status|volume (status|get)|health)|cat |for i in 1 2 3; do gd2 )"
 )
-"""A person looks again after a second; so does the test. Everything else is typed once."""
+"""Commands that a person would retry after a second, as the test does. All others run once."""
 LOOK_S = 45.0
 STATUS = "gd2 volume status tour"
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
+def directory() -> Iterator[Path]:
     """A replacement for /tmp/gd2-tour, so that the user's own tour is left alone.
 
     The path is short because it contains sockets.
@@ -42,7 +42,7 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture
-def shell(folder: Path) -> Iterator[Shell]:
+def shell(directory: Path) -> Iterator[Shell]:
     typed = Shell(ROOT)
     yield typed
     typed.close()
@@ -69,54 +69,56 @@ def masks(command: str) -> dict[str, str]:
     }  # widths depend on the directory name
 
 
-def same(step: Step, said: Said) -> bool:
+def same(step: Step, output: Output) -> bool:
     """Compare two outputs. Peer rows are sorted by random ids, so their order is ignored."""
-    wanted, got = alike(step.output, masks(step.command)), alike(said.lines, masks(step.command))
+    wanted, got = alike(step.output, masks(step.command)), alike(output.lines, masks(step.command))
     return sorted(wanted) == sorted(got) if "peer list" in step.command else wanted == got
 
 
-def look(shell: Shell, step: Step) -> Said:
+def look(shell: Shell, step: Step) -> Output:
     deadline = time.monotonic() + LOOK_S
     while True:
-        said = shell.run(step.command)
-        if same(step, said) or time.monotonic() > deadline or not ONLY_LOOKS.match(step.command):
-            return said
+        output = shell.run(step.command)
+        if same(step, output) or time.monotonic() > deadline or not ONLY_LOOKS.match(step.command):
+            return output
         time.sleep(1.0)  # a user's pause before trying again
 
 
-def test_every_command_of_the_tour_prints_what_the_page_shows(shell: Shell, folder: Path) -> None:
+def test_every_command_of_the_tour_prints_what_the_page_shows(
+    shell: Shell, directory: Path
+) -> None:
     net = f"127.{demo.free_net(3)}.0."
     statuses = []
     for step in STEPS:
         here = Step(
-            moved(step.command, folder, net),
-            tuple(moved(line, folder, net) for line in step.output),
+            moved(step.command, directory, net),
+            tuple(moved(line, directory, net) for line in step.output),
         )
-        said = look(shell, here)
-        assert said.code == 0, f"$ {here.command}\nexit {said.code}: {'; '.join(said.lines)}"
-        assert same(here, said), "\n".join(
-            [f"$ {here.command}", "should print", *here.output, "but prints", *said.lines]
+        output = look(shell, here)
+        assert output.code == 0, f"$ {here.command}\nexit {output.code}: {'; '.join(output.lines)}"
+        assert same(here, output), "\n".join(
+            [f"$ {here.command}", "should print", *here.output, "but prints", *output.lines]
         )
         if here.command == STATUS:
-            assert not [line for line in sockets_of(folder) if "/run/glusterd.socket" in line]
-            statuses.append(said.lines)
+            assert not [line for line in sockets_of(directory) if "/run/glusterd.socket" in line]
+            statuses.append(output.lines)
     assert len(statuses) == 2
     assert statuses[0] == statuses[1], (
         "the bricks should have gone on as the same processes, on the same ports"
     )
-    assert not demo.processes_of(folder), "the tour leaves processes behind"
-    assert not folder.exists(), "the tour leaves its folder behind"
+    assert not demo.processes_of(directory), "the tour leaves processes behind"
+    assert not directory.exists(), "the tour leaves its folder behind"
 
 
-def sockets_of(folder: Path) -> list[str]:
+def sockets_of(directory: Path) -> list[str]:
     """Return the paths of the Unix sockets of the tour's daemons."""
-    daemons = [psutil.Process(int(file.read_text())) for file in folder.glob("*/pid")]
+    daemons = [psutil.Process(int(file.read_text())) for file in directory.glob("*/pid")]
     return [str(each.laddr) for daemon in daemons for each in daemon.net_connections("unix")]
 
 
-def moved(text: str, folder: Path, net: str) -> str:
+def moved(text: str, directory: Path, net: str) -> str:
     """Replace the page's directory and addresses with those of the test."""
-    return text.replace(FOLDER, str(folder)).replace(NET, net)
+    return text.replace(DIRECTORY, str(directory)).replace(NET, net)
 
 
 @pytest.mark.fast

@@ -72,7 +72,7 @@ def desired_of(known: KnownPool, rebalances: Any) -> DesiredProcesses:
     )  # fmt: skip
 
 
-class Life:
+class VolumeChanges:
     """Events that happen to a pool's volumes, in any order."""
 
     def __init__(self, seed: int) -> None:
@@ -157,15 +157,15 @@ def test_the_cached_result_equals_a_fresh_one_after_any_number_of_changes(
 
     If more have happened, all volumes are examined.
     """
-    life, jobs = Life(seed), Jobs()
-    life.pool.history = History(life.pool.state.revision, remembered)
-    remembering, ran = desired_of(known_to(life.pool), jobs), 0
+    changes, jobs = VolumeChanges(seed), Jobs()
+    changes.pool.history = History(changes.pool.state.revision, remembered)
+    remembering, ran = desired_of(known_to(changes.pool), jobs), 0
     for _ in range(200 if LONG else 80):
-        for _ in range(life.chance.choice([1, 1, 2, 10])):
-            life.step()
+        for _ in range(changes.chance.choice([1, 1, 2, 10])):
+            changes.step()
         bricks, services = remembering.look()
-        assert (bricks, services) == desired_of(known_to(life.pool), Jobs()).look()
-        view = life.pool.view()
+        assert (bricks, services) == desired_of(known_to(changes.pool), Jobs()).look()
+        view = changes.pool.view()
         here = {v.name for v in view.volumes()} & set(view.bricks_of(peer_id(ME)).volumes)
         assert jobs.known == here, "rebalances know the volumes of this peer, and no others"
         ran += bool(bricks and services)
@@ -173,14 +173,14 @@ def test_the_cached_result_equals_a_fresh_one_after_any_number_of_changes(
 
 
 def test_an_interrupted_update_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
-    life = Life(0)
+    changes = VolumeChanges(0)
     for number in range(2):
-        life.pool.volume(f"v{number}", f"node{ME}:/b/{number}", force=True)
-        life.start(life.pool.view().volumes()[-1])
-    desired = desired_of(known_to(life.pool), Jobs())
+        changes.pool.volume(f"v{number}", f"node{ME}:/b/{number}", force=True)
+        changes.start(changes.pool.view().volumes()[-1])
+    desired = desired_of(known_to(changes.pool), Jobs())
     assert len(desired.look()[0]) == 2
-    for volume in life.pool.view().volumes():
-        life.stop(volume)
+    for volume in changes.pool.view().volumes():
+        changes.stop(volume)
     with monkeypatch.context() as broken, pytest.raises(OSError):
         broken.setattr(DesiredProcesses, "_part", fail)
         desired.look()
@@ -195,10 +195,10 @@ def test_a_replaced_store_is_read_again_in_full() -> None:
     """This happens when the peer joins another pool, where the same revision may be a different
     state.
     """
-    life = Life(0)
-    life.pool.volume("v", f"node{ME}:/b/1", force=True)
-    life.start(life.pool.view().volumes()[0])
-    known = known_to(life.pool)
+    changes = VolumeChanges(0)
+    changes.pool.volume("v", f"node{ME}:/b/1", force=True)
+    changes.start(changes.pool.view().volumes()[0])
+    known = known_to(changes.pool)
     desired = desired_of(known, Jobs())
     assert len(desired.look()[0]) == 1
     known.store, known.cache = Pool(3), {}
@@ -206,11 +206,11 @@ def test_a_replaced_store_is_read_again_in_full() -> None:
 
 
 def test_only_volumes_that_changed_are_described(monkeypatch: pytest.MonkeyPatch) -> None:
-    life, described = Life(0), list[str]()
+    changes, described = VolumeChanges(0), list[str]()
     for number in range(3):
-        life.pool.volume(f"v{number}", f"node{ME}:/b/{number}", force=True)
-        life.start(life.pool.view().volumes()[-1])
-    desired, describe = desired_of(known_to(life.pool), Jobs()), Describer.describe
+        changes.pool.volume(f"v{number}", f"node{ME}:/b/{number}", force=True)
+        changes.start(changes.pool.view().volumes()[-1])
+    desired, describe = desired_of(known_to(changes.pool), Jobs()), Describer.describe
 
     def noted(describer: Describer, volume: model.Volume) -> Description:
         described.append(volume.name)
@@ -219,7 +219,9 @@ def test_only_volumes_that_changed_are_described(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(Describer, "describe", noted)
     for changed in (["v0", "v1", "v2"], ["v1"], []):
         for name in changed[:1]:
-            life.put(life.pool.view().volumes()[int(name[1:])], options={"auth.allow": "1.2.3.4"})
+            changes.put(
+                changes.pool.view().volumes()[int(name[1:])], options={"auth.allow": "1.2.3.4"}
+            )
         described.clear()
         desired.look()
         assert described == changed

@@ -18,9 +18,9 @@ from gd2raft.gluster import machine_notices, tls_files
 NOW = datetime.datetime.now(datetime.UTC)
 
 
-def files(folder: Path, days: int = 1) -> dict[str, str]:
+def files(directory: Path, days: int = 1) -> dict[str, str]:
     """Create a self-signed certificate and its key, and return the options that name them."""
-    folder.mkdir(exist_ok=True)
+    directory.mkdir(exist_ok=True)
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "node1")])
     certificate = (
@@ -39,8 +39,8 @@ def files(folder: Path, days: int = 1) -> dict[str, str]:
     for option, end, data in zip(
         tls_files.FILES, ("pem", "key", "ca"), (certificate, private, certificate), strict=True
     ):
-        (folder / f"glusterfs.{end}").write_bytes(data)
-        options[option] = str(folder / f"glusterfs.{end}")
+        (directory / f"glusterfs.{end}").write_bytes(data)
+        options[option] = str(directory / f"glusterfs.{end}")
     return options
 
 

@@ -14,11 +14,11 @@ pytestmark = pytest.mark.fast
 WEBFARM = "# of our site\nperformance.cache-size=256MB\n\nnetwork.ping-timeout = 10\n"
 
 
-def written(folder: Path, data: bytes) -> str:
+def written(directory: Path, data: bytes) -> str:
     """Write the group `webfarm` and return the hooks directory next to it."""
-    (folder / "groups").mkdir(exist_ok=True)
-    (folder / "groups" / "webfarm").write_bytes(data)
-    return str(folder / "hooks")
+    (directory / "groups").mkdir(exist_ok=True)
+    (directory / "groups" / "webfarm").write_bytes(data)
+    return str(directory / "hooks")
 
 
 @pytest.mark.parametrize(

@@ -60,9 +60,9 @@ class Mounts:
 
 
 class Peer:
-    def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.folder = folder / "quota"
-        self.mounts = Mounts(folder / "root")
+    def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.directory = directory / "quota"
+        self.mounts = Mounts(directory / "root")
         self.visited: list[bool] = []  # whether each crawl was a cleanup
         self.hold = threading.Event()
         self.hold.set()
@@ -79,7 +79,7 @@ class Peer:
 
     def daemon(self) -> Crawls:
         self.context: Any = SimpleNamespace(
-            state_dir=self.folder.parent,
+            state_dir=self.directory.parent,
             mounts=self.mounts,
             bricks=lambda volume: [brick for brick in volume.bricks() if brick.peer_id == ME],
         )
@@ -123,7 +123,7 @@ def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer)
             assert peer.visited == visited
             assert daemon.counted(wanted, next(wanted.bricks()))
         assert peer.mounts.mounted_ids == ["client_per_brick/v.client.h.bricks-v.vol"] * 2
-        assert list(peer.folder.iterdir()) == []
+        assert list(peer.directory.iterdir()) == []
 
     run(test)
 
@@ -195,9 +195,9 @@ def test_the_records_of_a_deleted_volume_are_dropped_unless_the_state_may_be_sta
         peer.follow(daemon, volume())
         await peer.idle(daemon)
         peer.follow(daemon, existing=None)
-        assert len(list(peer.folder.iterdir())) == 1
+        assert len(list(peer.directory.iterdir())) == 1
         peer.follow(daemon, existing=frozenset({"another"}))
-        assert list(peer.folder.iterdir()) == []
+        assert list(peer.directory.iterdir()) == []
 
     run(test)
 

@@ -60,9 +60,9 @@ class Processes:
 class Peer:
     """A peer with volume v, its job, and all dependencies of Rebalances."""
 
-    def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.state = KeyValueState()
-        self.folder = folder
+        self.directory = directory
         self.processes = Processes()
         self.reported: list[Progress] = []
         self.report_fails = 0
@@ -141,7 +141,7 @@ class Peer:
         """Return a Rebalances as a newly started daemon has it."""
         return Rebalances(
             membership=KnownPool(ME, self), processes=self.processes,  # type: ignore[arg-type]
-            directory=self.folder, host="h", port=24007, changed=lambda volume: None,
+            directory=self.directory, host="h", port=24007, changed=lambda volume: None,
         )  # fmt: skip
 
 
@@ -207,8 +207,13 @@ def test_a_result_is_reported_until_the_store_has_it(peer: Peer) -> None:
         await until(lambda: peer.reported)
 
     during(peer, work)
-    (told,) = peer.reported
-    assert (told.status, told.files, told.size, told.run_time_s) == (Status.COMPLETED, 4, 400, 2)
+    (reported,) = peer.reported
+    assert (reported.status, reported.files, reported.size, reported.run_time_s) == (
+        Status.COMPLETED,
+        4,
+        400,
+        2,
+    )
 
 
 def test_a_result_is_accepted_after_its_process_has_exited(peer: Peer) -> None:
@@ -254,12 +259,12 @@ def test_an_invalid_event_changes_nothing(peer: Peer, info: dict[str, str]) -> N
 def test_a_result_that_the_store_did_not_get_is_reported_by_the_next_daemon(peer: Peer) -> None:
     peer.report_fails = 1_000_000
 
-    async def told(made: Rebalances) -> None:
+    async def reported(made: Rebalances) -> None:
         peer.runs(5)
         made.process_changed(KEY)
         made.event(0, DONE)
 
-    during(peer, told)
+    during(peer, reported)
     peer.report_fails = peer.processes.pid = 0
 
     async def returns(made: Rebalances) -> None:
@@ -277,8 +282,8 @@ def test_a_result_that_the_store_did_not_get_is_reported_by_the_next_daemon(peer
 def test_a_note_that_is_corrupt_or_from_another_job_is_not_a_result(
     peer: Peer, text: bytes
 ) -> None:
-    peer.folder.mkdir()
-    (peer.folder / "v.json").write_bytes(text)
+    peer.directory.mkdir()
+    (peer.directory / "v.json").write_bytes(text)
     assert peer.made().spec(peer.volume) is not None
 
 

@@ -57,27 +57,27 @@ def clean(tmp_path: Path) -> subprocess.CompletedProcess[str]:
 def test_the_leftovers_of_a_killed_demo_or_benchmark_are_stopped_and_removed(
     tmp_path, start, name, owner
 ):
-    folder = tmp_path / name
-    (folder / "peer1").mkdir(parents=True)
-    (folder / owner).write_text("4194999\n")  # above any pid_max
+    directory = tmp_path / name
+    (directory / "peer1").mkdir(parents=True)
+    (directory / owner).write_text("4194999\n")  # above any pid_max
     left = [
-        start(tmp_path / "bin" / name, folder / "peer1" / "x")
+        start(tmp_path / "bin" / name, directory / "peer1" / "x")
         for name in ("gd2raft", "glusterfsd", "glusterfs")
     ]
     result = clean(tmp_path)
     assert result.returncode == 0, result.stderr
-    assert result.stdout == f"{folder}: removed, 3 processes ended\n"
+    assert result.stdout == f"{directory}: removed, 3 processes ended\n"
     assert all(process.wait(20) != 0 for process in left)
-    assert not folder.exists()
+    assert not directory.exists()
 
 
 def test_other_programs_and_other_directories_are_left_alone(tmp_path, start):
-    folder = tmp_path / "gd2raft-demo-old"
-    folder.mkdir()
-    reader = start(tmp_path / "bin" / "tail", folder / "daemon.log")
-    brick = start(tmp_path / "bin" / "glusterfsd", f"{folder}er/brick")
+    directory = tmp_path / "gd2raft-demo-old"
+    directory.mkdir()
+    reader = start(tmp_path / "bin" / "tail", directory / "daemon.log")
+    brick = start(tmp_path / "bin" / "glusterfsd", f"{directory}er/brick")
     assert clean(tmp_path).returncode == 0
-    assert not folder.exists()
+    assert not directory.exists()
     assert (reader.poll(), brick.poll()) == (None, None)
 
 
@@ -86,15 +86,15 @@ def test_other_programs_and_other_directories_are_left_alone(tmp_path, start):
     [("gd2raft-demo-live", "demo.pid", "demo.py"), ("gd2-peers-live", "bench.pid", "python")],
 )
 def test_a_run_that_is_still_active_is_named_and_left_alone(tmp_path, start, name, file, program):
-    folder = tmp_path / name
-    folder.mkdir()
+    directory = tmp_path / name
+    directory.mkdir()
     owner = start(tmp_path / "bin" / program, "bench")
-    brick = start(tmp_path / "bin" / "glusterfsd", folder / "brick")
-    (folder / file).write_text(f"{owner.pid}\n")
+    brick = start(tmp_path / "bin" / "glusterfsd", directory / "brick")
+    (directory / file).write_text(f"{owner.pid}\n")
     result = clean(tmp_path)
     assert result.returncode == 0
     assert f"still runs as pid {owner.pid}" in result.stdout
-    assert folder.exists()
+    assert directory.exists()
     assert (owner.poll(), brick.poll()) == (None, None)
 
 
@@ -107,31 +107,31 @@ def test_settings_changed_by_a_killed_benchmark_are_restored(
     another_runs, tmp_path, monkeypatch, capsys
 ):
     """If another benchmark still needs the setting, that benchmark restores it."""
-    setting, board, folder = (
+    setting, board, directory = (
         tmp_path / "setting",
         tmp_path / "gd2raft-bench-4194999",
         tmp_path / "there",
     )
     setting.write_text("changed")
     board.touch()
-    folder.mkdir()
+    directory.mkdir()
     of_another = tmp_path / f"gd2raft-bench-{os.getpid()}.json"
     for note in [board.with_suffix(".json"), *([of_another] if another_runs else [])]:
         note.write_text(
             json.dumps(
                 {
-                    "folder": str(folder),
+                    "folder": str(directory),
                     "remove": [str(board), str(note)],
                     "write": [["/proc/version", "1"], [str(setting), "1"]],
                 }
             )
         )
     monkeypatch.setattr(demo, "SHARED", tmp_path)
-    assert demo.undo_killed() == [folder]
+    assert demo.undo_killed() == [directory]
     assert setting.read_text() == ("changed" if another_runs else "1")
     assert sorted(tmp_path.iterdir()) == sorted(
-        [setting, folder, *([of_another] if another_runs else [])]
+        [setting, directory, *([of_another] if another_runs else [])]
     )
-    said = capsys.readouterr().out
-    assert "undone" in said and ("/proc/version can't be set back" in said) is not another_runs
+    output = capsys.readouterr().out
+    assert "undone" in output and ("/proc/version can't be set back" in output) is not another_runs
     assert demo.undo_killed() == []

@@ -19,7 +19,7 @@ import pytest
 pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
-FOLDERS = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
+DIRECTORIES = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
 
 # Package -> the only directories whose files may import it.
 ONLY_IN = {
@@ -87,8 +87,8 @@ def wrong_packages(name: str, source: str) -> list[str]:
     """Return the forbidden packages that this file imports. The name is relative to the root."""
     named = {
         package
-        for package, folders in ONLY_IN.items()
-        if package in source and not name.startswith(tuple(f"{f}/" for f in folders))
+        for package, directories in ONLY_IN.items()
+        if package in source and not name.startswith(tuple(f"{f}/" for f in directories))
     }
     return sorted(named.intersection(imported(ast.parse(source)))) if named else []
 
@@ -102,19 +102,19 @@ def impure_calls(source: str) -> list[str]:
     return sorted(IMPURE_CALLS.intersection(names))
 
 
-def sources(folders: tuple[str, ...]) -> dict[str, str]:
+def sources(directories: tuple[str, ...]) -> dict[str, str]:
     return {
         str(p.relative_to(ROOT)): p.read_text()
-        for folder in folders
-        for p in sorted(ROOT.glob(f"{folder}/**/*.py"))
+        for directory in directories
+        for p in sorted(ROOT.glob(f"{directory}/**/*.py"))
     }
 
 
 def test_every_forbidden_dependency_between_layers_is_found(tmp_path):
     """`./dev check` verifies that the real tree has none."""
-    for folder in FOLDERS:
+    for directory in DIRECTORIES:
         shutil.copytree(
-            ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("__pycache__")
+            ROOT / directory, tmp_path / directory, ignore=shutil.ignore_patterns("__pycache__")
         )
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     for name, line in PLANTED.items():
@@ -155,7 +155,7 @@ def test_no_modules_import_each_other():
 def test_third_party_packages_are_imported_only_where_allowed():
     wrong = {
         name: found
-        for name, source in sources(FOLDERS).items()
+        for name, source in sources(DIRECTORIES).items()
         if (found := wrong_packages(name, source))
     }
     assert wrong == {}

@@ -13,9 +13,9 @@ import pytest
 pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
-FOLDERS = ("gd2raft", "cli", "volgen", "bench", "tests")
+DIRECTORIES = ("gd2raft", "cli", "volgen", "bench", "tests")
 TOP = {
-    *FOLDERS,
+    *DIRECTORIES,
     "docs",
     "dev",
     ".ci",
@@ -31,13 +31,13 @@ TOP = {
 LINES_MAX = 800  # The aim is 400. A longer file usually has two jobs.
 TEST_LINES_MAX = 800  # a list of independent tests may be long
 PURPOSE = re.compile(r'(#.*\n|\n)*(r?"""\s*[^"\s]|\Z)')
-"""After comments a docstring, as the formatter writes it; or no code at all."""
+"""Matches a formatted docstring after optional comments, or a file without code."""
 
 
 def sources() -> list[Path]:
     return [
         ROOT / "dev",
-        *(path for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.py"))),
+        *(path for directory in DIRECTORIES for path in sorted((ROOT / directory).rglob("*.py"))),
     ]
 
 
@@ -92,4 +92,4 @@ def test_the_top_level_has_only_the_agreed_entries():
 
 
 def test_the_rules_cover_the_whole_project():
-    assert {p.relative_to(ROOT).parts[0] for p in sources()} == {"dev", *FOLDERS}
+    assert {p.relative_to(ROOT).parts[0] for p in sources()} == {"dev", *DIRECTORIES}

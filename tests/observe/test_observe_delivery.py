@@ -99,6 +99,6 @@ def test_every_event_is_delivered_or_counted_once(
         return scene.taken
 
     taken = asyncio.run(play())
-    told = [f"{b['message']['count']} gone" if b["message"] else b["event"] for b in taken]
-    assert told == [*first, *map(str, range(53, 63))]
+    delivered = [f"{b['message']['count']} gone" if b["message"] else b["event"] for b in taken]
+    assert delivered == [*first, *map(str, range(53, 63))]
     assert [body["id"] for body in taken] == sorted({body["id"] for body in taken})

@@ -25,28 +25,28 @@ def test_a_file_needs_healing_when_no_active_write_explains_its_marks(
         tmp_path / INDEX,
     )
     index.mkdir(parents=True)
-    told, seen = "", Disk()
+    results, seen = "", Disk()
     for now, name in ((0, "a"), (0.3, "a"), (20, "a"), (21, "b"), (22, "xattrop-base")):
         (index / name).touch()
         seen = look_at(brick, seen, now)
-        told += str(int(seen.heals))
+        results += str(int(seen.heals))
         (index / name).unlink()
-    assert told == heals
+    assert results == heals
 
 
 @pytest.mark.root
 @pytest.mark.parametrize(
-    ("folder", "dirty", "heals"), [(False, 1, False), (False, 2, True), (True, 1, True)]
+    ("directory", "dirty", "heals"), [(False, 1, False), (False, 2, True), (True, 1, True)]
 )
 def test_a_fragment_needs_healing_at_once_unless_its_marks_come_from_a_write(
-    tmp_path: Path, folder: bool, dirty: int, heals: bool
+    tmp_path: Path, directory: bool, dirty: int, heals: bool
 ) -> None:
     brick, handle = (
         WatchedBrick(str(tmp_path), "v", {}, True, True, MEMBERS),
         tmp_path / ".glusterfs/ab/cd/abcd",
     )
     (tmp_path / INDEX / "abcd").mkdir(parents=True)
-    (handle if folder else handle.parent).mkdir(parents=True)
+    (handle if directory else handle.parent).mkdir(parents=True)
     handle.touch()
     os.setxattr(handle, "trusted.ec.dirty", struct.pack(">qq", dirty, 1))
     first = look_at(brick, Disk(), 0.0)
@@ -87,12 +87,12 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
             brick_disk, "os", SimpleNamespace(statvfs=lambda _: disk, scandir=os.scandir)
         )
 
-    told, seen, brick = [], Disk(), WatchedBrick(str(tmp_path), "v", {}, True, False, MEMBERS)
+    results, seen, brick = [], Disk(), WatchedBrick(str(tmp_path), "v", {}, True, False, MEMBERS)
     for share in (0.5, 0.89, 0.9, 0.89, 0.87, 0.89):
         used(share)
         seen = look_at(brick, seen, 0.0)
-        told.append(seen.percent > 0)
-    assert told == [False, False, True, True, False, False]
+        results.append(seen.percent > 0)
+    assert results == [False, False, True, True, False, False]
 
 
 @pytest.mark.parametrize(
@@ -109,13 +109,13 @@ def test_a_brick_counts_as_hung_from_its_third_missed_health_check_until_the_nex
     tmp_path: Path, looks: list[tuple[int, int | None, str]], hangs: str
 ) -> None:
     (tmp_path / FILE).parent.mkdir()
-    told, pulse = "", Pulse()
+    results, pulse = "", Pulse()
     for now, written, interval in looks:
         if written:
             (tmp_path / FILE).touch()
             os.utime(tmp_path / FILE, (written, written))
         brick = WatchedBrick(str(tmp_path), "v", {OPTION: interval}, True, False, MEMBERS)
         pulse = pulse_of(brick, pulse, now)
-        told += str(int(pulse.hangs))
-    assert told == hangs
+        results += str(int(pulse.hangs))
+    assert results == hangs
     assert not pulse_of(brick._replace(online=False), pulse, 9999).hangs

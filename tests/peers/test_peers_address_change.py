@@ -21,7 +21,7 @@ from gd2raft.rpc.hello import H_WRONG_PEER
 pytestmark = pytest.mark.fast
 
 ELSEWHERE = "192.0.2.1"
-"""An address of documentation (RFC 5737): no machine has it."""
+"""A documentation address (RFC 5737), which no machine has."""
 TOWARDS = "127.0.0.1:1"
 
 

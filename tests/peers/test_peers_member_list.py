@@ -49,13 +49,13 @@ def test_a_joining_peer_can_be_waited_for() -> None:
 def test_the_members_match_the_state_at_every_query() -> None:
     """Changes arrive late, in batches or in parts, with queries in between."""
     chance = random.Random(1)
-    state, untold = KeyValueState(), list[Event]()
+    state, undelivered = KeyValueState(), list[Event]()
     member_list = MemberList(state)
     member_list.follow(None, 0.0)
     names = ["a", "b", "c", "d", "e"]
     for now in range(2000):
         there = {name for name in names if state.get(f"peers/{name}")}
-        untold += (
+        undelivered += (
             change(state, *chance.sample(names, 2))
             if chance.random() < 0.5
             else change(state, delete=tuple(there)[:2])
@@ -63,9 +63,11 @@ def test_the_members_match_the_state_at_every_query() -> None:
         there = {name for name in names if state.get(f"peers/{name}")}
         if chance.random() < 0.5:
             assert member_list.members() == there
-        if untold and chance.random() < 0.5:
-            last = chance.choice(untold).revision  # a commit is delivered as a whole
-            member_list.follow([event for event in untold if event.revision <= last], float(now))
-            untold = [event for event in untold if event.revision > last]
+        if undelivered and chance.random() < 0.5:
+            last = chance.choice(undelivered).revision  # a commit is delivered as a whole
+            member_list.follow(
+                [event for event in undelivered if event.revision <= last], float(now)
+            )
+            undelivered = [event for event in undelivered if event.revision > last]
             assert member_list.members() == there
-            assert untold or member_list.known_since.keys() == there
+            assert undelivered or member_list.known_since.keys() == there

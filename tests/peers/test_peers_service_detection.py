@@ -28,8 +28,8 @@ def glusterd(asked: bytes) -> bytes | None:
 
 def answering(answer: Answer, ask: Callable[[str, int], Awaitable[str]]) -> str:
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if (said := answer(await reader.read(4096))) is not None:
-            writer.write(said)
+        if (response := answer(await reader.read(4096))) is not None:
+            writer.write(response)
         writer.close()
 
     async def run() -> str:
@@ -74,8 +74,8 @@ def test_a_host_that_runs_glusterd_is_recognised_by_its_port(
         return await cause_of(refused, host, 24008)
 
     assert (
-        "port 24008: Connection refused; port " in (told := answering(glusterd, cause))
-        and "glusterd or a brick" in told
+        "port 24008: Connection refused; port " in (message := answering(glusterd, cause))
+        and "glusterd or a brick" in message
     )
 
 

@@ -63,5 +63,5 @@ def test_a_schedule_on_thin_pools_without_a_reserve_causes_a_warning(
     planner.pool.store(devices.device_key(disk.id), disk)
     planner.apply(f"volumes: {{v: {{size: 10GiB, {factor}snapshot-schedule: {{daily: 7}}}}}}")
     assert reserve.WARNINGS.cautions is not None
-    said = list(reserve.WARNINGS.cautions(planner.view, SnapshotSchedule(volume="v")))
-    assert ["snapshot-factor 1.5" in text for text in said] == [True] * warned
+    warnings = list(reserve.WARNINGS.cautions(planner.view, SnapshotSchedule(volume="v")))
+    assert ["snapshot-factor 1.5" in text for text in warnings] == [True] * warned

@@ -18,7 +18,7 @@ TEST_S = 100
 
 
 def play(
-    folder: Path,
+    directory: Path,
     test: Callable[[Rig], Awaitable[None]],
     timing: Timing | None = None,
     run: Path | None = None,
@@ -26,7 +26,7 @@ def play(
     """Run a test with its own client port and manager, and stop all processes afterwards."""
 
     async def main() -> None:
-        async with asyncio.timeout(TEST_S), rig(folder, timing, run) as made:
+        async with asyncio.timeout(TEST_S), rig(directory, timing, run) as made:
             await test(made)
 
     asyncio.run(main())

@@ -80,9 +80,9 @@ class Rig:
     Its process manager can be discarded and recreated.
     """
 
-    def __init__(self, host: str, folder: Path, run: Path, timing: Timing) -> None:
+    def __init__(self, host: str, directory: Path, run: Path, timing: Timing) -> None:
         self.host = host
-        self.folder = folder
+        self.directory = directory
         self.timing = timing
         # The path is short so that the sockets stay in it. The space shows that no shell is
         # involved.
@@ -136,7 +136,7 @@ class Rig:
     def new_manager(self) -> ProcessManager:
         return ProcessManager(
             rundir=str(self.run),
-            logdir=str(self.folder / "log"),
+            logdir=str(self.directory / "log"),
             log=log,
             terminate=self.terminate,
             on_change=self.changes.append,
@@ -145,7 +145,7 @@ class Rig:
 
     def brick(self, volume: str, name: str = "b1") -> BrickSpec:
         """Prepare a brick directory, serve its volfile, and return the desired process."""
-        path, volume_id = self.folder / "bricks" / volume / name, uuid.uuid4()
+        path, volume_id = self.directory / "bricks" / volume / name, uuid.uuid4()
         (path / ".glusterfs" / "indices").mkdir(parents=True)
         os.setxattr(path, "trusted.glusterfs.volume-id", volume_id.bytes)
         key = f"{volume}.{self.host}.{str(path)[1:].replace('/', '-')}"
@@ -240,10 +240,10 @@ def own_host() -> str:
 
 @contextlib.asynccontextmanager
 async def rig(
-    folder: Path, timing: Timing | None = None, run: Path | None = None
+    directory: Path, timing: Timing | None = None, run: Path | None = None
 ) -> AsyncIterator[Rig]:
     above = Path(tempfile.mkdtemp(prefix="gd2 "))
-    made = Rig(own_host(), folder, run or above / "run", timing or Timing())
+    made = Rig(own_host(), directory, run or above / "run", timing or Timing())
     await made.manager.start()
     await made.serve()
     try:

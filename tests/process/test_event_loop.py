@@ -29,11 +29,11 @@ def test_a_descriptor_of_a_child_is_closed_once(monkeypatch):
         pipe = subprocess.PIPE
         child = await asyncio.create_subprocess_exec("cat", stdin=pipe, stdout=pipe)
         assert given[0].stdin.closed and given[0].stdout.closed, "uvloop can't close them again"
-        said, _ = await child.communicate(b"hello")
+        output, _ = await child.communicate(b"hello")
         held = [os.open("/dev/null", os.O_RDONLY) for _ in range(8)]
         await asyncio.sleep(0)
         for descriptor in held:
             os.close(descriptor)  # raises OSError if it is already closed
-        return said
+        return output
 
     assert event_loop.run(main()) == b"hello"

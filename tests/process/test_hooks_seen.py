@@ -28,9 +28,9 @@ def test_without_kernel_notifications_a_script_is_detected_by_directory_timestam
     times_read: list[object] = []
     never: Any = None
 
-    def listed(folder: str, folders: list[str]) -> list[str]:
-        looked_into.append(folder)
-        return listed_really(folder, folders)
+    def listed(directory: str, directories: list[str]) -> list[str]:
+        looked_into.append(directory)
+        return listed_really(directory, directories)
 
     def times(hook_scripts: hooks.Hooks) -> dict[str, int] | None:
         times_read.append(found := times_really(hook_scripts))
@@ -39,18 +39,18 @@ def test_without_kernel_notifications_a_script_is_detected_by_directory_timestam
     listed_really, times_really = hooks._listed, hooks.Hooks._times
     monkeypatch.setattr(hooks, "_listed", listed)
     monkeypatch.setattr(hooks.Hooks, "_times", times)
-    monkeypatch.setattr(hooks.DirectoryWatch, "watch", lambda watch, folders: False)
+    monkeypatch.setattr(hooks.DirectoryWatch, "watch", lambda watch, directories: False)
     monkeypatch.setattr(hooks, "LOOK_EVERY_S", 0.01)
-    folder = tmp_path / "hooks"
-    post = folder / "1" / "start" / "post"
+    directory = tmp_path / "hooks"
+    post = directory / "1" / "start" / "post"
     post.mkdir(parents=True)
-    for path in (tmp_path, folder, folder / "1", folder / "1" / "start", post):
+    for path in (tmp_path, directory, directory / "1", directory / "1" / "start", post):
         os.utime(path, (time.time() - 60, time.time() - 60))
 
     async def scenario() -> None:
         changes: list[tuple[str, ...]] = []
         hook_scripts = hooks.Hooks(
-            directory=folder,
+            directory=directory,
             state=tmp_path,
             membership=never,
             on_change=lambda: changes.append(hook_scripts.names),

@@ -144,7 +144,7 @@ def test_a_spawn_adopts_a_running_process_even_without_a_pid_file(tmp_path: Path
         brick = r.brick("v")
         await r.want(brick)
         pid, pid_file = status(r, brick).pid, Path(r.manager.pid_file_of(brick.brick_path))
-        places = Places(str(r.run), str(r.folder / "log"), "")
+        places = Places(str(r.run), str(r.directory / "log"), "")
         for _ in ("by its pid file", "by its command line"):
             held = await asyncio.to_thread(
                 spawn, launch_of(brick, places), places, 0, (), PortRange(50000, 60000)
@@ -304,10 +304,10 @@ def test_a_brick_of_another_daemon_is_neither_adopted_nor_stopped(tmp_path: Path
     play(tmp_path / "mine", test)
 
 
-async def _beside(folder: Path, test: object) -> None:
+async def _beside(directory: Path, test: object) -> None:
     from process_kit import rig
 
-    async with rig(folder) as made:
+    async with rig(directory) as made:
         await test(made)  # type: ignore[operator]
 
 

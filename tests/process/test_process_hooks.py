@@ -107,9 +107,9 @@ def test_the_advice_from_health_fixes_the_script(
     scripts: Scripts, text: str, mode: int, says: str
 ) -> None:
     path = put(scripts, "S10 mine", text, mode=mode)
-    (said,) = troubles(scripts.directory.parent)
-    assert says in said
-    subprocess.run(["sh", "-c", said.partition(": ")[2]], check=True)
+    (message,) = troubles(scripts.directory.parent)
+    assert says in message
+    subprocess.run(["sh", "-c", message.partition(": ")[2]], check=True)
     assert not list(troubles(scripts.directory.parent)) and scripts.found(NAME) == [path]
 
 
@@ -164,9 +164,9 @@ def test_no_script_starts_after_the_total_time_limit(scripts: Scripts, log: Line
 def test_long_script_output_is_truncated(scripts: Scripts, log: Lines) -> None:
     put(scripts, "S10talks", "yes hello | head -c 3000000")
     run(scripts)
-    said = log.of("S10talks")
-    assert said["outcome"] == "exit 0"
-    assert said["output"].startswith("hello") and len(said["output"]) <= OUTPUT_BYTES_MAX
+    message = log.of("S10talks")
+    assert message["outcome"] == "exit 0"
+    assert message["output"].startswith("hello") and len(message["output"]) <= OUTPUT_BYTES_MAX
 
 
 def test_a_background_process_left_by_a_script_blocks_nothing(scripts: Scripts, log: Lines) -> None:

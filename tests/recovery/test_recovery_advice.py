@@ -61,9 +61,9 @@ def test_a_damaged_export_is_not_mistaken_for_a_damaged_state_directory(
 ) -> None:
     export.write_bytes(export.read_bytes()[:-9])
     assert cli.main(["restore", str(export), "--as", "one"]) == 1
-    told = capsys.readouterr().err
-    assert "Use another copy" in told
-    assert "peer replace" not in told
+    stderr = capsys.readouterr().err
+    assert "Use another copy" in stderr
+    assert "peer replace" not in stderr
     assert not state.exists()
 
 

@@ -35,12 +35,14 @@ STATE_BYTES = 24 * 1024
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[Path]:
     """A one-megabyte tmpfs as the state directory."""
-    folder = tmp_path / "state"
-    folder.mkdir()
-    (tmp_path / "config").write_text(f'localstatedir = "{folder}"\n')
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m,mode=700", "tmpfs", folder], check=True)
-    yield folder
-    subprocess.run(["umount", "-l", folder], check=True)
+    directory = tmp_path / "state"
+    directory.mkdir()
+    (tmp_path / "config").write_text(f'localstatedir = "{directory}"\n')
+    subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=1m,mode=700", "tmpfs", directory], check=True
+    )
+    yield directory
+    subprocess.run(["umount", "-l", directory], check=True)
 
 
 def pool_state() -> Frozen:
@@ -78,11 +80,11 @@ def exported(tmp_path: Path) -> Path:
 
 def peer_of_three(state: Path) -> None:
     """Create a stopped voter, one of three."""
-    frozen, folder = pool_state(), identities.raft_folder(state, POOL)
-    asyncio.run(offline_log.plant(folder, POOL, PEER, 7, 2, frozen))
-    (folder / offline_log.UNFINISHED).unlink()
+    frozen, directory = pool_state(), identities.raft_folder(state, POOL)
+    asyncio.run(offline_log.plant(directory, POOL, PEER, 7, 2, frozen))
+    (directory / offline_log.UNFINISHED).unlink()
     meta = snapshot.make_meta(POOL, 7, 2, Config(0, (PEER, "b", "c")), frozen)
-    (folder / SNAPSHOT).write_bytes(b"".join(snapshot.encode(meta, frozen)))
+    (directory / SNAPSHOT).write_bytes(b"".join(snapshot.encode(meta, frozen)))
     identities.save_secret(state, "a" * 64)
     identities.save(
         state,
@@ -127,13 +129,13 @@ def check_every_shortage(
     for pages in range(64):
         leave(state, pages)
         code = run(state, *words)
-        told = capfd.readouterr()
+        captured = capfd.readouterr()
         if code == 0:
             break
-        said = told.err.splitlines()[-1]
+        last_line = captured.err.splitlines()[-1]
         assert code == 1
-        assert said.startswith(f"gd2raft: {words[0]}: {state}"), said
-        assert "No space left" in said
+        assert last_line.startswith(f"gd2raft: {words[0]}: {state}"), last_line
+        assert "No space left" in last_line
         assert content(state) == before
     else:
         pytest.fail("it never worked")
@@ -184,7 +186,7 @@ def test_the_remains_of_a_killed_restore_do_not_count_as_a_peer(
         offline_log.plant(identities.raft_folder(state, POOL), POOL, PEER, 7, 2, pool_state())
     )
     assert run(state, "restore", exported(tmp_path), "--as", "one") == 0
-    assert [folder.name for folder in (state / "raft").iterdir()] == [
+    assert [directory.name for directory in (state / "raft").iterdir()] == [
         recover.look(state)[0].pool_id
     ]
 

@@ -41,7 +41,7 @@ STATE = ("leader", 3, True, ("leader",), 0)
 DEADLINE_S = 10.0
 
 
-class Line:
+class FakeConnection:
     """A connection to a follower that records the decoded messages."""
 
     def __init__(self, peer_id: str) -> None:
@@ -108,8 +108,8 @@ def with_feed(test: Any) -> Any:
     return run
 
 
-async def live(feed: Feed, *names: str) -> list[Line]:
-    lines = [Line(name) for name in names]
+async def live(feed: Feed, *names: str) -> list[FakeConnection]:
+    lines = [FakeConnection(name) for name in names]
     for line in lines:
         feed.subscribe(line, line.peer.peer_id, 0, entries=True)  # type: ignore[arg-type]
     async with asyncio.timeout(DEADLINE_S):
@@ -248,7 +248,7 @@ async def test_a_follower_dropped_as_too_slow_receives_nothing_more(
 async def test_a_follower_of_an_older_version_gets_the_same_entries_one_by_one(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    new, old = Line("new"), Line("old")
+    new, old = FakeConnection("new"), FakeConnection("old")
     for _ in range(RUN_LEAST):
         source.add()
     feed.subscribe(new, "new", 0, entries=True)  # type: ignore[arg-type]
@@ -376,9 +376,9 @@ async def test_a_follower_receives_the_full_online_list_once_and_then_the_differ
         ["c"],
         ["b"],
     )
-    told = len(line.states)
+    sent = len(line.states)
     feed.tell_all()
-    assert len(line.states) == told, "nothing changed, and it was told a moment ago"
+    assert len(line.states) == sent, "nothing changed, and it was told a moment ago"
 
 
 @with_feed
@@ -390,11 +390,11 @@ async def test_a_large_pool_batches_peer_arrivals_but_announces_a_new_leader_at_
     feed._now = lambda: clock  # type: ignore[method-assign]
     online |= {f"p{number}" for number in range(LARGE_POOL)}
     (line,) = await live(feed, "a")
-    told = len(line.states)
+    sent = len(line.states)
     clock += 1.0
     online.add("newcomer")
     feed.tell_all()
-    assert len(line.states) == told
+    assert len(line.states) == sent
     feed.publish(source.add())
     assert line.states[-1].came == ["newcomer"], "entries take the news along"
     online.remove("newcomer")

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.fast
 DEADLINE_S = 10.0
 
 
-class Line:
+class FakeConnection:
     """A connection to an upstream that accepts every follower."""
 
     def __init__(self, peer_id: str) -> None:
@@ -61,12 +61,12 @@ class Peer:
         self.followers: frozenset[str] = frozenset()
         self.at_once = self.breaks = False  # how the store handles entries
         self.offered = self.accepted = self.accepts = self.heard_entries = 0
-        self.lines: list[Line] = []
+        self.lines: list[FakeConnection] = []
         self.states: list[methods.PoolState] = []
         self.follower = Follower(self, self, self.dial, self.fetch, chance=random.Random(1))
 
     async def dial(self, address: str, peer_id: str) -> Any:
-        self.lines.append(Line(peer_id))
+        self.lines.append(FakeConnection(peer_id))
         return self.lines[-1]
 
     async def fetch(self, connection: object) -> None:
@@ -370,7 +370,7 @@ def test_a_candidate_list_made_as_a_voter_is_not_used_as_a_learner() -> None:
     voting = [True]
 
     async def refuse(address: str, peer_id: str) -> Any:
-        peer.lines.append(Line(peer_id))
+        peer.lines.append(FakeConnection(peer_id))
         if peer_id == "v1" and voting[0]:
             voting[0], peer.wanted = False, ("v9",)
             raise OSError("it does not answer")
@@ -413,8 +413,8 @@ def test_an_upstream_that_forms_a_cycle_is_dropped() -> None:
 
 
 def test_a_difference_also_carries_the_depth() -> None:
-    told = state_message(("v1", 1, True, ("v1",), 3), frozenset("a"), frozenset("b"))
-    assert (told.depth, told.online, told.came, told.went) == (3, None, ["b"], ["a"])
+    message = state_message(("v1", 1, True, ("v1",), 3), frozenset("a"), frozenset("b"))
+    assert (message.depth, message.online, message.came, message.went) == (3, None, ["b"], ["a"])
 
 
 @pytest.mark.parametrize("error", [ValueError("the feed skips"), Diverged("another term")])
@@ -459,7 +459,7 @@ def test_a_voter_connects_to_a_new_leader_at_once(monkeypatch: pytest.MonkeyPatc
     peer.votes = lambda: True
 
     async def dial(address: str, peer_id: str) -> Any:
-        peer.lines.append(Line(peer_id))
+        peer.lines.append(FakeConnection(peer_id))
         if peer_id.startswith("l"):
             peer.wanted = ("v1",)  # elected meanwhile
             raise OSError("it does not answer")

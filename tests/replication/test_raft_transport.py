@@ -14,7 +14,7 @@ from gd2raft.rpc.errors import DialFailed
 pytestmark = pytest.mark.fast
 
 
-class Line:
+class FakeConnection:
     """The part of a peer connection that the transport uses."""
 
     def __init__(self, peer_id: str) -> None:
@@ -40,7 +40,7 @@ class Net:
     async def dial(self, address: str, peer_id: str) -> Any:
         if not address or address in self.nobody_at:
             raise DialFailed("nobody there")
-        line = Line(peer_id)
+        line = FakeConnection(peer_id)
         self.dialled.append(line)
         return line
 
@@ -74,7 +74,7 @@ def test_a_peer_with_an_unknown_address_is_answered_on_its_own_connection() -> N
     """A newly invited peer is asked to catch up before its state lists any peer, and must answer."""
 
     async def body() -> None:
-        net, asking = Net(), Line("leader")
+        net, asking = Net(), FakeConnection("leader")
         net.raft_transport.heard(asking)  # type: ignore[arg-type]
         net.raft_transport.send("leader", b"reply")
         await settle()
@@ -90,7 +90,7 @@ def test_a_peer_with_an_unknown_address_is_answered_on_its_own_connection() -> N
 
 def test_a_peer_with_a_known_address_is_dialled_once_at_that_address() -> None:
     async def body() -> None:
-        net, asking = Net(leader="10.0.0.1:24008"), Line("leader")
+        net, asking = Net(leader="10.0.0.1:24008"), FakeConnection("leader")
         net.raft_transport.heard(asking)  # type: ignore[arg-type]
         for message in (b"1", b"2"):
             net.raft_transport.send("leader", message)
@@ -108,12 +108,14 @@ def test_a_moved_peer_is_answered_on_its_own_connection_until_its_new_address_is
     """The vote of a voter that has moved may be needed to commit its new address."""
 
     async def body() -> None:
-        net, asking = Net(voter="10.0.0.1:24008"), Line("voter")
+        net, asking = Net(voter="10.0.0.1:24008"), FakeConnection("voter")
         net.nobody_at.add("10.0.0.1:24008")
         net.raft_transport.send("voter", b"lost")
         await settle()
         net.raft_transport.heard(asking)  # type: ignore[arg-type]
-        assert net.raft_transport.came_by(asking) and not net.raft_transport.came_by(Line("voter"))  # type: ignore[arg-type]
+        assert net.raft_transport.came_by(asking) and not net.raft_transport.came_by(
+            FakeConnection("voter")
+        )  # type: ignore[arg-type]
         net.raft_transport.send("voter", b"1")
         assert (asking.sent, net.dialled) == ([b"1"], [])
         net.addresses["voter"] = "10.0.0.9:24008"

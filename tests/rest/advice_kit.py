@@ -168,8 +168,8 @@ class Events:
     def leader(self, host: str) -> None:
         """Set the leader. An older daemon does not know the following commands."""
         unknown = Refused("", code="unknown-command")
-        told = old_daemons.told_by_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
-        self.api.fail = None if told is unknown else told
+        error = old_daemons.told_by_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
+        self.api.fail = None if error is unknown else error
 
     def directory(self, number: int) -> None:
         """Set the directory that quota finds from now on, for any path."""

@@ -205,7 +205,7 @@ class MemoryApi:
         return self.state.revision
 
     gfid = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
-    """Of every directory that quota looks up."""
+    """The gfid of every directory that quota looks up."""
 
     async def run(self, command: str, request: plan.Request, context: RequestContext) -> Done:
         self.contexts.append(context)

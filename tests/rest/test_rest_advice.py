@@ -159,8 +159,8 @@ class Player:
             self.do(more)
         else:
             request, _, wanted = line.partition(" => ")
-            done, said = self.send(request)
-            assert done and wanted in said, f"{line}: {said[:400]}"
+            done, message_text = self.send(request)
+            assert done and wanted in message_text, f"{line}: {message_text[:400]}"
 
     def happen(self, event: str, words: list[str]) -> None:
         pairs = [word.split("=", 1) for word in words if "=" in word]
@@ -171,11 +171,11 @@ class Player:
 
     def refuse(self, request: str, wanted: str) -> None:
         self.made[:] = [made for made in self.made if made[1] is self.rest.api.fail]
-        done, said = self.send(request)
-        assert not done and self.made, f"{request}: not refused by the pool: {said[:400]}"
+        done, message_text = self.send(request)
+        assert not done and self.made, f"{request}: not refused by the pool: {message_text[:400]}"
         of_pool = [made for made in self.made if isinstance(made[1], CommandError)]
         site, error = (of_pool or self.made)[-1]
-        assert wanted in f"{error.message} {error.hint}", f"{request}: {said[:400]}"
+        assert wanted in f"{error.message} {error.hint}", f"{request}: {message_text[:400]}"
         self.followed.add(site)
         self.refused, self.at_refusal = request, self.events.save()
         self.named = list(named_in(error.hint))

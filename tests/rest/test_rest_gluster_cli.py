@@ -85,9 +85,9 @@ def gluster(rest: Rest) -> Gluster:
 
 def test_a_volume_is_described_as_glusterd_does(rest: Rest, gluster: Gluster) -> None:
     rest.create("arb", "/1", "/2", "/3", replica=3, arbiter=1, force=True)
-    ret, _, _, told = gluster(INFO, {"flags": "3"})
-    options = {key for key in told if ".option." in key}
-    assert (ret, told["volume0.opt_count"]) == (0, str(len(options)))
+    ret, _, _, reply = gluster(INFO, {"flags": "3"})
+    options = {key for key in reply if ".option." in key}
+    assert (ret, reply["volume0.opt_count"]) == (0, str(len(options)))
     assert "volume0.option.nfs.disable" in options
     shape = {
         "type": "2",
@@ -105,7 +105,7 @@ def test_a_volume_is_described_as_glusterd_does(rest: Rest, gluster: Gluster) ->
         "brick1.uuid": PEER,
         "brick3.isArbiter": "1",
     }
-    assert shape.items() <= {key.removeprefix("volume0."): told[key] for key in told}.items()
+    assert shape.items() <= {key.removeprefix("volume0."): reply[key] for key in reply}.items()
     assert gluster(INFO, {"flags": "3", "volname": "arb"}) == (0, 0, "", {"count": "0"}), "the end"
     refused = gluster(INFO, {"flags": "2", "volname": "nosuch"})
     assert refused == (-1, 30806, "Volume does not exist", {"count": "0"})
@@ -136,13 +136,13 @@ def test_this_peer_is_listed_last_in_the_pool_and_not_among_its_own_peers(gluste
 def test_every_response_echoes_the_request(gluster: Gluster) -> None:
     """Without the echo, `volume set` fails silently."""
     create = {"volname": "v1", "bricks": " node1:/b ", "count": "1", "type": "0", "force": "1"}
-    ret, _, _, told = gluster(CREATE, create)
+    ret, _, _, reply = gluster(CREATE, create)
     assert ret == 0
-    assert create.items() <= told.items()
-    assert len(told["volume-id"]) == 36
+    assert create.items() <= reply.items()
+    assert len(reply["volume-id"]) == 36
     wrong = {"volname": "v1", "key1": "performance.io-cache", "value1": "maybe", "count": "2"}
-    ret, errno, text, told = gluster(SET, wrong)
-    assert (ret, errno, told) == (-1, 30800, wrong)
+    ret, errno, text, reply = gluster(SET, wrong)
+    assert (ret, errno, reply) == (-1, 30800, wrong)
     assert text == "Error, Validation Failed"
 
 
@@ -215,18 +215,18 @@ def test_an_offline_brick_keeps_its_row_and_an_unknown_brick_has_none(
     rest.ask("POST", "/v1/volumes/v1/start", {})
     first = info["subvols"][0]["bricks"][0]["id"]
     rest.do(lambda: rest.api.facts.update({first: BrickFacts(online=False)}))
-    told = gluster(STATUS, {"volname": "v1", "cmd": "256"})[3]
-    assert (told["count"], told["brick-index-max"]) == ("1", "1")
-    assert (told["brick0.path"], told["brick0.status"], told["brick0.pid"]) == ("/1", "0", "-1")
-    assert "brick1.path" not in told
+    reply = gluster(STATUS, {"volname": "v1", "cmd": "256"})[3]
+    assert (reply["count"], reply["brick-index-max"]) == ("1", "1")
+    assert (reply["brick0.path"], reply["brick0.status"], reply["brick0.pid"]) == ("/1", "0", "-1")
+    assert "brick1.path" not in reply
 
 
 def test_a_brick_is_found_however_its_slashes_are_typed(rest: Rest, gluster: Gluster) -> None:
     first = rest.create("v1", "/b/1", "/b/2", force=True).json["subvols"][0]["bricks"][0]["id"]
     rest.ask("POST", "/v1/volumes/v1/start", {})
     rest.do(lambda: rest.api.facts.update({first: BrickFacts(online=False)}))
-    ret, _, _, told = gluster(STATUS, {"volname": "v1", "cmd": "1280", "brick": "node1:/b//1/"})
-    assert (ret, told["brick0.path"]) == (0, "/b/1")
+    ret, _, _, reply = gluster(STATUS, {"volname": "v1", "cmd": "1280", "brick": "node1:/b//1/"})
+    assert (ret, reply["brick0.path"]) == (0, "/b/1")
 
 
 def test_a_reset_says_when_protected_options_stay(rest: Rest, gluster: Gluster) -> None:
@@ -234,8 +234,8 @@ def test_a_reset_says_when_protected_options_stay(rest: Rest, gluster: Gluster) 
     everything = {"volname": "v1", "key": "all"}
     assert gluster(RESET, everything)[:3] == (0, 0, "")
     gluster(SET, {"volname": "v1", "key1": "geo-replication.indexing", "value1": "on"})
-    said = "All unprotected fields were reset. To reset the protected fields, use 'force'."
-    assert gluster(RESET, everything)[:3] == (0, 0, said)
+    message = "All unprotected fields were reset. To reset the protected fields, use 'force'."
+    assert gluster(RESET, everything)[:3] == (0, 0, message)
     assert gluster(RESET, {**everything, "force": "1"})[:3] == (0, 0, "")
 
 
@@ -286,7 +286,7 @@ def test_get_state_counts_the_clients_only_of_a_brick_that_has_some(rest: Rest) 
     listed = msgspec.convert(rest.get("/v1/volumes/v1/bricks").json[0], BrickStatus)
     brick = msgspec.structs.replace(listed, online=True)
     answers = [{"client": [{}] * n} for n in (0, 2)]
-    assert [brick_lines(brick, told, PEER).get("client_count") for told in answers] == [None, 2]
+    assert [brick_lines(brick, reply, PEER).get("client_count") for reply in answers] == [None, 2]
 
 
 def test_texts_that_are_not_utf8_are_refused() -> None:

@@ -53,10 +53,10 @@ def test_a_finding_has_a_subject_a_severity_and_a_remedy(rest: Rest):
 def test_a_muted_code_does_not_count_until_it_is_unmuted(rest: Rest):
     rest.api.pids = {PEER: 1}
     assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE").status == 204
-    told = health(rest)
-    assert told["healthy"] and not told["findings"]
-    assert [f["code"] for f in told["muted"]] == ["PEER_OFFLINE"]
-    assert told["mutes"] == [{"code": "PEER_OFFLINE", "until": None}]
+    report = health(rest)
+    assert report["healthy"] and not report["findings"]
+    assert [f["code"] for f in report["muted"]] == ["PEER_OFFLINE"]
+    assert report["mutes"] == [{"code": "PEER_OFFLINE", "until": None}]
     assert rest.ask("DELETE", "/v1/health/mutes/PEER_OFFLINE").status == 204
     assert not health(rest)["healthy"]
     assert rest.ask("DELETE", "/v1/health/mutes/PEER_OFFLINE").status == 404
@@ -72,8 +72,8 @@ def test_a_volume_that_clients_cannot_use_is_never_healthy(rest: Rest):
     offline(rest)
     for code in ("VOLUME_OFFLINE", "BRICK_OFFLINE"):
         assert rest.ask("POST", f"/v1/health/mutes/{code}").status == 204
-    told = health(rest)
-    assert (told["healthy"], told["findings"], len(told["muted"])) == (False, [], 2)
+    report = health(rest)
+    assert (report["healthy"], report["findings"], len(report["muted"])) == (False, [], 2)
 
 
 def test_a_reset_brick_is_offline_before_its_peer_reports_it(rest: Rest):
@@ -83,17 +83,20 @@ def test_a_reset_brick_is_offline_before_its_peer_reports_it(rest: Rest):
     assert health(rest)["healthy"]
     reset = {"peerid": PEER, "path": "/bricks/v1"}
     assert rest.ask("POST", "/v1/volumes/v1/resetbrick/start", reset).status == 200
-    told = health(rest)
-    assert not told["healthy"]
-    assert "BRICK_OFFLINE" in [f["code"] for f in told["findings"]]
+    report = health(rest)
+    assert not report["healthy"]
+    assert "BRICK_OFFLINE" in [f["code"] for f in report["findings"]]
 
 
 def test_a_volume_on_offline_peers_is_not_called_healthy(rest: Rest):
     offline(rest)
     rest.api.facts, rest.api.pids = {}, {}
     assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE").status == 204
-    told = health(rest)
-    assert (told["healthy"], [f["code"] for f in told["findings"]]) == (False, ["VOLUME_UNKNOWN"])
+    report = health(rest)
+    assert (report["healthy"], [f["code"] for f in report["findings"]]) == (
+        False,
+        ["VOLUME_UNKNOWN"],
+    )
 
 
 def test_a_peer_that_is_not_queried_is_judged_by_its_stored_findings(rest: Rest):

@@ -239,9 +239,9 @@ def test_an_examination_reports_differences_between_the_state_and_what_runs(rest
     }
     space = devices.Space(brick="f" * 32, volume="gone", path="/x", size=1, pool=1)
     rest.do(lambda: rest.api.put(devices.space_key(first, space.brick), space))
-    told = get(rest, "/internal/state/examine/gluster")
-    assert told["heketidb"] == get(rest, "/db/dump")
-    records, brick = told["report"]
+    reported = get(rest, "/internal/state/examine/gluster")
+    assert reported["heketidb"] == get(rest, "/db/dump")
+    records, brick = reported["report"]
     assert (
         "f" * 32 in records
         and hex_of(bad.id) in brick
@@ -410,8 +410,8 @@ def test_heketis_metrics_for_the_peers_own_devices_are_served_with_ours(rest: Re
     assert float(lines[f'heketi_device_count{{{cluster},hostname="{host}"}}']) == 1
     of_device = f'{{{cluster},device="{shown["name"]}",hostname="{host}"}}'
     for name in ("size", "free", "used"):
-        told = lines[f"heketi_device_{name}_bytes{of_device}"]
-        assert float(told) == 1024 * shown["storage"]["total" if name == "size" else name]
+        reported = lines[f"heketi_device_{name}_bytes{of_device}"]
+        assert float(reported) == 1024 * shown["storage"]["total" if name == "size" else name]
     assert float(lines[f"heketi_device_brick_count{of_device}"]) == len(shown["bricks"]) > 0
     assert sum(line.startswith("heketi_device_size_bytes") for line in lines) == 1, (
         "the devices of other peers are told by those"

@@ -424,8 +424,8 @@ def test_an_invalid_volume_is_refused_at_once(change: dict[str, Any]) -> None:
     ("size", "bound"), [(0, "no less than 1"), (10**30, "no greater than 1099511627776")]
 )
 def test_a_size_out_of_bounds_is_refused_with_the_bound(rest: Rest, size: int, bound: str) -> None:
-    status, said = refusal(ask(rest, "POST", "/volumes", {"size": size}))
-    assert status == 400 and f"size: must be {bound}" in said
+    status, message = refusal(ask(rest, "POST", "/volumes", {"size": size}))
+    assert status == 400 and f"size: must be {bound}" in message
 
 
 def test_unsupported_features_are_reported(rest: Rest) -> None:
@@ -449,17 +449,19 @@ def test_a_volume_is_cloned_and_the_clone_is_started(rest: Rest) -> None:
         assert [b["device"] for b in clone["bricks"]] == [b["device"] for b in made["bricks"]]
         assert record(rest, clone["id"]).state is model.VolumeState.STARTED
     assert get(rest, "/db/check")["totalinconsistencies"] == 0
-    status, said = refusal(
+    status, message = refusal(
         waited(rest, ask(rest, "POST", f"/volumes/{made['id']}/clone", {"name": "copy"}))
     )
-    assert status == 500 and "volume copy already exists" in said
+    assert status == 500 and "volume copy already exists" in message
     full = waited(rest, ask(rest, "POST", f"/volumes/{unnamed['id']}/clone", {"name": "more"}))
     assert full.status == 200
-    status, said = refusal(waited(rest, ask(rest, "POST", f"/volumes/{unnamed['id']}/clone", {})))
+    status, message = refusal(
+        waited(rest, ask(rest, "POST", f"/volumes/{unnamed['id']}/clone", {}))
+    )
     assert (
         status == 500
-        and said.startswith("Failed to allocate cloned volume: No space: ")
-        and "0 bytes are free, 2 GiB are needed" in said
+        and message.startswith("Failed to allocate cloned volume: No space: ")
+        and "0 bytes are free, 2 GiB are needed" in message
     )
     assert refusal(ask(rest, "POST", f"/volumes/{made['id']}/clone", {"name": "a/b"}))[0] == 400
     assert refusal(ask(rest, "POST", f"/volumes/{UNKNOWN}/clone", {}))[0] == 404

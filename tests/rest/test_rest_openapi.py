@@ -52,7 +52,7 @@ BODIES: dict[str, Any] = {
 }
 JOBS = ("rebalance-start", "rebalance-stop", "rebalance-status", "remove-brick-start", "remove-brick-stop", "remove-brick-commit",
         "remove-brick-status", "volume-expand", "job-get")  # fmt: skip
-"""Each needs a state of its own: test_rest_jobs.py."""
+"""These routes need their own state. See test_rest_jobs.py."""
 REPAIRS = (
     "peer-replace",
     "webhook-test",
@@ -78,7 +78,7 @@ REPAIRS = (
     "volume-clear-locks",
     "volume-rotate-logs",
 )
-"""These too: test_rest_repair.py."""
+"""See test_rest_repair.py."""
 QUOTA = (
     "quota-enable",
     "quota-disable",
@@ -88,9 +88,9 @@ QUOTA = (
     "quota-remove",
     "quota-list",
 )
-"""And these: test_rest_quota.py."""
+"""See test_rest_quota.py."""
 BITROT = ("bitrot-enable", "bitrot-disable", "bitrot-edit", "scrub-status", "scrub-ondemand")
-"""And these: test_rest_bitrot.py."""
+"""See test_rest_bitrot.py."""
 DEVICES = (
     "volume-clone",
     "device-add",
@@ -100,7 +100,7 @@ DEVICES = (
     "device-resync",
     "device-get",
 )
-"""And these: test_rest_devices.py."""
+"""See test_rest_devices.py."""
 LATER = (
     "token-create",
     "token-revoke",
@@ -112,7 +112,7 @@ LATER = (
     "volume-rekey",
     "client-rekey",
 )
-"""Not before all peers know them: test_rest_users.py, test_commands_volume_tls.py."""
+"""These need all peers to be upgraded. See test_rest_users.py and test_commands_volume_tls.py."""
 RECOVERY = (
     "peer-system",
     "peer-log",

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.fast
 
 TABLE = option_table().options
 ODD_DEFAULTS = ("cluster.server-quorum-type",)
-"""Of glusterd itself: it shows "off", and takes "none" or "server"."""
+"""glusterd itself shows "off" for this option, but accepts "none" or "server"."""
 
 
 def described(rest: Rest) -> dict[str, dict[str, Any]]:

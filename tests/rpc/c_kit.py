@@ -30,14 +30,14 @@ def committed_vectors() -> dict[tuple[str, str], bytes]:
     }
 
 
-def build(folder: Path) -> Path:
+def build(directory: Path) -> Path:
     """Return the directory with the programs.
 
     The first caller builds them with -Wall -Wextra -Werror.
     """
-    out = folder / "c-tree"
-    folder.mkdir(parents=True, exist_ok=True)
-    with (folder / "c-tree.lock").open("w") as lock:
+    out = directory / "c-tree"
+    directory.mkdir(parents=True, exist_ok=True)
+    with (directory / "c-tree.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (out / "reencode").exists():
             out.mkdir(exist_ok=True)
@@ -91,18 +91,18 @@ class Reencoder:
 
     def close(self) -> None:
         """Let the process exit normally and check the sanitizers' leak report."""
-        _, said = self._process.communicate(timeout=PROGRAM_S)
-        assert self._process.returncode == 0, said.decode(errors="replace")[-3000:]
+        _, errors = self._process.communicate(timeout=PROGRAM_S)
+        assert self._process.returncode == 0, errors.decode(errors="replace")[-3000:]
 
 
 @contextmanager
 def c_server(
-    program: Path, folder: Path, key: bytes, pool: str, address: str = "127.14.0.3"
+    program: Path, directory: Path, key: bytes, pool: str, address: str = "127.14.0.3"
 ) -> Iterator[str]:
     """Yield the address of a running example_server, and check that it exits cleanly."""
-    (folder / "key").write_text(key.hex())
+    (directory / "key").write_text(key.hex())
     process = subprocess.Popen(
-        [program, address, "0", pool, folder / "key", folder],
+        [program, address, "0", pool, directory / "key", directory],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -113,9 +113,9 @@ def c_server(
         port = process.stdout.readline().strip()
         assert port, process.stderr.read() if process.stderr else ""
         yield f"{address}:{port}"
-        _, said = process.communicate(timeout=PROGRAM_S)
-        assert process.returncode == 0, said[-3000:]
-        assert "Sanitizer" not in said
+        _, stderr = process.communicate(timeout=PROGRAM_S)
+        assert process.returncode == 0, stderr[-3000:]
+        assert "Sanitizer" not in stderr
     finally:
         process.kill()
         process.wait()

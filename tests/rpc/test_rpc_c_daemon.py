@@ -23,10 +23,10 @@ SECRET = b"a secret to join with"
 @pytest.fixture(scope="module")
 def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
     """A pool of one with a join secret, one started volume and one that was never started."""
-    folder = tmp_path_factory.mktemp("p")
-    (folder / "secret").write_bytes(SECRET + b"\n")
-    with open_pool(1, folder) as pool:
-        pool[0].configure(joinsecretfile=str(folder / "secret"))
+    directory = tmp_path_factory.mktemp("p")
+    (directory / "secret").write_bytes(SECRET + b"\n")
+    with open_pool(1, directory) as pool:
+        pool[0].configure(joinsecretfile=str(directory / "secret"))
         pool.start()
         pool.made("v")
         pool.made("new", started=False)
@@ -97,8 +97,8 @@ def test_a_c_client_receives_a_volfile_and_an_update_when_an_option_is_set(
         after, changed = volfile(process.stdout)
         assert after != digest
         assert "type performance/io-cache" in changed
-        _, said = process.communicate(timeout=PROGRAM_S)
-        assert (process.returncode, said) == (0, "")
+        _, stderr = process.communicate(timeout=PROGRAM_S)
+        assert (process.returncode, stderr) == (0, "")
     finally:
         watchdog.cancel()
         process.kill()
@@ -143,7 +143,7 @@ def test_a_c_client_with_the_join_secret_identifies_the_peer_as_a_probe_does(
         return subprocess.run(words, capture_output=True, text=True, timeout=PROGRAM_S)
 
     assert ask(b"another secret").stderr.startswith("no connection: wrong-key: ")
-    told = ask(SECRET)
-    assert told.stdout.splitlines()[:2] == [f"peer {alone[0].id}", f"pool {client.pool_id}"], (
-        told.stderr
+    result = ask(SECRET)
+    assert result.stdout.splitlines()[:2] == [f"peer {alone[0].id}", f"pool {client.pool_id}"], (
+        result.stderr
     )

@@ -159,9 +159,9 @@ async def c_client(
     process = await asyncio.create_subprocess_exec(
         *words, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
     )
-    out, said = await asyncio.wait_for(process.communicate(), PROGRAM_S)
-    assert "Sanitizer" not in said.decode(), said.decode()
-    return process.returncode or 0, out, said.decode()
+    out, stderr = await asyncio.wait_for(process.communicate(), PROGRAM_S)
+    assert "Sanitizer" not in stderr.decode(), stderr.decode()
+    return process.returncode or 0, out, stderr.decode()
 
 
 @pytest.fixture
@@ -188,8 +188,8 @@ def test_a_c_client_receives_an_error_and_a_change_notification(
         server = RpcServer("127.14.0.1", 0, policy("peer-b"), {methods.VOLUME_VOLFILE: answer})
         await server.start()
         address, client = server.address, c_programs / "example_client"
-        code, out, said = await c_client(client, address, key_file, "v", 1)
-        assert (code, said) == (0, "")
+        code, out, stderr = await c_client(client, address, key_file, "v", 1)
+        assert (code, stderr) == (0, "")
         assert (
             out == b"volfile 1 revision 7 bytes 7\ntext 1\nvolfile 3 revision 7 bytes 7\ntext 3\n"
         )
@@ -284,9 +284,9 @@ def test_a_c_client_reports_what_was_wrong_with_a_response(
 ) -> None:
     async def main() -> None:
         async with agreeing(sent(*frames)) as address:
-            code, _, said = await c_client(c_programs / "example_client", address, key_file, "v")
+            code, _, stderr = await c_client(c_programs / "example_client", address, key_file, "v")
         assert code == 1
-        assert said.startswith(f"volume.volfile: {why}"), said
+        assert stderr.startswith(f"volume.volfile: {why}"), stderr
 
     run(main())
 

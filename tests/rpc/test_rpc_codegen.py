@@ -52,9 +52,9 @@ def changed(
 ) -> list[str]:
     """Return the incompatibilities that result if the message Ask (or Told) has these fields."""
     new = msgspec.defstruct(name, fields, frozen=True, array_like=True)
-    ask, told = (new, Told) if name == "Ask" else (Ask, new)
+    ask, reply = (new, Told) if name == "Ask" else (Ask, new)
     return broken(
-        BEFORE, of(Method(number, method, ask, told, **more), notification(2, "a.tell", told))
+        BEFORE, of(Method(number, method, ask, reply, **more), notification(2, "a.tell", reply))
     )
 
 
@@ -88,10 +88,10 @@ def copy(tmp_path):
 SPOILT = ["rpc/c/gd2_conn.c", "rpc/c/gd2_messages_decode.c", "wire-vectors.txt", "wire.cddl"]
 
 
-def named_by_check(folder, capsys):
-    assert codegen.main([str(folder), "--check"]) == codegen.DIFFERS
+def named_by_check(directory, capsys):
+    assert codegen.main([str(directory), "--check"]) == codegen.DIFFERS
     return [
-        line.partition(f"{folder}/")[2].partition(" is out of date")[0]
+        line.partition(f"{directory}/")[2].partition(" is out of date")[0]
         for line in capsys.readouterr().err.splitlines()
     ]
 

@@ -38,8 +38,8 @@ def issued(name: str = "peer", pool: str = "pool") -> Issued:
     return fill(Order(pool_id=pool, purpose="peers", secrets=("secret of " + pool,), name=name))
 
 
-def context(folder: Path, made: Issued, protocol: int) -> ssl.SSLContext:
-    file = folder / "peer.pem"
+def context(directory: Path, made: Issued, protocol: int) -> ssl.SSLContext:
+    file = directory / "peer.pem"
     file.write_text(made.key + made.certificate)
     found = ssl.SSLContext(protocol)
     found.load_cert_chain(file)
@@ -49,15 +49,15 @@ def context(folder: Path, made: Issued, protocol: int) -> ssl.SSLContext:
     return found
 
 
-def listening(folder: Path, made: Issued) -> Callable[[], ListenerTls]:
-    found = context(folder, made, ssl.PROTOCOL_TLS_SERVER)
+def listening(directory: Path, made: Issued) -> Callable[[], ListenerTls]:
+    found = context(directory, made, ssl.PROTOCOL_TLS_SERVER)
     found.verify_mode = ssl.CERT_OPTIONAL
     tls = ListenerTls(found, ssl.PEM_cert_to_DER_cert(made.certificate))
     return lambda: tls
 
 
-def dialling(folder: Path, made: Issued) -> ssl.SSLContext:
-    return context(folder, made, ssl.PROTOCOL_TLS_CLIENT)
+def dialling(directory: Path, made: Issued) -> ssl.SSLContext:
+    return context(directory, made, ssl.PROTOCOL_TLS_CLIENT)
 
 
 def digest(made: Issued) -> str:
@@ -89,9 +89,9 @@ def test_a_certificate_of_another_pool_is_refused_and_both_ends_report_it(tmp_pa
         async with serving(tls=listening(tmp_path, theirs)) as server:
             with pytest.raises(
                 HelloRefused, match="certificate does not belong to this pool"
-            ) as said:
+            ) as caught:
                 await dial(server.address, policy(), Endpoint({}), tls=dialling(tmp_path, ours))
-            assert said.value.code == H_TLS
+            assert caught.value.code == H_TLS
             trusting = dialling(tmp_path, ours)
             trusting.verify_mode = ssl.CERT_NONE
             with pytest.raises(HelloRefused, match="may not accept this peer's certificate"):
@@ -154,9 +154,9 @@ def test_proofs_cannot_be_relayed_by_a_party_with_its_own_certificate(
             # With a man in the middle, the dialer would see a certificate other than the
             # listener's.
             shown.append(ListenerTls(tls.context, ssl.PEM_cert_to_DER_cert(false.certificate)))
-            with pytest.raises(HelloRefused) as said:
+            with pytest.raises(HelloRefused) as caught:
                 await dial(server.address, policy(), Endpoint({}), **more)
-            assert said.value.code == H_WRONG_KEY
+            assert caught.value.code == H_WRONG_KEY
 
     run(main())
 
@@ -178,9 +178,9 @@ def test_a_non_member_may_only_call_guest_methods(tmp_path: Path) -> None:
         async with serving(standing=Standing()) as server, dialled(server) as connection:
             assert (await connection.call(ECHO, Say("x"), timeout_s=9)).text == "x"
             members.clear()  # detached, while its connection is open
-            with pytest.raises(RemoteError, match="is not currently a member") as said:
+            with pytest.raises(RemoteError, match="is not currently a member") as caught:
                 await connection.call(ECHO, Say("x"), timeout_s=9)
-            assert said.value.code == errors.NO_MEMBER
+            assert caught.value.code == errors.NO_MEMBER
 
     run(main())
 

@@ -64,11 +64,11 @@ class Claims:
 class Context:
     """A step's context, without a daemon."""
 
-    def __init__(self, folder: Path, transaction: str = "t1") -> None:
+    def __init__(self, directory: Path, transaction: str = "t1") -> None:
         self.peer_id = ME
         self.transaction = transaction
-        self.localstatedir = folder / "state"
-        self.rundir = folder / "run"
+        self.localstatedir = directory / "state"
+        self.rundir = directory / "run"
         self.localstatedir.mkdir(exist_ok=True)
         self.rundir.mkdir(exist_ok=True)
         self.known = Claims()
@@ -84,9 +84,9 @@ class Context:
 class Place:
     """A directory for bricks, with the steps of one daemon."""
 
-    def __init__(self, folder: Path) -> None:
-        self.context = Context(folder)
-        self.bricks = folder / "bricks"
+    def __init__(self, directory: Path) -> None:
+        self.context = Context(directory)
+        self.bricks = directory / "bricks"
         self.bricks.mkdir()
         self.brick = self.bricks / "b1"
 
@@ -128,14 +128,14 @@ class Place:
         return caught.value
 
     def notes(self) -> list[Path]:
-        folder = self.context.localstatedir / notes.FOLDER
-        return list(folder.iterdir()) if folder.is_dir() else []
+        directory = self.context.localstatedir / notes.FOLDER
+        return list(directory.iterdir()) if directory.is_dir() else []
 
 
-def picture(folder: Path) -> dict[str, Any]:
+def picture(directory: Path) -> dict[str, Any]:
     """Return the types, modes, attributes and contents of everything below a directory."""
     found: dict[str, Any] = {}
-    for path in (folder, *sorted(folder.rglob("*"))):
+    for path in (directory, *sorted(directory.rglob("*"))):
         status = path.lstat()
         attributes = (
             {}
@@ -152,19 +152,22 @@ def mark(path: Path, value: bytes = OTHER.bytes, name: str = VOLUME_ID) -> None:
 
 
 @contextlib.contextmanager
-def mounted(folder: Path, *arguments: str) -> Iterator[Path]:
-    folder.mkdir(exist_ok=True)
+def mounted(directory: Path, *arguments: str) -> Iterator[Path]:
+    directory.mkdir(exist_ok=True)
     subprocess.run(
-        ["mount", *arguments, str(folder)],
+        ["mount", *arguments, str(directory)],
         check=True,
         stdin=subprocess.DEVNULL,
         capture_output=True,
     )
     try:
-        yield folder
+        yield directory
     finally:
         subprocess.run(
-            ["umount", "-l", str(folder)], check=True, stdin=subprocess.DEVNULL, capture_output=True
+            ["umount", "-l", str(directory)],
+            check=True,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
         )
 
 
@@ -192,9 +195,9 @@ class Disk:
 
 
 @contextlib.contextmanager
-def disk(folder: Path, name: str = "disk") -> Iterator[Disk]:
-    with mounted(folder / f"{name} store", "-t", "tmpfs", "tmpfs") as store:
-        found = Disk(store, folder / name)
+def disk(directory: Path, name: str = "disk") -> Iterator[Disk]:
+    with mounted(directory / f"{name} store", "-t", "tmpfs", "tmpfs") as store:
+        found = Disk(store, directory / name)
         try:
             yield found
         finally:

@@ -183,8 +183,8 @@ def by_link(place: Place) -> Iterator[Path]:
 
 @contextlib.contextmanager
 def by_bind_mount(place: Place) -> Iterator[Path]:
-    with mounted(place.bricks.parent / "bound", "--bind", str(place.bricks)) as folder:
-        yield folder
+    with mounted(place.bricks.parent / "bound", "--bind", str(place.bricks)) as directory:
+        yield directory
 
 
 @pytest.mark.parametrize("alias", [by_link, by_bind_mount])
@@ -227,16 +227,16 @@ def test_a_mount_point_needs_force_but_a_directory_on_it_does_not(place: Place) 
 def test_a_read_only_file_system_is_refused_and_nothing_is_left_to_undo(
     place: Place, there: bool
 ) -> None:
-    with mounted(place.bricks / "m", "-t", "tmpfs", "none") as folder:
+    with mounted(place.bricks / "m", "-t", "tmpfs", "none") as directory:
         if there:
-            (folder / "b").mkdir()
+            (directory / "b").mkdir()
         subprocess.run(
-            ["mount", "-o", "remount,ro", str(folder)],
+            ["mount", "-o", "remount,ro", str(directory)],
             check=True,
             stdin=subprocess.DEVNULL,
             capture_output=True,
         )
-        assert "is on a read-only file system" in str(place.refused(folder / "b"))
+        assert "is on a read-only file system" in str(place.refused(directory / "b"))
         assert not place.notes()
 
 

@@ -128,7 +128,7 @@ def test_a_missing_failing_or_hanging_command_is_reported() -> None:
 
 
 @pytest.fixture
-def folder(tmp_path: Path) -> Iterator[Path]:
+def directory(tmp_path: Path) -> Iterator[Path]:
     disk = tmp_path / "disk"
     disk.mkdir()
     yield disk
@@ -136,17 +136,17 @@ def folder(tmp_path: Path) -> Iterator[Path]:
         os.system(f"umount {mount} 2> /dev/null")
 
 
-def loop(folder: Path, *known: str, own: Path | None = None) -> Loop:
+def loop(directory: Path, *known: str, own: Path | None = None) -> Loop:
     """Return a loop provisioner. `own` is the daemon's directory, by default next to the device's."""
-    return Loop("p1", known, [own or folder.parent / "state"])
+    return Loop("p1", known, [own or directory.parent / "state"])
 
 
-def part(folder: Path) -> MakeStorage:
-    mount = str(folder.parent / "m" / BRICK)
+def part(directory: Path) -> MakeStorage:
+    mount = str(directory.parent / "m" / BRICK)
     return MakeStorage(
         provisioner="loop",
         device=DEVICE,
-        device_path=str(folder),
+        device_path=str(directory),
         brick=BRICK,
         mount=mount,
         size=GIB,
@@ -155,52 +155,54 @@ def part(folder: Path) -> MakeStorage:
 
 
 def set_up(
-    folder: Path, device: str = DEVICE, size: int = 0, *known: str, own: Path | None = None
+    directory: Path, device: str = DEVICE, size: int = 0, *known: str, own: Path | None = None
 ) -> dict[str, int]:
     return asyncio.run(
-        loop(folder, *known, own=own).set_up(
-            SetUpDevice(provisioner="loop", device=device, path=str(folder), size=size)
+        loop(directory, *known, own=own).set_up(
+            SetUpDevice(provisioner="loop", device=device, path=str(directory), size=size)
         )
     )
 
 
 @pytest.mark.fast
-def test_a_directory_becomes_a_device_once(folder: Path) -> None:
+def test_a_directory_becomes_a_device_once(directory: Path) -> None:
     assert (
-        set_up(folder, size=2 * GIB)
-        == set_up(folder, size=2 * GIB)
+        set_up(directory, size=2 * GIB)
+        == set_up(directory, size=2 * GIB)
         == {"size": 2 * GIB, "extent": 4096}
     )
     with pytest.raises(ProvisionFailed, match=f"belongs to device {DEVICE}"):
-        set_up(folder, "e" * 32, GIB, DEVICE)
-    assert set_up(folder, "e" * 32, GIB)["size"] == GIB, (
+        set_up(directory, "e" * 32, GIB, DEVICE)
+    assert set_up(directory, "e" * 32, GIB)["size"] == GIB, (
         "what an earlier device of this peer left is no hindrance"
     )
-    asyncio.run(loop(folder).drop(DropDevice(provisioner="loop", device=DEVICE, path=str(folder))))
-    assert list(folder.iterdir()), "another device's mark stays"
     asyncio.run(
-        loop(folder).drop(DropDevice(provisioner="loop", device="e" * 32, path=str(folder)))
+        loop(directory).drop(DropDevice(provisioner="loop", device=DEVICE, path=str(directory)))
     )
-    assert not list(folder.iterdir())
+    assert list(directory.iterdir()), "another device's mark stays"
+    asyncio.run(
+        loop(directory).drop(DropDevice(provisioner="loop", device="e" * 32, path=str(directory)))
+    )
+    assert not list(directory.iterdir())
 
 
 @pytest.mark.fast
 def test_a_directory_is_measured_including_our_own_files_and_only_as_its_own_device(
-    folder: Path,
+    directory: Path,
 ) -> None:
     def measured(asked: int = 0) -> int:
         return asyncio.run(
-            loop(folder).measure(
-                MeasureDevice(provisioner="loop", device=DEVICE, path=str(folder), asked=asked)
+            loop(directory).measure(
+                MeasureDevice(provisioner="loop", device=DEVICE, path=str(directory), asked=asked)
             )
         )
 
     with pytest.raises(ProvisionFailed, match=f"does not belong to device {DEVICE}"):
         measured()
-    set_up(folder)
-    (folder / f"{BRICK}.img").write_bytes(b"x" * (8 * MIB))
+    set_up(directory)
+    (directory / f"{BRICK}.img").write_bytes(b"x" * (8 * MIB))
     os.sync()
-    found = os.statvfs(folder)
+    found = os.statvfs(directory)
     free = found.f_bavail * found.f_frsize
     assert abs(measured() - (free + 8 * MIB)) < 64 * MIB and measured() % 4096 == 0, (
         "others write to this file system too"
@@ -210,25 +212,28 @@ def test_a_directory_is_measured_including_our_own_files_and_only_as_its_own_dev
 
 
 @pytest.mark.fast
-def test_a_directory_that_cannot_be_a_device_is_refused(folder: Path) -> None:
-    for size, said in (
+def test_a_directory_that_cannot_be_a_device_is_refused(directory: Path) -> None:
+    for size, expected in (
         (1 << 50, "1024 TiB is not possible .* only .* are free there"),
         (100 * MIB, "100 MiB is too small: the minimum is 1 GiB"),
         (10, "10 bytes is too small: the minimum is 1 GiB"),
     ):
-        with pytest.raises(ProvisionFailed, match=f"a device of {said}$") as caught:
-            set_up(folder, size=size)
+        with pytest.raises(ProvisionFailed, match=f"a device of {expected}$") as caught:
+            set_up(directory, size=size)
         assert "omit the size" in caught.value.hint
     with pytest.raises(
         ProvisionFailed, match="/proc can't be a device: 0 bytes are free there"
     ) as caught:
         set_up(Path("/proc"))
     assert "size" not in caught.value.hint, "none was given"
-    for own in (folder.parent, folder, folder / "state"):
+    for own in (directory.parent, directory, directory / "state"):
         with pytest.raises(ProvisionFailed, match="daemon's own directory"):
-            set_up(folder, own=own)
-    (folder / "file").write_text("")
-    for wrong, why in ((folder / "file", "not a directory"), (folder / "none", "can't be used")):
+            set_up(directory, own=own)
+    (directory / "file").write_text("")
+    for wrong, why in (
+        (directory / "file", "not a directory"),
+        (directory / "none", "can't be used"),
+    ):
         with pytest.raises(ProvisionFailed, match=why):
             set_up(wrong)
 
@@ -256,148 +261,154 @@ def test_without_lvm_nothing_is_created_and_undos_have_nothing_to_do() -> None:
 
 
 @pytest.mark.fast
-def test_a_directory_that_could_not_become_a_device_is_undone_silently(folder: Path) -> None:
-    (folder / "torn").mkdir()
-    (folder / "torn" / MARK).write_text("{")
-    (folder / "circle").symlink_to(folder / "circle")
-    (folder / "file").write_text("")
+def test_a_directory_that_could_not_become_a_device_is_undone_silently(directory: Path) -> None:
+    (directory / "torn").mkdir()
+    (directory / "torn" / MARK).write_text("{")
+    (directory / "circle").symlink_to(directory / "circle")
+    (directory / "file").write_text("")
     for wrong in (
-        folder / "torn",
-        folder / "circle",
-        folder / "circle" / "x",
-        folder / "file" / "x",
-        folder / "none",
-        folder / ("x" * 300),
+        directory / "torn",
+        directory / "circle",
+        directory / "circle" / "x",
+        directory / "file" / "x",
+        directory / "none",
+        directory / ("x" * 300),
     ):
         with pytest.raises(ProvisionFailed):
             set_up(wrong, size=GIB)
         asyncio.run(
-            loop(folder).undo_set_up(
+            loop(directory).undo_set_up(
                 SetUpDevice(provisioner="loop", device=DEVICE, path=str(wrong))
             )
         )
-    assert (folder / "torn" / MARK).read_text() == "{", "what isn't ours stays"
-    set_up(folder, size=GIB)
+    assert (directory / "torn" / MARK).read_text() == "{", "what isn't ours stays"
+    set_up(directory, size=GIB)
     asyncio.run(
-        loop(folder).undo_set_up(SetUpDevice(provisioner="loop", device=DEVICE, path=str(folder)))
+        loop(directory).undo_set_up(
+            SetUpDevice(provisioner="loop", device=DEVICE, path=str(directory))
+        )
     )
-    assert not (folder / MARK).exists()
+    assert not (directory / MARK).exists()
 
 
 @pytest.mark.fast
 @pytest.mark.parametrize("device", ["loop", "lvm"])
 def test_a_device_that_links_into_another_device_or_a_brick_is_refused(
-    folder: Path, device: Any
+    directory: Path, device: Any
 ) -> None:
-    (folder / "sub").mkdir()
-    for name, where in (("same", folder), ("in", folder / "sub"), ("around", folder.parent)):
-        (folder.parent / name).symlink_to(where)
-        path = str(folder.parent / name / ("deeper" if name != "around" else ""))
-        context = Context(folder.parent)
+    (directory / "sub").mkdir()
+    for name, where in (
+        ("same", directory),
+        ("in", directory / "sub"),
+        ("around", directory.parent),
+    ):
+        (directory.parent / name).symlink_to(where)
+        path = str(directory.parent / name / ("deeper" if name != "around" else ""))
+        context = Context(directory.parent)
         wanted = SetUpDevice(provisioner=device, device=DEVICE, path=path)
         context.known.devices = [
-            Device(id="e" * 32, peer_id=ME, path=str(folder), provisioner="loop")
+            Device(id="e" * 32, peer_id=ME, path=str(directory), provisioner="loop")
         ]
-        with pytest.raises(StepFailed, match=f"device {folder} of this peer.* counted twice"):
+        with pytest.raises(StepFailed, match=f"device {directory} of this peer.* counted twice"):
             asyncio.run(storage_steps.set_up(context, wanted))  # type: ignore[arg-type]
         # The same device is accepted, because the step may be repeated.
         context.known.devices = [msgspec.structs.replace(context.known.devices[0], id=DEVICE)]
-        context.known.claims = {str(folder): BrickClaim(volume="v", brick="b")}
-        with pytest.raises(StepFailed, match=f"brick {folder} of this peer"):
+        context.known.claims = {str(directory): BrickClaim(volume="v", brick="b")}
+        with pytest.raises(StepFailed, match=f"brick {directory} of this peer"):
             asyncio.run(storage_steps.set_up(context, wanted))  # type: ignore[arg-type]
 
 
 @pytest.mark.fast
-def test_a_new_disk_is_not_refused_for_having_the_former_name_of_another(folder: Path) -> None:
+def test_a_new_disk_is_not_refused_for_having_the_former_name_of_another(directory: Path) -> None:
     async def set_up(wanted: SetUpDevice) -> dict[str, int]:
         return {"size": GIB}
 
-    (folder / "sdb").touch()
-    (folder / "by-id").symlink_to(folder / "sdb")
-    context: Any = Context(folder.parent)
+    (directory / "sdb").touch()
+    (directory / "by-id").symlink_to(directory / "sdb")
+    context: Any = Context(directory.parent)
     context.storage = SimpleNamespace(set_up=set_up)
-    old = Device(id="e" * 32, peer_id=ME, path=str(folder / "sdb"), provisioner="lvm")
+    old = Device(id="e" * 32, peer_id=ME, path=str(directory / "sdb"), provisioner="lvm")
     context.known.devices = [old]
-    wanted = SetUpDevice(provisioner="lvm", device=DEVICE, path=str(folder / "by-id"))
+    wanted = SetUpDevice(provisioner="lvm", device=DEVICE, path=str(directory / "by-id"))
     assert asyncio.run(storage_steps.set_up(context, wanted)) == {"size": GIB}
 
 
 @pytest.mark.real
 def test_a_brick_that_failed_on_a_read_only_or_broken_disk_is_undone_now_or_when_the_disk_is_back(
-    folder: Path,
+    directory: Path,
 ) -> None:
-    brick, image = part(folder), folder.parent / "image"
+    brick, image = part(directory), directory.parent / "image"
     make_sparse(str(image), GIB)
     subprocess.run(command_lines.mkfs(str(image), arbiter=False), check=True)
-    subprocess.run(["mount", "-o", "loop", image, folder], check=True)
+    subprocess.run(["mount", "-o", "loop", image, directory], check=True)
     try:
-        write_mark(str(folder), Mark(DEVICE, "p1"))
-        subprocess.run(["mount", "-o", "remount,ro", folder], check=True)
+        write_mark(str(directory), Mark(DEVICE, "p1"))
+        subprocess.run(["mount", "-o", "remount,ro", directory], check=True)
         with pytest.raises(ProvisionFailed, match=r"can't be created: Read-only"):
-            asyncio.run(loop(folder).make(brick))
-        asyncio.run(loop(folder).undo_make(brick))
-        subprocess.run(["mount", "-o", "remount,rw", folder], check=True)
-        subprocess.run(["xfs_io", "-x", "-c", "shutdown", folder], check=True)
-        for work in (loop(folder).make(brick), loop(folder).undo_make(brick)):
+            asyncio.run(loop(directory).make(brick))
+        asyncio.run(loop(directory).undo_make(brick))
+        subprocess.run(["mount", "-o", "remount,rw", directory], check=True)
+        subprocess.run(["xfs_io", "-x", "-c", "shutdown", directory], check=True)
+        for work in (loop(directory).make(brick), loop(directory).undo_make(brick)):
             with pytest.raises(DeviceAway, match="Input/output error"):
                 asyncio.run(work)
     finally:
-        subprocess.run(["umount", folder], check=True)
+        subprocess.run(["umount", directory], check=True)
 
 
 @pytest.mark.fast
 @pytest.mark.parametrize("found", [None, "e" * 32], ids=["no disk", "another disk"])
 def test_nothing_is_created_or_removed_while_the_devices_disk_is_missing_or_replaced(
-    folder: Path, found: str | None
+    directory: Path, found: str | None
 ) -> None:
     """A new brick would be lost when the right disk is mounted again, and a brick to remove would
     wrongly count as removed.
     """
-    brick, others = part(folder), folder / f"{BRICK}.img"
+    brick, others = part(directory), directory / f"{BRICK}.img"
     if found is not None:
-        write_mark(str(folder), Mark(found, "p1"))
+        write_mark(str(directory), Mark(found, "p1"))
     others.write_text("of another device")
     for work in (
-        loop(folder).make(brick),
-        loop(folder).unmake(brick),
-        loop(folder).undo_make(brick),
+        loop(directory).make(brick),
+        loop(directory).unmake(brick),
+        loop(directory).undo_make(brick),
     ):
         with pytest.raises(
-            DeviceAway, match=f"directory {folder} does not belong to device {DEVICE}"
+            DeviceAway, match=f"directory {directory} does not belong to device {DEVICE}"
         ) as caught:
             asyncio.run(work)
         assert "disk is mounted" in caught.value.hint
     assert (
         others.read_text() == "of another device"
-        and not list(folder.glob("*.new"))
+        and not list(directory.glob("*.new"))
         and not Path(brick.mount).exists()
     )
 
 
 @pytest.mark.real
-def test_a_file_backed_brick_is_created_remounted_and_removed(folder: Path) -> None:
-    brick = part(folder)
-    set_up(folder, size=GIB)
+def test_a_file_backed_brick_is_created_remounted_and_removed(directory: Path) -> None:
+    brick = part(directory)
+    set_up(directory, size=GIB)
 
     async def life() -> None:
-        work = loop(folder)
-        (folder / f"{BRICK}.img.new").write_text("half made by a daemon that died")
+        work = loop(directory)
+        (directory / f"{BRICK}.img.new").write_text("half made by a daemon that died")
         await work.make(brick)
         await work.make(brick)
         assert is_mounted(brick.mount)
         Path(brick.mount, "file").write_text("kept")
-        assert os.stat(folder / f"{BRICK}.img").st_blocks * 512 < 200 * MIB, "the file is sparse"
+        assert os.stat(directory / f"{BRICK}.img").st_blocks * 512 < 200 * MIB, "the file is sparse"
         await run(command_lines.umount(brick.mount))
         await work.mount(brick)
         assert Path(brick.mount, "file").read_text() == "kept"
         with Path(brick.mount, "file").open(), pytest.raises(ProvisionFailed, match="umount"):
             await work.unmake(brick)
-        assert is_mounted(brick.mount) and (folder / f"{BRICK}.img").exists(), (
+        assert is_mounted(brick.mount) and (directory / f"{BRICK}.img").exists(), (
             "what is in use stays whole"
         )
         await work.unmake(brick)
         await work.unmake(brick)
-        assert [path.name for path in folder.iterdir()] == [MARK] and not os.path.exists(
+        assert [path.name for path in directory.iterdir()] == [MARK] and not os.path.exists(
             brick.mount
         )
         with pytest.raises(ProvisionFailed, match="does not exist"):

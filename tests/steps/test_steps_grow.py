@@ -169,12 +169,12 @@ def test_self_heal_that_starts_too_late_is_still_kept_running(
 def test_the_roots_index_entry_is_a_link_to_the_index_base_file(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = brick / INDEX
-    folder.mkdir(parents=True)
-    (folder / "xattrop-1234").touch()
+    directory = brick / INDEX
+    directory.mkdir(parents=True)
+    (directory / "xattrop-1234").touch()
     run("replica.mark", None, arguments(brick))
     run("replica.fill", Heals(brick, begins_at=1), arguments(brick))
-    assert (folder / ROOT).stat().st_ino == (folder / "xattrop-1234").stat().st_ino
+    assert (directory / ROOT).stat().st_ino == (directory / "xattrop-1234").stat().st_ino
 
 
 def test_a_missing_brick_cannot_be_marked(tmp_path: Path) -> None:

@@ -34,9 +34,9 @@ OLD, NEW = "00" * 16, "ff" * 16
 class Context:
     transaction = "t" * 36
 
-    def __init__(self, folder: Path) -> None:
-        self.localstatedir = folder / "state"
-        self.root = folder / "root"
+    def __init__(self, directory: Path) -> None:
+        self.localstatedir = directory / "state"
+        self.root = directory / "root"
         self.directory = self.root / ".gfid" / GFID
         self.directory.mkdir(parents=True)
         self.pool = Pool(1)

@@ -74,8 +74,8 @@ def random_places(size: int) -> list[Place]:
 class EtcdServers:
     """One cluster with a member in each place. `options` holds extra flags, without dashes."""
 
-    def __init__(self, folder: Path, places: Sequence[Place], **options: str) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path, places: Sequence[Place], **options: str) -> None:
+        self._folder = directory
         self._places = places
         self._options = options
         self.addresses = [place.address for place in places]
@@ -165,7 +165,7 @@ class EtcdServers:
 
 @contextlib.contextmanager
 def etcd_servers(
-    folder: Path,
+    directory: Path,
     size: int = 1,
     tls: ssl.SSLContext | None = None,
     places: Sequence[Place] = (),
@@ -177,7 +177,9 @@ def etcd_servers(
     """
     need_etcd()
     for attempt in range(ATTEMPTS):
-        servers = EtcdServers(folder / f"etcd{attempt}", places or random_places(size), **options)
+        servers = EtcdServers(
+            directory / f"etcd{attempt}", places or random_places(size), **options
+        )
         servers.tls = tls
         try:
             servers.start_all()

@@ -18,5 +18,5 @@ FOUND = (
 )
 """Planted bugs that one of SEEDS_MAX seeds must find.
 
-`./dev bench sim` shows after how many; test_raft_core.py has a scene for each.
+`./dev bench sim` shows how many seeds each takes. test_raft_core.py has a scenario for each.
 """

@@ -17,7 +17,7 @@ from gd2raft.store.raft.disk import Appended, AppendFile, DiskFull
 T = TypeVar("T")
 
 AT_ONCE = 0.25
-"""This share of the appends ends before append() returns, as on a real disk that is fast."""
+"""The share of appends that finish before append() returns, as on a fast real disk."""
 
 
 class Inode:
@@ -107,10 +107,10 @@ class MemoryDisk:
         await self.wait()
         return MemoryAppendFile(self, inode)
 
-    async def archive(self, names: Iterable[str], folder: str) -> None:
+    async def archive(self, names: Iterable[str], directory: str) -> None:
         for name in names:
             if name in self.files:
-                self.files[f"{folder}/{name}"] = self.files[name]
+                self.files[f"{directory}/{name}"] = self.files[name]
         await self.wait()
 
     async def remove(self, name: str) -> None:

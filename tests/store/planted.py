@@ -200,6 +200,7 @@ BUGS: dict[str, Callable[[], Any]] = {
 }
 
 RARE = {"count_acknowledgements_of_old_terms"}
-"""The simulator meets it once in some 700 seeds (267): too rarely for what must be found within
-200. test_raft_core.py plants it into its scene.
+"""The simulator triggers this bug once in about 700 seeds (267), too rarely for a limit of 200.
+
+test_raft_core.py plants it in a scripted scenario instead.
 """

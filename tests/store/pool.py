@@ -14,8 +14,7 @@ from gd2raft.store.raft.settings import Settings
 from tests.waiting import until
 
 FAST = Settings(heartbeat_s=0.1, election_min_s=0.6, election_max_s=1.2, leader_wait_s=5.0)
-"""Faster than the daemon, and yet slower than a disk that stalls while other tests run: a
-leadership must outlive that.
+"""Timeouts shorter than the daemon's, but long enough to survive disk stalls caused by other tests.
 """
 POOL = "pool-1"
 
@@ -32,8 +31,8 @@ async def forwarded(store: RaftStore, data: bytes, timeout_s: float) -> bytes:
 class Pool:
     """Peers by name. `cut` holds the (from, to) pairs whose messages are dropped."""
 
-    def __init__(self, folder: Path, settings: Settings = FAST) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, settings: Settings = FAST) -> None:
+        self.directory = directory
         self.settings = settings
         self.peers: dict[str, RaftStore] = {}
         self.cut: set[tuple[str, str]] = set()
@@ -65,7 +64,7 @@ class Pool:
 
     async def start(self, name: str) -> RaftStore:
         store = await RaftStore.open(
-            name, RealDisk(self.folder / name), self._links(name), self.settings
+            name, RealDisk(self.directory / name), self._links(name), self.settings
         )
         self.peers[name] = store
         return store

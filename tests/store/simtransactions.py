@@ -57,7 +57,7 @@ from tests.store.simworld import Peer
 THINGS = "things/"
 STEP_TIMEOUT_S = 3.0
 REST_S = 120.0
-"""So long after everything was healed every transaction must have ended."""
+"""Every transaction must finish within this time after all faults are cleared."""
 
 
 class Thing(Arguments, frozen=True, kw_only=True):
@@ -370,13 +370,13 @@ class Transactions(sim.Sim):
                 timeout_s=timeout_s,
                 idempotency_key=key,
             )
-            said = "done"
+            verdict = "done"
         except CommandError as error:
-            said = error.code if isinstance(error, Refused) else type(error).__name__
+            verdict = error.code if isinstance(error, Refused) else type(error).__name__
         except TimeoutError:
-            said = "OutcomeUnknown"
-        self.trace(f"{command} {request} of {identity[:8]}: {said}")
-        self.answers.append((identity, said))
+            verdict = "OutcomeUnknown"
+        self.trace(f"{command} {request} of {identity[:8]}: {verdict}")
+        self.answers.append((identity, verdict))
 
     async def settle(self) -> None:
         self.step_trouble = 0.0
@@ -423,18 +423,18 @@ class Transactions(sim.Sim):
         assert self.things == wanted, (
             f"half done: the peers have {self.things}, the state says {wanted}"
         )
-        for identity, said in self.answers:
+        for identity, verdict in self.answers:
             result = store.get(model.RESULTS + identity)
             error = model.load("", result.value, Remembered).error if result is not None else None
-            if said == "done":
+            if verdict == "done":
                 assert result is not None and error is None, (
                     f"{identity} was answered as done, the state says {error}"
                 )
-            elif said in ("Unavailable", "refused"):
+            elif verdict in ("Unavailable", "refused"):
                 assert result is None, (
-                    f"{identity} was answered as {said}, and ended with {error or 'success'}"
+                    f"{identity} was answered as {verdict}, and ended with {error or 'success'}"
                 )
-            elif said == "Failed":
+            elif verdict == "Failed":
                 assert error is not None, f"{identity} was answered as failed, and is done"
 
 
@@ -497,5 +497,5 @@ if __name__ == "__main__":
         trace=True,
     )
     print(
-        f"clean: {len(finished.answers)} commands, {sum(said == 'done' for _, said in finished.answers)} done, {finished.states()[0]}"
+        f"clean: {len(finished.answers)} commands, {sum(verdict == 'done' for _, verdict in finished.answers)} done, {finished.states()[0]}"
     )

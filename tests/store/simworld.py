@@ -24,7 +24,7 @@ from tests.store.pool import forwarded
 POOL = "sim"
 ROUNDS_MAX = 60_000
 RESENT_S = 3.0
-"""How long a request may wait in a cut connection and still arrive."""
+"""How long a request may wait in a partitioned connection and still arrive."""
 SETTINGS = Settings(
     heartbeat_s=0.1,
     election_min_s=0.5,
@@ -36,8 +36,7 @@ SETTINGS = Settings(
     batch_operations_max=8,
 )
 TOGETHER = msgspec.structs.replace(SETTINGS, election_max_s=SETTINGS.election_min_s * 1.05)
-"""Everybody's patience ends at nearly the same time: several candidates in one term, which is rare
-otherwise.
+"""All election timers expire at almost the same time, which gives several candidates in one term.
 """
 
 

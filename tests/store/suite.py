@@ -40,11 +40,11 @@ class StoreSuite:
     filler_bytes = VALUE_BYTES_MAX
     """72 values of this size are more than the store's history holds."""
 
-    async def with_store(self, folder: Path, body: Body) -> None:
+    async def with_store(self, directory: Path, body: Body) -> None:
         raise NotImplementedError
 
-    def run(self, folder: Path, body: Body) -> None:
-        asyncio.run(self.with_store(folder, body))
+    def run(self, directory: Path, body: Body) -> None:
+        asyncio.run(self.with_store(directory, body))
 
     def test_get_and_list_return_a_commit_with_its_revision(self, tmp_path: Path) -> None:
         async def body(store: Store) -> None:

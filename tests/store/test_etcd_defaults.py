@@ -62,8 +62,8 @@ async def test_a_delete_is_not_lost_when_a_watch_resumes_at_a_compaction(
             await until(lambda: mirror.revision == missed.revision)
             assert mirror.items.get("k") is None
             if "seen" in compacted:
-                told = await asyncio.wait_for(anext(reader), T)
-                assert [(e.revision, e.value) for e in told] == [(missed.revision, None)]
+                batch = await asyncio.wait_for(anext(reader), T)
+                assert [(e.revision, e.value) for e in batch] == [(missed.revision, None)]
         finally:
             await mirror.close()
 

@@ -28,10 +28,10 @@ pytestmark = pytest.mark.system
 SECONDS = 14.0
 KEYS = ("a", "b", "c")
 CLIENTS = 3
-"""Of each store: some wait for a lost answer while others go on."""
+"""Clients per store, so that some wait for a lost response while others continue."""
 WITHIN_S = 2.5
 OPERATIONS_MIN = 60
-"""Fewer, and the run has shown nothing."""
+"""A run with fewer operations proves nothing."""
 
 
 async def client(
@@ -101,10 +101,10 @@ async def trouble(
     return faults
 
 
-async def run(folder: Path, seed: int) -> tuple[Recorder, int, int]:
+async def run(directory: Path, seed: int) -> tuple[Recorder, int, int]:
     record, chance, pool = Recorder(), random.Random(seed), str(uuid.uuid4())
     async with contextlib.AsyncExitStack() as stack:
-        etcd = stack.enter_context(etcd_servers(folder, 3))
+        etcd = stack.enter_context(etcd_servers(directory, 3))
         proxies = [LossyProxy(address) for address in etcd.addresses]
         urls = [await proxy.open() for proxy in proxies]
         stores = []

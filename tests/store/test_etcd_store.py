@@ -285,14 +285,14 @@ async def test_a_leader_transfers_its_leadership(etcd: EtcdServers) -> None:
 async def test_while_etcd_is_offline_a_store_starts_only_from_its_own_intact_local_copy(
     tmp_path: Path,
 ) -> None:
-    pool, folder = new_pool(), tmp_path / "copy"
+    pool, directory = new_pool(), tmp_path / "copy"
     with etcd_servers(tmp_path, 1) as etcd:
         settings = Settings(endpoints=endpoints(etcd.endpoints), open_timeout_s=1.0)
-        store = await EtcdStore.open("a", pool, settings, create=True, disk=RealDisk(folder))
+        store = await EtcdStore.open("a", pool, settings, create=True, disk=RealDisk(directory))
         done = await store.commit(one("k", b"1"), timeout_s=T)
         await store.close()
         etcd.kill(0)
-        store = await EtcdStore.open("a", pool, settings, create=False, disk=RealDisk(folder))
+        store = await EtcdStore.open("a", pool, settings, create=False, disk=RealDisk(directory))
         item = store.get("k")
         assert item is not None and (item.value, item.modified, store.revision) == (
             b"1",
@@ -312,21 +312,21 @@ async def test_while_etcd_is_offline_a_store_starts_only_from_its_own_intact_loc
         await store.close()
         etcd.kill(0)
         with pytest.raises(StoreError, match="no usable answer"):
-            await EtcdStore.open("a", new_pool(), settings, create=False, disk=RealDisk(folder))
-        data = (folder / "copy").read_bytes()
-        (folder / "copy").write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
+            await EtcdStore.open("a", new_pool(), settings, create=False, disk=RealDisk(directory))
+        data = (directory / "copy").read_bytes()
+        (directory / "copy").write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
         with pytest.raises(StoreError, match="no usable answer"):
-            await EtcdStore.open("a", pool, settings, create=False, disk=RealDisk(folder))
+            await EtcdStore.open("a", pool, settings, create=False, disk=RealDisk(directory))
 
 
 @awaited
 async def test_restoring_etcd_from_an_older_backup_stops_the_store(etcd: EtcdServers) -> None:
-    told: list[Exception] = []
-    async with opened(etcd.endpoints, new_pool(), on_fatal=told.append) as store:
+    errors: list[Exception] = []
+    async with opened(etcd.endpoints, new_pool(), on_fatal=errors.append) as store:
         await store.commit(one("k"), timeout_s=T)
         store._mirror.head += 1000  # as if this peer had seen more than the backup holds
-        await until(lambda: bool(told))
-        assert "older backup" in str(told[0]) and not store.status().quorum
+        await until(lambda: bool(errors))
+        assert "older backup" in str(errors[0]) and not store.status().quorum
 
 
 # limits and configuration
@@ -435,16 +435,16 @@ async def test_a_server_that_is_not_etcd_is_refused_within_the_open_timeout(
 async def test_deleting_a_pool_from_etcd_stops_its_peers_with_an_error_that_names_it(
     etcd: EtcdServers,
 ) -> None:
-    told: list[Exception] = []
+    errors: list[Exception] = []
     pool = new_pool()
-    async with opened(etcd.endpoints, pool, on_fatal=told.append) as store:
+    async with opened(etcd.endpoints, pool, on_fatal=errors.append) as store:
         await store.commit(one("k"), timeout_s=T)
         prefix = Layout(pool).pool
         await store._gateway.call(
             TXN, {"success": [delete(prefix, prefix_end(prefix))]}, TxnAnswer, timeout_s=T
         )
-        await until(lambda: bool(told))
-        assert pool in str(told[0]) and "backup" in str(told[0])
+        await until(lambda: bool(errors))
+        assert pool in str(errors[0]) and "backup" in str(errors[0])
         with pytest.raises(NoQuorum):
             await store.commit(one("k"), timeout_s=T)
 

@@ -16,10 +16,10 @@ from tests.store.etcd_servers import etcd_servers
 pytestmark = pytest.mark.system
 
 
-def certificates(folder: Path) -> dict[str, Path]:
+def certificates(directory: Path) -> dict[str, Path]:
     """A CA and one certificate for both sides. It names no address, so the client skips that check."""
     made = {
-        name: folder / f"{name}.pem"
+        name: directory / f"{name}.pem"
         for name in ("ca", "ca-key", "cert", "key", "request", "extensions")
     }
     made["extensions"].write_text(

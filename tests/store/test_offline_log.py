@@ -16,7 +16,7 @@ from gd2raft.store.raft.storage import WAL
 pytestmark = pytest.mark.fast
 
 
-def folder_of(tmp_path: Path, keys: int) -> Path:
+def log_directory(tmp_path: Path, keys: int) -> Path:
     """Create the log directory of voter a of three, with no entry known to be committed."""
     log = Log(0, 0, Config(0, ("a", "b", "c")), HardState(3, "b"))
     for index in range(1, keys + 1):
@@ -24,14 +24,16 @@ def folder_of(tmp_path: Path, keys: int) -> Path:
         log.append(
             Entry(command(OPERATIONS, batch.join([batch.encode_operation(operation)])), index, 2)
         )
-    folder = tmp_path / "old"
-    folder.mkdir()
-    (folder / WAL).write_bytes(wal.encode_file(wal.Identity("old-pool", "a"), b"12345678", log)[0])
-    return folder
+    directory = tmp_path / "old"
+    directory.mkdir()
+    (directory / WAL).write_bytes(
+        wal.encode_file(wal.Identity("old-pool", "a"), b"12345678", log)[0]
+    )
+    return directory
 
 
 def planted(tmp_path: Path) -> Path:
-    found = offline_log.read_folder(folder_of(tmp_path, 5), "a")
+    found = offline_log.read_folder(log_directory(tmp_path, 5), "a")
     asyncio.run(
         offline_log.plant(tmp_path / "new", "new-pool", "a", found.index, found.term, found.frozen)
     )
@@ -39,7 +41,7 @@ def planted(tmp_path: Path) -> Path:
 
 
 def test_entries_not_known_to_be_committed_are_applied(tmp_path: Path) -> None:
-    found = offline_log.read_folder(folder_of(tmp_path, 5), "a")
+    found = offline_log.read_folder(log_directory(tmp_path, 5), "a")
     assert (found.pool, found.index, found.term, found.committed, found.voters) == (
         "old-pool",
         5,
@@ -57,28 +59,28 @@ def test_the_new_log_has_the_state_and_one_voter(tmp_path: Path) -> None:
 
 
 def test_an_existing_log_is_not_overwritten(tmp_path: Path) -> None:
-    folder = planted(tmp_path)
-    before = (folder / WAL).read_bytes()
+    directory = planted(tmp_path)
+    before = (directory / WAL).read_bytes()
     with pytest.raises(StorageError, match="the directory is not empty"):
         asyncio.run(
             offline_log.plant(
-                folder, "other", "a", 1, 1, offline_log.read_folder(folder, "a").frozen
+                directory, "other", "a", 1, 1, offline_log.read_folder(directory, "a").frozen
             )
         )
-    assert (folder / WAL).read_bytes() == before
+    assert (directory / WAL).read_bytes() == before
 
 
 def test_a_directory_without_a_log_or_from_another_peer_is_refused(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="holds no log"):
         offline_log.read_folder(tmp_path, "a")
     with pytest.raises(WalCorrupt, match="belongs to the peer a"):
-        offline_log.read_folder(folder_of(tmp_path, 1), "b")
+        offline_log.read_folder(log_directory(tmp_path, 1), "b")
 
 
 def test_every_flipped_byte_of_an_exported_file_is_refused_with_file_and_offset(
     tmp_path: Path,
 ) -> None:
-    found = offline_log.read_folder(folder_of(tmp_path, 3), "a")
+    found = offline_log.read_folder(log_directory(tmp_path, 3), "a")
     data = b"".join(
         snapshot.encode(
             snapshot.make_meta("p", found.index, found.term, Config(0, ("a",)), found.frozen),
@@ -95,7 +97,7 @@ def test_every_flipped_byte_of_an_exported_file_is_refused_with_file_and_offset(
 
 
 def test_a_revision_of_the_lost_history_is_never_reused(tmp_path: Path) -> None:
-    found = offline_log.read_folder(folder_of(tmp_path, 3), "a")
+    found = offline_log.read_folder(log_directory(tmp_path, 3), "a")
     ahead = offline_log.changed(
         found.frozen, lambda _state: Operation(commit=Commit(put=(Put("k1", b"w"),)))
     )

@@ -58,19 +58,19 @@ class Scene:
     def say(self, peer: str, message: m.Message) -> list[tuple[str, m.Message]]:
         """Deliver a message from a peer and return the responses, immediate or after an fsync."""
         self.core.receive(peer, message, self.now)
-        out = self.said()
+        out = self.responses()
         self.sync()
         self.core.check()
-        return out + self.said()
+        return out + self.responses()
 
-    def said(self) -> list[tuple[str, m.Message]]:
+    def responses(self) -> list[tuple[str, m.Message]]:
         return [(out.peer, out.message) for out in self.core.take_outbox()]
 
     def pass_time(self, seconds: float) -> list[tuple[str, m.Message]]:
         self.now += seconds
         self.core.tick(self.now)
         self.sync()
-        return self.said()
+        return self.responses()
 
     def elect(self) -> None:
         """Make the core leader with the votes of all other peers."""
@@ -105,8 +105,8 @@ def append(
     )
 
 
-def of(kind: type[Any], said: list[tuple[str, m.Message]]) -> list[Any]:
-    return [message for _, message in said if isinstance(message, kind)]
+def of(kind: type[Any], responses: list[tuple[str, m.Message]]) -> list[Any]:
+    return [message for _, message in responses if isinstance(message, kind)]
 
 
 def test_d1_a_vote_is_sent_only_after_it_is_durable_and_only_once_per_term() -> None:
@@ -140,9 +140,9 @@ def test_a_leader_without_followers_sets_no_timer_until_a_learner_follows_it() -
 
 def test_d2_a_message_that_repeats_a_prefix_truncates_nothing() -> None:
     scene = Scene(entries=tuple(entry(i, 1) for i in range(1, 11)), commit=8)
-    said = scene.say("b", append(1, (2, 1), entry(3, 1), entry(4, 1), commit=4))
+    responses = scene.say("b", append(1, (2, 1), entry(3, 1), entry(4, 1), commit=4))
     assert scene.log.last_index == 10
-    assert [reply.match for reply in of(m.AppendReply, said)] == [4]
+    assert [reply.match for reply in of(m.AppendReply, responses)] == [4]
 
 
 def test_d2_a_conflicting_message_replaces_entries_only_from_the_first_difference() -> None:
@@ -222,7 +222,7 @@ def after(scene: Scene) -> tuple[object, ...]:
         core.standing()[:2],
         core.next_timer(),
         core.take_instructions(),
-        scene.said(),
+        scene.responses(),
     )
 
 
@@ -247,8 +247,10 @@ def test_a_commit_announcement_is_answered_only_if_there_is_something_new_to_rep
     ]
     assert scene.say("b", append(1, (1, 1), commit=1)) == [] and scene.core.commit_index == 1
     for round_ in (2, 3):
-        said = of(m.AppendReply, scene.say("b", append(1, (1, 1), commit=1, round_=round_)))
-        assert [(r.match, r.round) for r in said] == [(1, round_)], "a heartbeat is always answered"
+        responses = of(m.AppendReply, scene.say("b", append(1, (1, 1), commit=1, round_=round_)))
+        assert [(r.match, r.round) for r in responses] == [(1, round_)], (
+            "a heartbeat is always answered"
+        )
     assert [
         r.next for r in of(m.AppendReply, scene.say("b", append(1, (5, 1), commit=1, round_=3)))
     ] == [2]
@@ -271,27 +273,27 @@ def test_under_load_the_commit_index_is_sent_with_the_next_entries_and_soon_afte
     scene.elect()
     scene.pass_time(SETTINGS.heartbeat_s)  # the next heartbeat comes after all of this
 
-    def told_without_entries(wait_s: float) -> int:
+    def announced_without_entries(wait_s: float) -> int:
         """Commit one more entry and let the given time pass."""
         index = scene.propose()
-        said = scene.said()
+        responses = scene.responses()
         for peer in ("b", "c"):
-            said += scene.say(peer, m.AppendReply(scene.core.term, 1, index, 0))
+            responses += scene.say(peer, m.AppendReply(scene.core.term, 1, index, 0))
         assert scene.core.commit_index == index
-        said += scene.pass_time(wait_s)
-        return len([message for message in of(m.Append, said) if not message.entries])
+        responses += scene.pass_time(wait_s)
+        return len([message for message in of(m.Append, responses) if not message.entries])
 
-    assert [told_without_entries(0.008) for _ in range(BUSY_COMMITS - 1)] == [2] * (
+    assert [announced_without_entries(0.008) for _ in range(BUSY_COMMITS - 1)] == [2] * (
         BUSY_COMMITS - 1
     )
-    assert [told_without_entries(0.008) for _ in range(5)] == [0] * 5
-    assert told_without_entries(SETTINGS.commit_notice_s) == 2
+    assert [announced_without_entries(0.008) for _ in range(5)] == [0] * 5
+    assert announced_without_entries(SETTINGS.commit_notice_s) == 2
     scene.core.flush_commit()
-    assert told_without_entries(0.0) == 2
-    assert told_without_entries(0.0) == 0
-    for peer, told in (("b", 1), ("b", 0), ("outsider", 0)):
+    assert announced_without_entries(0.0) == 2
+    assert announced_without_entries(0.0) == 0
+    for peer, value in (("b", 1), ("b", 0), ("outsider", 0)):
         scene.core.tell(peer, scene.now)
-        assert len(of(m.Append, scene.said())) == told, "one that waits for it, once"
+        assert len(of(m.Append, scene.responses())) == value, "one that waits for it, once"
 
 
 def test_a_leader_commits_only_what_is_on_its_own_disk() -> None:
@@ -354,7 +356,7 @@ def test_d14_a_read_waits_until_a_majority_confirms_the_leadership() -> None:
     scene.elect()
     scene.say("b", m.AppendReply(scene.core.term, 0, scene.log.last_index, 0))
     ticket = scene.core.read_index(scene.now)
-    round_ = of(m.Append, scene.said())[0].round
+    round_ = of(m.Append, scene.responses())[0].round
     scene.say("b", m.AppendReply(scene.core.term, round_ - 1, 0, 0))
     assert scene.core.take_instructions() == []
     scene.say("b", m.AppendReply(scene.core.term, round_, 0, 0))
@@ -453,8 +455,10 @@ def test_d16_a_vote_from_a_non_voter_is_ignored() -> None:
 
 def test_d13b_a_removed_voter_gets_no_vote_and_is_notified() -> None:
     scene = Scene(("a", "b"), entries=(entry(1, 1), entry(2, 1)), commit=2)
-    said = scene.say("gone", m.PreVote(5, 1, 1))
-    assert [(reply.granted, reply.removed) for reply in of(m.PreVoteReply, said)] == [(False, True)]
+    responses = scene.say("gone", m.PreVote(5, 1, 1))
+    assert [(reply.granted, reply.removed) for reply in of(m.PreVoteReply, responses)] == [
+        (False, True)
+    ]
     assert of(m.VoteReply, scene.say("gone", m.Vote(5, 1, 1, False))) == [] and scene.core.term < 5
 
 
@@ -516,8 +520,8 @@ def test_every_message_survives_encoding_and_decoding() -> None:
 def test_a_lagging_log_is_searched_by_term_and_not_by_entry() -> None:
     """D22: the unguarded kernel steps back one entry per round trip."""
     scene = Scene(entries=(entry(1, 1), *(entry(i, 2) for i in range(2, 50))))
-    said = scene.say("b", append(9, (40, 8), entry(41, 9)))
-    assert [(reply.match, reply.next) for reply in of(m.AppendReply, said)] == [(0, 2)]
+    responses = scene.say("b", append(9, (40, 8), entry(41, 9)))
+    assert [(reply.match, reply.next) for reply in of(m.AppendReply, responses)] == [(0, 2)]
 
 
 def test_a_voter_that_lost_acknowledged_entries_is_reported_and_caught_up() -> None:
@@ -533,8 +537,10 @@ def test_a_voter_that_lost_acknowledged_entries_is_reported_and_caught_up() -> N
 
     def deny() -> list[m.Append]:
         scene.pass_time(SETTINGS.heartbeat_s)
-        said = scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 0, 2))
-        return [message for peer, message in said if peer == "b" and isinstance(message, m.Append)]
+        responses = scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 0, 2))
+        return [
+            message for peer, message in responses if peer == "b" and isinstance(message, m.Append)
+        ]
 
     assert [a.prev_index for a in deny()] == [index], (
         "it is asked once more, at what it acknowledged"
@@ -578,8 +584,10 @@ def test_a_rejection_at_a_term_start_below_the_acknowledged_index_is_probed_ther
     # It matched there, and the rest was lost in transit.
     scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 3, 0))
     scene.pass_time(SETTINGS.heartbeat_s)
-    said = scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 0, 2))
-    (sent,) = [message for peer, message in said if peer == "b" and isinstance(message, m.Append)]
+    responses = scene.say("b", m.AppendReply(scene.core.term, scene.core._round, 0, 2))
+    (sent,) = [
+        message for peer, message in responses if peer == "b" and isinstance(message, m.Append)
+    ]
     assert sent.prev_index == 3 and [e[1] for e in sent.entries] == list(range(4, index + 1)), (
         "what replaces its old entries"
     )
@@ -599,14 +607,16 @@ def under_load() -> Scene:
 def test_under_load_a_spare_voter_gets_batched_entries_and_replaces_a_stalled_voter() -> None:
     scene = under_load()
     indexes = [scene.propose(), scene.propose()]
-    assert [peer for peer, _ in scene.said()] == ["c", "c"]
+    assert [peer for peer, _ in scene.responses()] == ["c", "c"]
     assert scene.core.next_timer() <= scene.now + SETTINGS.spare_delay_s
-    (late,) = [said for peer, said in scene.pass_time(SETTINGS.spare_delay_s) if peer == "b"]
+    (late,) = [
+        responses for peer, responses in scene.pass_time(SETTINGS.spare_delay_s) if peer == "b"
+    ]
     assert [index for _, index, _ in late.entries][-2:] == indexes
     scene.say("b", m.AppendReply(scene.core.term, 1, indexes[-1], 0))
     assert scene.core.commit_index == indexes[-1]
     scene.propose()
-    assert [peer for peer, _ in scene.said()] == ["b"]
+    assert [peer for peer, _ in scene.responses()] == ["b"]
 
 
 def test_a_spare_voter_that_waits_for_a_commit_gets_it_at_once() -> None:
@@ -614,5 +624,5 @@ def test_a_spare_voter_that_waits_for_a_commit_gets_it_at_once() -> None:
     index = scene.propose()
     scene.say("c", m.AppendReply(scene.core.term, 1, index, 0))
     scene.core.tell("b", scene.now)
-    ((peer, said),) = scene.said()
-    assert (peer, said.entries[-1][1], said.commit) == ("b", index, index)
+    ((peer, responses),) = scene.responses()
+    assert (peer, responses.entries[-1][1], responses.commit) == ("b", index, index)

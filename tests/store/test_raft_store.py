@@ -35,9 +35,11 @@ def put(key: str, value: bytes = b"v") -> Commit:
     return Commit(put=(Put(key, value),))
 
 
-def scene(folder: Path, body: Callable[[Pool], Awaitable[None]], settings: Settings = FAST) -> None:
+def scene(
+    directory: Path, body: Callable[[Pool], Awaitable[None]], settings: Settings = FAST
+) -> None:
     async def run() -> None:
-        pool = Pool(folder, settings)
+        pool = Pool(directory, settings)
         try:
             await body(pool)
         finally:

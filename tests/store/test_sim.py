@@ -102,7 +102,9 @@ def test_a_skipped_tick_would_have_changed_nothing(
 def test_simulated_transactions_end_done_or_undone_and_free_their_locks(block: int) -> None:
     ended = []
     for seed in range(20_000 + block * 4, 20_000 + (block + 1) * 4) if LONG else [20_003]:
-        ended += [said for _, said in simtransactions.run(seed, peers=sim.peers_of(seed)).answers]
+        ended += [
+            outcome for _, outcome in simtransactions.run(seed, peers=sim.peers_of(seed)).answers
+        ]
     assert "done" in ended and len(set(ended)) > 1, f"the commands met nothing: {ended}"
 
 
@@ -193,7 +195,7 @@ FIRST = {
     "two_changes_at_once": 182,
     "deadline_from_arrival": 16,
 }
-"""Where the search begins, to find it soon (the bench begins at 0)."""
+"""The first seed to try, chosen to find the bug quickly. The benchmark starts at 0."""
 
 
 @pytest.mark.timeout(600)

@@ -18,7 +18,7 @@ from gd2raft.store.state_watch import StateWatch
 pytestmark = pytest.mark.fast
 
 
-class Told:
+class Recorder:
     def __init__(self) -> None:
         self.keys: list[str | None] = []
 
@@ -32,70 +32,70 @@ async def commit(store: MemoryStore, *keys: str) -> None:
     await store.commit(Commit((), tuple(Put(key, b"1") for key in keys)), timeout_s=5.0)
 
 
-def scene(body: Callable[[MemoryStore, Told, StateWatch], Awaitable[None]]) -> None:
+def scene(body: Callable[[MemoryStore, Recorder, StateWatch], Awaitable[None]]) -> None:
     async def run() -> None:
-        store, told = MemoryStore(), Told()
-        await body(store, told, StateWatch(store, told))
+        store, recorder = MemoryStore(), Recorder()
+        await body(store, recorder, StateWatch(store, recorder))
 
     asyncio.run(run())
 
 
 def test_each_change_is_reported_once_in_the_next_loop_iteration() -> None:
-    async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
+    async def body(store: MemoryStore, recorder: Recorder, watch: StateWatch) -> None:
         await commit(store, "before")
         watch.start()
-        assert told.keys == [None], "anything may have changed before"
+        assert recorder.keys == [None], "anything may have changed before"
         await commit(store, "a")
         await commit(store, "b", "c")
         await asyncio.sleep(0)
-        assert told.keys == [None, "a", "b", "c"]
+        assert recorder.keys == [None, "a", "b", "c"]
         watch.close()
         await commit(store, "d")
         await asyncio.sleep(0)
-        assert told.keys == [None, "a", "b", "c"]
+        assert recorder.keys == [None, "a", "b", "c"]
 
     scene(body)
 
 
 def test_held_changes_are_reported_once_when_released() -> None:
-    async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
+    async def body(store: MemoryStore, recorder: Recorder, watch: StateWatch) -> None:
         watch.start()
         watch.hold()
         store._history.wake()
         await commit(store, "a")
-        assert told.keys == [None]
+        assert recorder.keys == [None]
         watch.release()
-        assert told.keys == [None, "a"]
+        assert recorder.keys == [None, "a"]
         await asyncio.sleep(0)
-        assert told.keys == [None, "a"]
+        assert recorder.keys == [None, "a"]
         await commit(store, "b")
         await asyncio.sleep(0)
-        assert told.keys == [None, "a", "b"]
+        assert recorder.keys == [None, "a", "b"]
 
     scene(body)
 
 
 def test_a_failing_callback_does_not_stop_the_watch() -> None:
-    async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
+    async def body(store: MemoryStore, recorder: Recorder, watch: StateWatch) -> None:
         watch.start()
         await commit(store, "bad")
         await commit(store, "good")
         await asyncio.sleep(0)
-        assert told.keys[-1] == "good"
+        assert recorder.keys[-1] == "good"
 
     scene(body)
 
 
 def test_a_watcher_that_fell_behind_is_notified_that_anything_may_have_changed() -> None:
-    async def body(store: MemoryStore, told: Told, watch: StateWatch) -> None:
+    async def body(store: MemoryStore, recorder: Recorder, watch: StateWatch) -> None:
         watch.start()
         watch.hold()
         await commit(store, "a")
         store._history.restart(store.revision)
         watch.release()
-        assert told.keys == [None, None]
+        assert recorder.keys == [None, None]
         await commit(store, "b")
         await asyncio.sleep(0)
-        assert told.keys == [None, None, "b"]
+        assert recorder.keys == [None, None, "b"]
 
     scene(body)

@@ -23,13 +23,13 @@ from tests.waiting import until
 class TestMemory(StoreSuite):
     pytestmark = pytest.mark.fast
 
-    async def with_store(self, folder: Path, body: Body) -> None:
+    async def with_store(self, directory: Path, body: Body) -> None:
         await body(MemoryStore())
 
 
 class TestOneVoter(StoreSuite):
-    async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder)
+    async def with_store(self, directory: Path, body: Body) -> None:
+        pool = Pool(directory)
         (store,) = await pool.form("a")
         await body(store)
         await pool.close()
@@ -44,8 +44,8 @@ class OfThree(StoreSuite):
 
 
 class TestLeaderOfThree(OfThree):
-    async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder, self.settings)
+    async def with_store(self, directory: Path, body: Body) -> None:
+        pool = Pool(directory, self.settings)
         await pool.form("a", "b", "c")
         await body(await pool.leader())
         await pool.close()
@@ -53,8 +53,8 @@ class TestLeaderOfThree(OfThree):
 
 
 class TestFollowerOfThree(OfThree):
-    async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder, self.settings)
+    async def with_store(self, directory: Path, body: Body) -> None:
+        pool = Pool(directory, self.settings)
         stores = await pool.form("a", "b", "c")
         await pool.leader()
         await body(next(store for store in stores if not store.leads()))
@@ -63,8 +63,8 @@ class TestFollowerOfThree(OfThree):
 
 
 class TestLearner(OfThree):
-    async def with_store(self, folder: Path, body: Body) -> None:
-        pool = Pool(folder, self.settings)
+    async def with_store(self, directory: Path, body: Body) -> None:
+        pool = Pool(directory, self.settings)
         await pool.form("a", "b", "c")
         learner = await pool.start("l")
         await learner.reset_to_learner(POOL)
@@ -95,7 +95,7 @@ class TestEtcd(StoreSuite):
         monkeypatch.setattr(mirror, "History", partial(History, bytes_max=64 * self.filler_bytes))
         self.settings = Settings(endpoints=endpoints(etcd.endpoints))
 
-    async def with_store(self, folder: Path, body: Body) -> None:
+    async def with_store(self, directory: Path, body: Body) -> None:
         store = await EtcdStore.open("a", str(uuid.uuid4()), self.settings, create=True)
         await until(store.leads)
         try:
@@ -107,7 +107,7 @@ class TestEtcd(StoreSuite):
 class TestFollowerOnEtcd(TestEtcd):
     """Runs the suite on a follower."""
 
-    async def with_store(self, folder: Path, body: Body) -> None:
+    async def with_store(self, directory: Path, body: Body) -> None:
         pool = str(uuid.uuid4())
         leader = await EtcdStore.open("a", pool, self.settings, create=True)
         await until(leader.leads)

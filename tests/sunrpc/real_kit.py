@@ -178,12 +178,12 @@ class Manager:
 class Rig:
     """At most one brick and one mount. The directory is short because a socket path has 107 bytes."""
 
-    def __init__(self, folder: Path, manager: Manager) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, manager: Manager) -> None:
+        self.directory = directory
         self.manager = manager
-        self.brick_path = folder / "b"
-        self.mountpoint = folder / "m"
-        self.socket_path = folder / "s"
+        self.brick_path = directory / "b"
+        self.mountpoint = directory / "m"
+        self.socket_path = directory / "s"
         self.brick: asyncio.subprocess.Process | None = None
         self.healer: asyncio.subprocess.Process | None = None
         self.volume_id = str(uuid.uuid4())
@@ -211,7 +211,7 @@ class Rig:
             "--volfile-id",
             f"{VOLUME}.host.b",
             "-p",
-            f"{self.folder}/pid",
+            f"{self.directory}/pid",
             "-S",
             f"{self.socket_path}",
         ]
@@ -219,7 +219,7 @@ class Rig:
             "--brick-name",
             self.brick_name,
             "-l",
-            f"{self.folder}/brick.log",
+            f"{self.directory}/brick.log",
             "--process-name",
             "brick",
             "--brick-port",
@@ -238,7 +238,7 @@ class Rig:
         return port
 
     def brick_log(self) -> str:
-        path = self.folder / "brick.log"
+        path = self.directory / "brick.log"
         return path.read_text()[-3000:] if path.exists() else "no log yet"
 
     async def brick_exit(self) -> int:
@@ -252,7 +252,7 @@ class Rig:
         """Start a self-heal daemon. It needs a pid file, or it tears down its graph."""
         address, key = self.manager.address, f"shd/{VOLUME}"
         self.manager.backend.specs[key] = heal_volfile(address, self.brick_name)
-        self.manager.backend.xdata["pidfile"] = f"{self.folder}/shd.pid"
+        self.manager.backend.xdata["pidfile"] = f"{self.directory}/shd.pid"
         words = [
             "glusterfs",
             "-N",
@@ -261,13 +261,13 @@ class Rig:
             "--volfile-id",
             key,
             "-p",
-            f"{self.folder}/shd.pid",
+            f"{self.directory}/shd.pid",
             "-l",
-            f"{self.folder}/shd.log",
+            f"{self.directory}/shd.log",
         ]
         words += [
             "-S",
-            f"{self.folder}/h",
+            f"{self.directory}/h",
             "--xlator-option",
             f"*replicate*.node-uuid={self.volume_id}",
         ]
@@ -277,7 +277,7 @@ class Rig:
             lambda: ("port", self.brick_name, address) in asked,
             "the self-heal daemon to look for its brick",
         )
-        return BrickOpClient(f"{self.folder}/h", timeout_s=WAIT_S)
+        return BrickOpClient(f"{self.directory}/h", timeout_s=WAIT_S)
 
     async def mount(self) -> None:
         self.mountpoint.mkdir(exist_ok=True)
@@ -287,7 +287,7 @@ class Rig:
             "-t",
             "glusterfs",
             "-o",
-            f"log-file={self.folder}/mount.log",
+            f"log-file={self.directory}/mount.log",
             source,
             str(self.mountpoint),
         )
@@ -364,13 +364,13 @@ def free_port(address: str) -> int:
 
 @contextlib.asynccontextmanager
 async def rig() -> AsyncIterator[Rig]:
-    folder = Path(tempfile.mkdtemp(prefix="gd2-sunrpc-"))
+    directory = Path(tempfile.mkdtemp(prefix="gd2-sunrpc-"))
     manager = Manager(*own_address())
     await manager.start()
-    made = Rig(folder, manager)
+    made = Rig(directory, manager)
     try:
         yield made
     finally:
         await made.clean()
         await manager.stop()
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)

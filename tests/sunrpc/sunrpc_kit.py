@@ -107,7 +107,7 @@ class Log:
         return [line for line in self.lines if line[0] in levels]
 
 
-class House:
+class RunningServer:
     """A running server on its own port."""
 
     def __init__(self, backend: Backend, server: SunRpcServer, log: Log, port: int) -> None:
@@ -184,15 +184,15 @@ def getspec_args(key: str) -> bytes:
 
 
 @contextlib.asynccontextmanager
-async def house(
+async def running(
     limits: Limits | None = None, *, is_local: Callable[[str], bool] | None = None
-) -> AsyncIterator[House]:
+) -> AsyncIterator[RunningServer]:
     backend, log = Backend(), Log()
     extra = {} if is_local is None else {"is_local": is_local}
     server = SunRpcServer(backend, limits=limits, log=log, **extra)  # type: ignore[arg-type]
     listener = await asyncio.start_server(server.serve, "127.0.0.1", 0)
     try:
-        yield House(backend, server, log, listener.sockets[0].getsockname()[1])
+        yield RunningServer(backend, server, log, listener.sockets[0].getsockname()[1])
     finally:
         listener.close()
         await server.close()

@@ -54,7 +54,7 @@ def test_more_bytes_never_change_a_verdict(data: bytes) -> None:
     assert len(data) < PEEK_BYTES or known, "a full peek is always decided"
 
 
-class Hands:
+class Receiver:
     """Receives the sockets that the mux hands over."""
 
     def __init__(self) -> None:
@@ -84,22 +84,22 @@ class Listener(socket.socket):
 
 
 @contextlib.asynccontextmanager
-async def mux(**options: Any) -> AsyncIterator[tuple[PortMux, Hands, Log, Listener]]:
-    listener, hands, log = Listener(socket.AF_INET, socket.SOCK_STREAM), Hands(), Log()
+async def mux(**options: Any) -> AsyncIterator[tuple[PortMux, Receiver, Log, Listener]]:
+    listener, receiver, log = Listener(socket.AF_INET, socket.SOCK_STREAM), Receiver(), Log()
     listener.failures = []
     listener.bind(("127.0.0.1", 0))
     listener.listen(64)
-    handoffs = {"http": hands.taker("http"), "sunrpc": hands.taker("sunrpc")}
+    handoffs = {"http": receiver.taker("http"), "sunrpc": receiver.taker("sunrpc")}
     handoffs |= {kind: options.pop(kind) for kind in ("http", "tls") if kind in options}
     port = PortMux(listener, handoffs, log=log, **options)
     task = asyncio.create_task(port.run())
     try:
-        yield port, hands, log, listener
+        yield port, receiver, log, listener
     finally:
         task.cancel()
         with contextlib.suppress(asyncio.CancelledError):
             await task
-        hands.close()
+        receiver.close()
 
 
 async def connect(listener: Listener) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -116,12 +116,12 @@ async def is_closed(reader: asyncio.StreamReader) -> bool:
 
 def test_sockets_are_handed_over_with_every_byte_unread() -> None:
     async def main() -> None:
-        async with mux() as (_port, hands, _log, listener):
+        async with mux() as (_port, receiver, _log, listener):
             for first in (b"GET / HTTP/1.1\r\n", b"\x80\0\0\4abcd"):
                 _reader, writer = await connect(listener)
                 writer.write(first)
-                await until(lambda: len(hands.taken) > 0, "the hand-over")
-                kind, sock = hands.taken.pop()
+                await until(lambda: len(receiver.taken) > 0, "the hand-over")
+                kind, sock = receiver.taken.pop()
                 assert kind == ("http" if first[:1] == b"G" else "sunrpc")
                 assert not sock.getblocking()
                 assert await asyncio.get_running_loop().sock_recv(sock, 100) == first
@@ -139,7 +139,7 @@ def test_a_request_that_arrives_byte_by_byte_is_recognised_without_spinning() ->
         return classify(first)
 
     async def main() -> None:
-        async with mux(kind_of=counted) as (_port, hands, _log, listener):
+        async with mux(kind_of=counted) as (_port, receiver, _log, listener):
             whole, half = (await connect(listener))[1], (await connect(listener))[1]
             whole.write(b"DELET")
             half.write(b"PUT")
@@ -151,8 +151,8 @@ def test_a_request_that_arrives_byte_by_byte_is_recognised_without_spinning() ->
             assert looks.count(b"DELET") <= 2, "bytes that were seen don't wake the mux again"
             for letter in (b"E", b" "):
                 whole.write(letter)
-            await until(lambda: bool(hands.taken), "the hand-over")
-            assert hands.taken[0][0] == "http"
+            await until(lambda: bool(receiver.taken), "the hand-over")
+            assert receiver.taken[0][0] == "http"
             whole.close()
             half.close()
 
@@ -177,26 +177,26 @@ def test_a_flood_of_silent_connections_stays_within_the_cap() -> None:
 
 def test_garbage_and_unserved_tls_are_closed_with_a_log_line() -> None:
     async def main() -> None:
-        async with mux() as (port, hands, log, listener):
+        async with mux() as (port, receiver, log, listener):
             for first in (b"\xff\xff", b"\x16\x03\x01\x02"):
                 reader, writer = await connect(listener)
                 writer.write(first)
                 assert await is_closed(reader)
                 writer.close()
             assert len(log.at("warning")) == 2
-            assert (hands.taken, port.undecided) == ([], 0)
+            assert (receiver.taken, port.undecided) == ([], 0)
 
     asyncio.run(main())
 
 
 def test_tls_is_handed_over_when_it_is_served() -> None:
     async def main() -> None:
-        hands = Hands()
-        async with mux(tls=hands.taker("tls")) as (_port, _hands, _log, listener):
+        receiver = Receiver()
+        async with mux(tls=receiver.taker("tls")) as (_port, _hands, _log, listener):
             _reader, writer = await connect(listener)
             writer.write(b"\x16\x03\x01")
-            await until(lambda: [k for k, _ in hands.taken] == ["tls"], "the hand-over")
-            hands.close()
+            await until(lambda: [k for k, _ in receiver.taken] == ["tls"], "the hand-over")
+            receiver.close()
             writer.close()
 
     asyncio.run(main())
@@ -204,7 +204,7 @@ def test_tls_is_handed_over_when_it_is_served() -> None:
 
 def test_a_silent_or_disconnected_client_is_closed() -> None:
     async def main() -> None:
-        async with mux(decide_s=0.2) as (port, hands, _log, listener):
+        async with mux(decide_s=0.2) as (port, receiver, _log, listener):
             silent, half = await connect(listener), await connect(listener)
             half[1].write(b"GE")
             assert await is_closed(silent[0])
@@ -212,7 +212,7 @@ def test_a_silent_or_disconnected_client_is_closed() -> None:
             _reader, writer = await connect(listener)
             writer.write_eof()
             await until(lambda: port.undecided == 0, "the disconnected client to be closed")
-            assert hands.taken == []
+            assert receiver.taken == []
             for _r, w in (silent, half, (_reader, writer)):
                 w.close()
 
@@ -221,11 +221,11 @@ def test_a_silent_or_disconnected_client_is_closed() -> None:
 
 def test_silent_connections_do_not_block_others() -> None:
     async def main() -> None:
-        async with mux(undecided_max=3) as (port, hands, _log, listener):
+        async with mux(undecided_max=3) as (port, receiver, _log, listener):
             silent = [await connect(listener) for _ in range(10)]
             _reader, writer = await connect(listener)
             writer.write(b"\x80")
-            await until(lambda: bool(hands.taken), "the active client to be handed over")
+            await until(lambda: bool(receiver.taken), "the active client to be handed over")
             await until(lambda: port.undecided <= 3, "the oldest connection to be dropped")
             assert await is_closed(silent[0][0])
             for _r, w in (*silent, (_reader, writer)):
@@ -237,14 +237,16 @@ def test_silent_connections_do_not_block_others() -> None:
 @pytest.mark.parametrize("code", [errno.EMFILE, errno.ENFILE, errno.ECONNABORTED])
 def test_the_mux_survives_a_failing_accept(code: int) -> None:
     async def main() -> None:
-        async with mux() as (_port, hands, log, listener):
+        async with mux() as (_port, receiver, log, listener):
             first = await connect(listener)
             first[1].write(b"\x80")
-            await until(lambda: len(hands.taken) == 1, "the first connection")
+            await until(lambda: len(receiver.taken) == 1, "the first connection")
             listener.failures = [code, code]
             second = await connect(listener)
             second[1].write(b"\x80")
-            await until(lambda: len(hands.taken) == 2, "the second connection, after the failures")
+            await until(
+                lambda: len(receiver.taken) == 2, "the second connection, after the failures"
+            )
             assert not listener.failures
             assert len(log.at("warning")) == (0 if code == errno.ECONNABORTED else 2)
             for _r, w in (first, second):
@@ -258,14 +260,14 @@ def test_a_failed_handover_loses_only_that_socket() -> None:
         async def fail(_sock: socket.socket) -> None:
             raise RuntimeError("broken on purpose")
 
-        async with mux(http=fail) as (_port, hands, log, listener):
+        async with mux(http=fail) as (_port, receiver, log, listener):
             reader, writer = await connect(listener)
             writer.write(b"GET /")
             assert await is_closed(reader)
             assert len(log.at("error")) == 1
             _reader, other = await connect(listener)
             other.write(b"\x80")
-            await until(lambda: bool(hands.taken), "the other connection")
+            await until(lambda: bool(receiver.taken), "the other connection")
             writer.close()
             other.close()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from sunrpc_kit import house
+from sunrpc_kit import running
 
 from gd2raft.sunrpc.portmap import port_of_brick
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.fast
 
 def test_only_a_running_brick_has_a_port() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.ports["/bricks/b1"] = 51862
             assert await port_of_brick("127.0.0.1", "/bricks/b1", 10, h.port) == 51862
             assert await port_of_brick("127.0.0.1", "/bricks/b2", 10, h.port) == 0

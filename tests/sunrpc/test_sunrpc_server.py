@@ -10,7 +10,7 @@ import struct
 from pathlib import Path
 
 import pytest
-from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, house, opaque
+from sunrpc_kit import DUMP, HANDSHAKE, PORTMAP, Client, getspec_args, opaque, running
 from waiting import until
 
 from gd2raft.core.addresses import canonical
@@ -28,7 +28,7 @@ CRED = "0005f397 00000018 00000000 00000000 00000000 00000000 00000004 00000000 
 
 def test_captured_calls_get_the_captured_replies() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.ports["/bricks/w/b1"] = 51862
             h.backend.specs["/w"] = "volume w-client-0\nend-volume\n"
             client = await h.client()
@@ -57,7 +57,7 @@ def test_captured_calls_get_the_captured_replies() -> None:
 
 def test_dump_lists_the_three_programs_and_echoes_the_id() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             client.send(
                 bytes.fromhex(
@@ -86,7 +86,7 @@ def test_dump_lists_the_three_programs_and_echoes_the_id() -> None:
 
 def test_pipelined_calls_are_answered_in_order() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             pings = [
                 encode_call(xid, HANDSHAKE, 2, 3)
@@ -103,7 +103,7 @@ def test_pipelined_calls_are_answered_in_order() -> None:
 
 def test_a_call_in_many_fragments_is_answered() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             call = encode_call(5, HANDSHAKE, 2, 3)
             client.send(
@@ -130,7 +130,7 @@ def test_an_unsupported_call_gets_an_rpc_layer_error(
     program: int, version: int, procedure: int, args: bytes, status: int, rest: bytes
 ) -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             assert await client.call(program, version, procedure, args) == (status, rest)
             assert await client.alive()
@@ -140,7 +140,7 @@ def test_an_unsupported_call_gets_an_rpc_layer_error(
 
 def test_another_rpc_version_is_denied_and_the_connection_stays_open() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             client.send(frame(struct.pack(">III", 1, 0, 3)))
             assert await client.record() == struct.pack(">6I", 1, 1, 1, 0, 2, 2)
@@ -170,7 +170,7 @@ def test_another_rpc_version_is_denied_and_the_connection_stays_open() -> None:
 )
 def test_garbage_closes_its_connection_with_one_log_line(garbage: bytes) -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             other, client = await h.client(), await h.client()
             client.send(garbage)
             assert await client.closed_by_server()
@@ -183,7 +183,7 @@ def test_garbage_closes_its_connection_with_one_log_line(garbage: bytes) -> None
 
 def test_a_reply_to_a_callback_is_ignored() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             client.send(frame(struct.pack(">6I", 1, 1, 0, 0, 0, 0)))
             assert await client.alive()
@@ -193,7 +193,7 @@ def test_a_reply_to_a_callback_is_ignored() -> None:
 
 def test_an_unfinished_record_times_out_but_an_idle_connection_does_not() -> None:
     async def main() -> None:
-        async with house(Limits(record_s=0.2)) as h:
+        async with running(Limits(record_s=0.2)) as h:
             idle, torn, half = await h.client(), await h.client(), await h.client()
             torn.send(b"\x80\0\0")
             half.send(frame(encode_call(1, HANDSHAKE, 2, 3))[:-1])
@@ -206,7 +206,7 @@ def test_an_unfinished_record_times_out_but_an_idle_connection_does_not() -> Non
 
 def test_the_largest_incomplete_record_is_dropped_when_the_total_exceeds_the_limit() -> None:
     async def main() -> None:
-        async with house(Limits(buffered_bytes_max=100_000, record_s=600)) as h:
+        async with running(Limits(buffered_bytes_max=100_000, record_s=600)) as h:
             small, large = await h.client(), await h.client()
             call = frame(encode_call(1, HANDSHAKE, 2, 3, bytes(90_000)))
             small.send(call[:30_000])
@@ -219,7 +219,7 @@ def test_the_largest_incomplete_record_is_dropped_when_the_total_exceeds_the_lim
 
 def test_a_client_that_does_not_read_is_disconnected() -> None:
     async def main() -> None:
-        async with house(Limits(drain_s=0.2)) as h:
+        async with running(Limits(drain_s=0.2)) as h:
             h.backend.specs["big"] = "x" * 1_000_000
             client = await h.client()
             client.writer.transport.pause_reading()  # type: ignore[attr-defined]
@@ -236,7 +236,7 @@ def test_a_client_that_does_not_read_is_disconnected() -> None:
 
 def test_callbacks_to_a_stuck_reader_do_not_pile_up() -> None:
     async def main() -> None:
-        async with house(Limits(pending_bytes_max=100_000)) as h:
+        async with running(Limits(pending_bytes_max=100_000)) as h:
             h.backend.specs["big"] = "x" * 8_000_000
             client = await h.client()
             client.writer.transport.pause_reading()  # type: ignore[attr-defined]
@@ -254,7 +254,7 @@ def test_callbacks_to_a_stuck_reader_do_not_pile_up() -> None:
 
 def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused() -> None:
     async def main() -> None:
-        async with house(Limits(connections_max=2)) as h:
+        async with running(Limits(connections_max=2)) as h:
             first, second = await h.client(), await h.client()
             assert await first.alive() and await second.alive()
             assert await (await h.client()).closed_by_server()
@@ -269,7 +269,7 @@ def test_connections_over_the_limit_are_refused_and_freed_slots_are_reused() -> 
 
 def test_a_backend_exception_gives_an_error_reply_and_a_log_line() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.broken = True
             client = await h.client()
             assert (await client.getspec("v1"))[0] == -1
@@ -295,7 +295,7 @@ def test_a_backend_exception_gives_an_error_reply_and_a_log_line() -> None:
 
 def test_a_hanging_backend_gives_an_error_reply() -> None:
     async def main() -> None:
-        async with house(Limits(backend_s=0.1)) as h:
+        async with running(Limits(backend_s=0.1)) as h:
             h.backend.getspec_hook = asyncio.Event().wait  # type: ignore[assignment]
             client = await h.client()
             assert (await client.getspec("v1"))[0] == -1
@@ -306,7 +306,7 @@ def test_a_hanging_backend_gives_an_error_reply() -> None:
 
 def test_an_unknown_volfile_is_enoent() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             _status, results = await client.call(HANDSHAKE, 2, 2, getspec_args("nope"))
             assert results[:8] == struct.pack(">ii", -1, errno.ENOENT)
@@ -316,7 +316,7 @@ def test_an_unknown_volfile_is_enoent() -> None:
 
 def test_sign_in_and_sign_out_reach_the_backend() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             assert await client.call(
                 PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", 49152, 77)
@@ -332,7 +332,7 @@ def test_sign_in_and_sign_out_reach_the_backend() -> None:
 
 def test_a_sign_in_from_another_machine_never_reaches_the_backend() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.server._is_local = lambda _host: False
             listener = await asyncio.start_server(h.server.serve, "127.12.0.9", 0)
             remote = Client(
@@ -355,7 +355,7 @@ def test_a_sign_in_from_another_machine_never_reaches_the_backend() -> None:
 @pytest.mark.parametrize("port", [0, -1, 65536])
 def test_a_sign_in_with_an_impossible_port_is_refused(port: int) -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             assert (
                 await client.call(PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", port, 77))
@@ -367,7 +367,7 @@ def test_a_sign_in_with_an_impossible_port_is_refused(port: int) -> None:
 
 def test_a_sign_in_that_the_backend_refuses_is_an_error_for_the_brick() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.refuse_sign_in = True
             client = await h.client()
             assert (await client.call(PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", 5, 77)))[
@@ -379,7 +379,7 @@ def test_a_sign_in_that_the_backend_refuses_is_an_error_for_the_brick() -> None:
 
 def test_volume_ids_and_events_are_passed_on() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             wanted = b"\0\0\0\1\0\0\0\7\0\0\0\3volname\0v1\0"
             assert (
@@ -396,7 +396,7 @@ def test_volume_ids_and_events_are_passed_on() -> None:
 
 def test_refresh_notifies_only_clients_whose_volfile_changed() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.specs = {"/v1": "one", "v1.tcp": "one", "v2": "two"}
             h.backend.groups = {"/v1": "v1", "v1.tcp": "v1"}
             changed, same, other = [await h.client() for _ in range(3)]
@@ -419,7 +419,7 @@ def test_refresh_notifies_only_clients_whose_volfile_changed() -> None:
 
 def test_a_change_during_the_first_getspec_is_announced_after_its_reply() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.specs["v1"] = "old"
             inside, go_on = asyncio.Event(), asyncio.Event()
 
@@ -447,7 +447,7 @@ def test_a_change_during_the_first_getspec_is_announced_after_its_reply() -> Non
 
 def test_refresh_continues_past_a_volfile_that_cannot_be_generated() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.specs = {"v1": "one"}
             client = await h.client()
             await client.getspec("v1")
@@ -463,7 +463,7 @@ def test_refresh_continues_past_a_volfile_that_cannot_be_generated() -> None:
 
 def test_clients_are_listed_with_their_requested_volfiles() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.specs["/v1"] = "one"
             h.backend.groups["/v1"] = "v1"
             client = await h.client()
@@ -482,7 +482,7 @@ def test_clients_are_listed_with_their_requested_volfiles() -> None:
 
 def test_a_socket_and_a_unix_stream_are_served_too(tmp_path: Path) -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             ours, theirs = socket.socketpair()
             await h.server.adopt(theirs)
             assert await Client(*await asyncio.open_connection(sock=ours)).alive()
@@ -499,7 +499,7 @@ def test_a_socket_and_a_unix_stream_are_served_too(tmp_path: Path) -> None:
 
 def test_closing_drops_every_connection_and_signs_nothing_out() -> None:
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             client = await h.client()
             await client.call(PORTMAP, 1, 4, opaque(b"/b1") + struct.pack(">ii", 5, 6))
             await h.server.close()
@@ -530,7 +530,7 @@ def test_random_bytes_never_stop_the_server() -> None:
         return bytes(data[: rng.randrange(1, len(data) + 1)])
 
     async def main() -> None:
-        async with house(Limits(record_s=1.0)) as h:
+        async with running(Limits(record_s=1.0)) as h:
             h.backend.specs["v1"] = "one"
             good = await h.client()
             for _ in range(40):
@@ -570,7 +570,7 @@ def test_a_client_is_not_told_to_fetch_a_volfile_that_it_is_too_old_for() -> Non
         return GetspecReply("", op_errno=errno.ENOTSUP)
 
     async def main() -> None:
-        async with house() as h:
+        async with running() as h:
             h.backend.specs = {"v1": "one"}
             client = await h.client()
             await client.getspec("v1")

@@ -25,8 +25,8 @@ class ForkedCluster(Cluster):
 
     pace_s = 1.0
 
-    def __init__(self, size: int, folder: Path) -> None:
-        super().__init__(size, folder)
+    def __init__(self, size: int, directory: Path) -> None:
+        super().__init__(size, directory)
         self._daemons: list[Running] = []  # a fork lives as long as its object
 
     def gd2(self, peer: Host, *words: str, check: bool = True) -> str:

@@ -33,7 +33,7 @@ def test_all_obstacles_are_reported_at_once_by_name(tmp_path: Path) -> None:
     facts = check.Facts(
         directory=glusterd_directory.read(workdir), peers=(away,), geo_replication=("rep_far_copy",)
     )
-    told = {problem.code: problem.message for problem in check.problems(facts)}
+    messages = {problem.code: problem.message for problem in check.problems(facts)}
     named = {
         "snapshots": "monday",
         "nfs-ganesha": "Ganesha",
@@ -44,8 +44,8 @@ def test_all_obstacles_are_reported_at_once_by_name(tmp_path: Path) -> None:
         "peer-away": "peer3",
         "geo-replication": "rep_far_copy",
     }
-    assert told.keys() == named.keys()
-    assert all(name in told[code] for code, name in named.items()), told
+    assert messages.keys() == named.keys()
+    assert all(name in messages[code] for code, name in named.items()), messages
     (tier,) = (problem for problem in check.problems(facts) if problem.code == "tier")
     assert "GlusterFS 5 or older" in tier.hint, "a later one would copy broken files"
 
@@ -131,9 +131,12 @@ def test_a_stopped_brick_and_a_stopped_quota_daemon_are_noted() -> None:
         return {notice.code: notice.message for notice in check.notices(facts)}
 
     assert noted() == {}
-    told = noted("/bricks/rep", "gluster/quotad")
-    assert told.keys() == {"brick-down", "quota-daemon-down"}
-    assert told["brick-down"].endswith(": /bricks/rep") and " rep " in told["quota-daemon-down"]
+    messages = noted("/bricks/rep", "gluster/quotad")
+    assert messages.keys() == {"brick-down", "quota-daemon-down"}
+    assert (
+        messages["brick-down"].endswith(": /bricks/rep")
+        and " rep " in messages["quota-daemon-down"]
+    )
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ VOLFILE, VOLUME = "glusterd.vol", "glusterd/vols/v/info"
 
 
 @pytest.mark.parametrize(
-    ("files", "usual_folder", "refused"),
+    ("files", "usual_directory", "refused"),
     [
         ([VOLFILE, VOLUME], True, True),
         ([VOLFILE, "glusterd/peers/0f3a"], True, True),
@@ -30,17 +30,17 @@ def test_only_the_first_start_beside_a_glusterd_in_use_is_refused(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     files: list[str],
-    usual_folder: bool,
+    usual_directory: bool,
     refused: bool,
 ) -> None:
     for name in files:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     config = Config(localstatedir=str(tmp_path / "state"))
-    if usual_folder:
+    if usual_directory:
         monkeypatch.setattr(first_start, "default_of", lambda _: config.localstatedir)
-    said = first_start.refusal(config, tmp_path / VOLFILE, tmp_path / "glusterd")
-    assert "gd2 takeover check" in said if refused else said == ""
+    message = first_start.refusal(config, tmp_path / VOLFILE, tmp_path / "glusterd")
+    assert "gd2 takeover check" in message if refused else message == ""
 
 
 @pytest.mark.parametrize(
@@ -54,5 +54,7 @@ def test_the_daemon_does_not_start_with_its_old_state_after_an_undo(
     if has_volfile:
         volfile.touch()
     journal.save(tmp_path, journal.Journal(phase=phase, pool="p", workdir="", volfile=str(volfile)))
-    said = first_start.refusal(Config(localstatedir=str(tmp_path)), volfile, tmp_path / "glusterd")
-    assert "Start glusterd instead" in said if refused else said == ""
+    message = first_start.refusal(
+        Config(localstatedir=str(tmp_path)), volfile, tmp_path / "glusterd"
+    )
+    assert "Start glusterd instead" in message if refused else message == ""

@@ -55,8 +55,8 @@ def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins
         for secret in (pool.pool_key, identity.load_secret(state, first_start=False)):
             assert secret.encode() not in pasted.decoded(code)
             assert secret not in pasted.decoded(code).hex()
-        told = cluster.gd2(first, "volume", "set", "spread", "user.a", "b", check=False)
-        assert "glusterd runs on 1 peer: peer2" in told
+        result = cluster.gd2(first, "volume", "set", "spread", "user.a", "b", check=False)
+        assert "glusterd runs on 1 peer: peer2" in result
         health = cluster.gd2(first, "health", check=False)
         assert "gd2 takeover run" in health and "glusterd (peer2)" in health
         client = cluster.mount("spread")

@@ -175,8 +175,8 @@ def test_an_undo_is_refused_during_a_rebalance() -> None:
     found |= rebalances.records(old, volume)
     assert not list(takeover.against_going_back(model.View(records.state_of(found))))
     del found[jobs.result_key("j", KNOWN.own["UUID"])]
-    (told,) = takeover.against_going_back(model.View(records.state_of(found)))
-    assert "arb is being rebalanced" in told
+    (obstacle,) = takeover.against_going_back(model.View(records.state_of(found)))
+    assert "arb is being rebalanced" in obstacle
 
 
 def test_glusterd_gets_addresses_as_bricks_read_them_if_its_files_can_hold_them() -> None:
@@ -187,8 +187,10 @@ def test_glusterd_gets_addresses_as_bricks_read_them_if_its_files_can_hold_them(
 
     made = way_back.files(allowing("10.9.0.0/255.255.255.0,10.8.0.4/32"), KNOWN, {})
     assert b"auth.allow=10.9.0.*,10.8.0.4\n" in (made["vols/arb/info"] or b"")
-    (told,) = takeover.against_going_back(allowing(",".join(f"10.9.{n}.0/25" for n in range(9))))
-    assert "too long" in told
+    (obstacle,) = takeover.against_going_back(
+        allowing(",".join(f"10.9.{n}.0/25" for n in range(9)))
+    )
+    assert "too long" in obstacle
 
 
 def test_a_newcomer_gets_only_the_volumes_that_it_has_bricks_of(view: model.View) -> None:

@@ -16,7 +16,7 @@ import ctypes, os, threading
 threading.Thread(target=lambda: (os.read(0, 1), os._exit(0))).start()
 ctypes.CDLL(None).pthread_exit(None)
 """
-"""Its first thread ends at once, the other one with its input."""
+"""A program whose first thread exits at once, and whose second thread exits when its input ends."""
 
 
 def test_a_process_is_alive_until_its_last_thread_has_exited() -> None:

@@ -86,18 +86,18 @@ def test_snapshots_limits_and_restored_bricks_are_kept(workdir: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("file", "line", "said"),
+    ("file", "line", "expected"),
     [
         ("snaps/s1/info", "status=3", "s1 is being created, deleted or restored"),
         (f"snaps/s1/{HIDDEN}/bricks/peer2:-bricks-rep", "fs-type=zfs", "on ZFS"),
         ("snaps/missed_snaps_list", f"peer:{SNAP_ID}={HIDDEN}:2:/run/b1:1:1", "was offline"),
     ],
 )
-def test_what_cannot_be_kept_is_refused(workdir: Path, file: str, line: str, said: str) -> None:
+def test_what_cannot_be_kept_is_refused(workdir: Path, file: str, line: str, expected: str) -> None:
     with (workdir / file).open("a") as opened:
         opened.write(f"{line}\n")
     (problem,) = problems(workdir)
-    assert said in problem
+    assert expected in problem
 
 
 def test_an_undo_writes_only_what_changed_in_a_form_that_can_be_taken_over(workdir: Path) -> None:

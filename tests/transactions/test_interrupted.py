@@ -26,7 +26,7 @@ pytestmark = pytest.mark.fast
 CASES = [(name, example) for name, examples in EXAMPLES.items() for example in examples]
 IDS = [f"{name}-{i}" for name, examples in EXAMPLES.items() for i in range(len(examples))]
 PAIRS_MAX = 50
-"""Of a plan with more pairs of faults than this a seeded sample is tried; all with GD2_LONG=1."""
+"""A plan with more pairs of faults is tested on a seeded sample, or in full with GD2_LONG=1."""
 
 
 class Run:

@@ -31,11 +31,11 @@ ID = "11111111-2222-4333-8444-555555555555"
 DEADLINE_S = 20.0
 
 
-class Folder(Arguments, frozen=True, kw_only=True):
+class Directory(Arguments, frozen=True, kw_only=True):
     path: str
 
 
-KIND = StepKind("folder.make", Folder, undoable=True, timeout_s=5)
+KIND = StepKind("folder.make", Directory, undoable=True, timeout_s=5)
 
 
 class Peer:
@@ -241,7 +241,7 @@ async def test_a_missing_disk_blocks_only_the_same_step_on_its_brick(
     peer: Peer, notes: Path
 ) -> None:
     async def step_of_a_later_one(path: str) -> str:
-        plan = Plan(locks=("volume/v",), before=((KIND.at(ME, Folder(path=path)),),))
+        plan = Plan(locks=("volume/v",), before=((KIND.at(ME, Directory(path=path)),),))
         record = Transaction(
             id="t2",
             command="c",
@@ -347,7 +347,7 @@ def test_a_step_that_needs_a_newer_state_requests_it_at_once(tmp_path: Path) -> 
         record = Transaction(
             id=ID, command="c", phase=Phase.PREPARING, initiator=OTHER, started=1.0
         )
-        arguments = msgspec.json.encode(Folder(path="/a"))
+        arguments = msgspec.json.encode(Directory(path="/a"))
 
         def call(revision: int) -> StepCall:
             return StepCall(
@@ -382,7 +382,7 @@ def test_an_undo_that_a_lagging_or_busy_peer_did_not_try_becomes_its_leftover(
     monkeypatch.setattr(f"gd2raft.transaction.step_runner.{limit}", 0)
 
     async def play() -> None:
-        peer, arguments = Peer(tmp_path), msgspec.json.encode(Folder(path="/a"))
+        peer, arguments = Peer(tmp_path), msgspec.json.encode(Directory(path="/a"))
         for undo in (True, False):
             call = StepCall(ID, 99, KIND.name, arguments, undo, "r", DEADLINE_S)
             problem = (await peer.runner.run(call)).problem

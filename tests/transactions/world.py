@@ -41,7 +41,7 @@ KINDS = {name: code.kind for name, code in steps().items()}
 ID = "77777777-1111-4111-8111-111111111111"
 LEADERS_MAX = 12
 CLEARED_BY = ("transaction-resume", "transaction-abort")
-"""Choices that are no faults: an administrator does one or the other."""
+"""An administrator's two ways to clear a stuck transaction. They do not count as faults."""
 
 Effect = tuple[str, str, bytes]
 

@@ -85,12 +85,12 @@ BAD: dict[str, tuple[Callable[[dict[str, Any]], Any], str]] = {
 
 @pytest.mark.parametrize("case", BAD)
 def test_a_bad_description_is_refused(case: str) -> None:
-    change, told = BAD[case]
+    change, expected = BAD[case]
     description = raw()
     change(description)
     with pytest.raises(DescriptionError, match="the file") as caught:
         decode(json.dumps(description), "the file")
-    assert told in str(caught.value)
+    assert expected in str(caught.value)
 
 
 @pytest.mark.parametrize("text", [b"", b"{", b"[]", b"null", b"\xff\xfe", b"7"])
@@ -335,17 +335,17 @@ def test_render_of_one_bad_description_among_good_ones_writes_nothing_and_exits_
 
 
 @pytest.mark.parametrize(
-    ("key", "code", "told"),
+    ("key", "code", "expected"),
     [
         ("read-ahead", 0, "performance.read-ahead"),
         ("eager-lock", 2, "ambiguous"),
         ("nope", 2, "not exist"),
     ],
 )
-def test_the_options_command_explains_one_option(key: str, code: int, told: str) -> None:
+def test_the_options_command_explains_one_option(key: str, code: int, expected: str) -> None:
     run = gd2volgen("options", key)
     assert run.returncode == code
-    assert told in run.stdout + run.stderr
+    assert expected in run.stdout + run.stderr
 
 
 def test_the_options_command_lists_all_options(capsys: pytest.CaptureFixture[str]) -> None:

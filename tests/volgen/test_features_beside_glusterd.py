@@ -131,9 +131,9 @@ def test_shared_storage_has_the_same_volfiles_and_none_for_other_machines() -> N
 
 
 def both_made(host: Host, name: str) -> Pool:
-    folder = host.folder / "bricks" / name
-    folder.mkdir()
-    paths = [f"{folder}/b{number}" for number in (1, 2)]
+    directory = host.folder / "bricks" / name
+    directory.mkdir()
+    paths = [f"{directory}/b{number}" for number in (1, 2)]
     assert gluster(
         host, f"create {name} {' '.join(f'{host.address}:{path}' for path in paths)} force"
     )

@@ -96,8 +96,8 @@ def given(pool: Pool, key: str, peer: int = 1, *, trusted: bool = False) -> str:
     return reply.spec
 
 
-def bricks(folder: str, *numbers: int) -> list[str]:
-    return [f"node{n}:/bricks/{folder}/b1" for n in numbers]
+def bricks(directory: str, *numbers: int) -> list[str]:
+    return [f"node{n}:/bricks/{directory}/b1" for n in numbers]
 
 
 def after_add_brick(pool: Pool) -> None:

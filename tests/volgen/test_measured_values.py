@@ -31,7 +31,7 @@ REFUSED_HERE = {
     "network.compression.mem-level": ["0", "1000", "137"],
     "network.compression.compression-level": ["1000", "137"],
 }
-"""glusterd takes them, and then the volume can't be used, or GlusterFS goes by another value."""
+"""glusterd accepts these, but then the volume is unusable or GlusterFS uses another value."""
 
 
 def taken(name: str, value: str) -> bool:
