@@ -8,6 +8,7 @@ the directory), and suits a new file whose reader can detect a torn write.
 from __future__ import annotations
 
 import os
+import threading
 from pathlib import Path
 
 
@@ -22,6 +23,17 @@ def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
         draft.unlink(missing_ok=True)
         raise
     sync_folder(path.parent)
+
+
+def write_atomically(path: Path, data: bytes, mode: int | None = None) -> None:
+    """Replace `path` so that no reader sees a part. It need not survive a crash. Raises OSError."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    draft = path.with_name(f".{os.getpid()}.{threading.get_ident()}.new")
+    draft.unlink(missing_ok=True)
+    draft.write_bytes(data)
+    if mode is not None:
+        draft.chmod(mode)
+    os.replace(draft, path)
 
 
 def create_durably(path: Path, data: bytes) -> None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import msgspec
 import structlog
 
 from gd2raft.core.volumes.jobs import Job, Progress, Status
+from gd2raft.durable_files import write_atomically
 
 log = structlog.get_logger("rebalance")
 
@@ -45,10 +45,7 @@ class Notes:
         self._notes[job.volume] = note
         path = self._path(job)
         try:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            draft = path.with_name(f".{path.name}.new")
-            draft.write_bytes(msgspec.json.encode(note))
-            os.replace(draft, path)
+            write_atomically(path, msgspec.json.encode(note))
         except OSError as error:
             log.warning(
                 "cannot save the progress of a rebalance; check the disk that holds this path",

@@ -8,7 +8,6 @@ from __future__ import annotations
 import functools
 import re
 import ssl
-import subprocess
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,13 +15,13 @@ from pathlib import Path
 from gd2raft.core import model
 from gd2raft.core.security import volume_authority
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.process import installed
 from gd2raft.rpc.link import key_digest
 
 SERVER, CLIENT = "server.ssl", "client.ssl"
 FILES = {"ssl.own-cert": "pem", "ssl.private-key": "key", "ssl.ca-list": "ca"}
 USUAL_DIRECTORY = "/etc/ssl"
 """The directory in which published guides put the certificates."""
-ASK_S = 10.0
 SECURE_ACCESS = Path("/var/lib/glusterd/secure-access")
 """If this file exists, GlusterFS processes use TLS on port 24007 with the machine's own files."""
 OF_A_POOL = b"gd2raft services"
@@ -157,16 +156,11 @@ def _expired(path: str) -> str:
 @functools.cache
 def _default(end: str) -> str:
     """Return the default path that is compiled into GlusterFS's transport, or "" if unknown."""
+    if (xlators := installed.xlator_directory()) is None:
+        return ""
     try:
-        xlators = subprocess.run(
-            ["glusterfsd", "--print-xlatordir"],
-            capture_output=True,
-            text=True,
-            timeout=ASK_S,
-            check=True,
-        ).stdout.strip()
-        transport = (Path(xlators).parent / "rpc-transport" / "socket.so").read_bytes()
-    except (OSError, subprocess.SubprocessError):
+        transport = (xlators.parent / "rpc-transport" / "socket.so").read_bytes()
+    except OSError:
         return ""
     found = re.search(rb"/[\x21-\x7e]*/glusterfs\." + end.encode() + rb"(?=\0)", transport)
     return found[0].decode() if found else ""

@@ -15,11 +15,10 @@ from msgspec import inspect
 
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool_file import Invalid, Location
+from gd2raft.core.storage.sizes import SIZE_MAX, UNITS, bytes_of
 from gd2raft.core.volumes.option_values import truth
 
 SCALAR, LIST, MAPPING = "a single value", "a list", "a mapping of keys to values"
-UNITS = ("", "K", "M", "G", "T", "P")
-SIZE_MAX = 909 << 40
 """The API accepts numbers of up to 15 digits."""
 
 
@@ -115,9 +114,7 @@ def parse_size(text: str) -> int:
     >>> parse_size("1.5 GB"), parse_size("2k")
     (1610612736, 2048)
     """
-    match = re.fullmatch(r"([0-9]{1,15}(?:\.[0-9]{1,6})?) ?([KMGTP]?)(?:I?B)?", text.upper())
-    size = int(float(match[1]) * 1024 ** UNITS.index(match[2])) if match else 0
-    if not 1 <= size <= SIZE_MAX:
+    if not 1 <= (size := bytes_of(text)) <= SIZE_MAX:
         raise Refused(
             f"{text[:80]!r} is not a valid size",
             hint="give a number with a unit, such as 20GiB, up to 909TiB",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import os
 import re
+import subprocess
 from glob import glob
 from pathlib import Path
 
@@ -29,6 +30,18 @@ def libexec() -> Path:
         Path(path).parent for place in LIBEXEC_PLACES for path in sorted(glob(f"{place}/glfsheal"))
     )
     return next(found, Path("/usr/libexec/glusterfs"))
+
+
+def xlator_directory() -> Path | None:
+    """Return the directory of the installed xlators, or None if it is unknown. Blocks.
+
+    The result is not cached, because the directory's name contains the GlusterFS version.
+    """
+    try:
+        command = [find_program("glusterfsd"), "--print-xlatordir"]
+        return Path(subprocess.check_output(command, text=True, timeout=5.0).strip())
+    except (Refusal, OSError, subprocess.SubprocessError):
+        return None
 
 
 def _installed() -> re.Match[bytes] | None:

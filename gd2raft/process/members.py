@@ -18,6 +18,7 @@ from pathlib import Path
 
 import msgspec
 
+from gd2raft.durable_files import write_atomically
 from gd2raft.process import procfs
 from gd2raft.process.command_line import BRICK_MUX, SELF_HEAL, CommandLine, Launch, Places
 
@@ -72,10 +73,7 @@ def notes_file(places: Places, pid: int, line: CommandLine) -> Path:
 
 
 def save(path: Path, notes: Notes) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_suffix(".tmp")
-    draft.write_bytes(msgspec.json.encode(notes))
-    draft.replace(path)
+    write_atomically(path, msgspec.json.encode(notes))
 
 
 def load(path: Path) -> Notes | None:

@@ -339,7 +339,12 @@ class Supervisor:
                 self._port = self._port if self._restarts else self._port or port
         except Refusal as refusal:
             self._refusal = refusal
-            self._fail(refusal.cause)
+            if refusal.cause != self._last_error:
+                self._resources.log.warning(
+                    "a brick is not started", key=self.key, cause=refusal.cause, hint=refusal.hint
+                )
+            self._last_error = refusal.cause
+            self._backoff.failed(loop_time(), 0.0)
         except OSError as error:
             self._fail(f"cannot read the brick's disk: {error.strerror or 'it does not respond'}")
         else:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import xxhash
 
+from gd2raft.durable_files import write_atomically
 from gd2raft.gluster.glusterd_directory import Values, parse, text_of
 from gd2raft.gluster.glusterd_files import pid_files
 from gd2raft.process import members, procfs, programs
@@ -86,9 +87,7 @@ def _give(file: Path, values: Values, pid: int, line: CommandLine, sockets: set[
         socket.unlink(missing_ok=True)
         socket.symlink_to(line.socket)
     if values.get("listen-port") != str(line.port):
-        draft = file.with_name(f"{file.name}.tmp")
-        draft.write_text(text_of({**values, "listen-port": str(line.port)}))
-        draft.replace(file)
+        write_atomically(file, text_of({**values, "listen-port": str(line.port)}).encode())
 
 
 def socket_of(volume: str, host: str, path: str) -> str:

@@ -466,5 +466,8 @@ def kill(store: RaftStore) -> None:
         store._voter.stop()
     if store._local.storage is not None:
         store._local.storage.abandon()
-    for task in [*store._tasks, *([store._local._compacting] if store._local._compacting else [])]:
+    for task in [
+        *store._mode.tasks,
+        *([store._local._compacting] if store._local._compacting else []),
+    ]:
         task.cancel()

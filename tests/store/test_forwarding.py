@@ -132,13 +132,13 @@ def test_simultaneous_commits_are_sent_in_one_request(tmp_path: Path) -> None:
         # opens the session, learns the clock
         await follower.commit(Commit(put=(Put("first", b"1"),)), timeout_s=20)
         carried: list[int] = []
-        reach = follower._links.forward
+        reach = follower.links.forward
 
         async def forward(peer: str, data: bytes, timeout_s: float) -> bytes:
             carried.append(len(data))
             return await reach(peer, data, timeout_s)
 
-        follower._links.forward = forward
+        follower.links.forward = forward
         results = await asyncio.gather(
             *(follower.commit(Commit(put=(Put(f"k{n}", b"1"),)), timeout_s=20) for n in range(50))
         )
@@ -187,4 +187,4 @@ def _hold_back(
         arrived.append(asyncio.create_task(deliver_late(data, timeout_s)))
         return await asyncio.shield(arrived[-1])
 
-    follower._links.forward = forward
+    follower.links.forward = forward

@@ -15,6 +15,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.durable_files import write_atomically
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import conf_file as quota_conf
@@ -110,10 +111,7 @@ class QuotaList:
 
 
 def write(path: Path, limits: list[QuotaLimit]) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_suffix(".new")
-    new.write_bytes(quota_conf.HEADER + b"".join(quota_conf.entries(limits)))
-    os.replace(new, path)
+    write_atomically(path, quota_conf.HEADER + b"".join(quota_conf.entries(limits)))
 
 
 async def _link_pid_file(context: FeatureContext) -> None:

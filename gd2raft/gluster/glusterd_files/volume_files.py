@@ -16,13 +16,13 @@ import gd2volgen
 from gd2raft.core import model
 from gd2raft.core.glusterd import workdir
 from gd2raft.core.security import peer_access
+from gd2raft.durable_files import write_atomically
 from gd2raft.gluster.volgen_input import Describer
 
 VOLS = "vols"
 OWN = "glusterd-vols"
 """The directory below rundir that holds the files."""
 _NAME_BYTES_MAX = 255
-_DRAFT = ".draft"
 
 
 def texts(view: model.View, volume: model.Volume, peer_id: str, state: Path) -> dict[str, str]:
@@ -64,11 +64,7 @@ def replace(file: Path, text: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         if file.read_bytes() == data:
             return
-    draft = file.with_name(_DRAFT)
-    draft.unlink(missing_ok=True)
-    draft.write_bytes(data)
-    draft.chmod(0o400)
-    draft.replace(file)
+    write_atomically(file, data, 0o400)
 
 
 def _link(own: Path, place: Path) -> bool:

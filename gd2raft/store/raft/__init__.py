@@ -121,6 +121,7 @@ The shell that performs the I/O:
     voter_changes.py      lets a peer catch up before it votes          thesis 4.2.1
     mirror.py             a pool of two answers when both have an entry
     raft_store.py         RaftStore: the store of a voter or learner
+    voting_mode.py        starts and stops the Raft core as the peer becomes a voter or a learner
 
 From a client to the log:
 
@@ -147,7 +148,7 @@ What differs from the paper
 ---------------------------
 * *Learners.* Only a few peers vote. The others receive committed entries from each other
   (replication/) and keep the same log in the same files, but they are not part of any majority. A
-  peer switches between learner and voter according to the configuration in its log (raft_store.py).
+  peer switches between learner and voter according to the configuration in its log (voting_mode.py).
 * *A kernel.* PySyncObj on its own loses acknowledged writes. docs/design/consensus.md lists its
   defects (D1, D2, ...) and the fix for each.
 * *A voter denies a vote by not replying.* This also applies to a candidate that asks a second time

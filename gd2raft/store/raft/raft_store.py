@@ -1,8 +1,8 @@
 """`RaftStore` is the `Store` of one peer, running as a voter or as a learner.
 
 A voter runs a Raft core, while a learner receives committed entries from the feed. Both keep the
-same log in the same files and apply it with the same code. The configuration in the log determines
-the mode.
+same log in the same files and apply it with the same code. voting_mode.py switches between
+them.
 
 This module does not depend on sockets, the peer RPC or the feed's topology. Messages, forwarded
 operations and entries leave through callbacks and arrive through methods.
@@ -25,23 +25,20 @@ from gd2raft.store.raft.callbacks import Links
 from gd2raft.store.raft.client import Answer, Client
 from gd2raft.store.raft.clock import Clock, LoopClock
 from gd2raft.store.raft.disk import Disk
-from gd2raft.store.raft.election import MISSED_HEARTBEATS_MAX
-from gd2raft.store.raft.errors import BadMessage, OtherHistory, StorageError, WalCorrupt
+from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
 from gd2raft.store.raft.forward_batches import ForwardBatches
-from gd2raft.store.raft.instructions import Install
 from gd2raft.store.raft.local_log import Diverged, LocalLog
 from gd2raft.store.raft.log import Config, Entry, HardState, Log, config_command, first_command
 from gd2raft.store.raft.mirror import Mirror
 from gd2raft.store.raft.proposer import Proposer, Waiting
-from gd2raft.store.raft.raft_core import RaftCore
 from gd2raft.store.raft.settings import Settings
 from gd2raft.store.raft.state_machine import StateMachine
 from gd2raft.store.raft.storage import SNAPSHOT, WAL, Loaded, Storage, load
 from gd2raft.store.raft.timelines import MARK_BITS, Position
 from gd2raft.store.raft.voter import Voter
 from gd2raft.store.raft.voter_changes import VoterChanges
+from gd2raft.store.raft.voting_mode import VotingMode
 from gd2raft.store.watch import HistoryWatch
-from gd2raft.tasks import Tasks
 
 __all__ = ["Diverged", "Links", "RaftStore"]
 
@@ -63,12 +60,11 @@ class RaftStore:
         rng: random.Random,
         clock: Clock,
     ) -> None:
-        self._clock = clock
         self.now = clock.now
         self._disk = disk
         self.settings = settings
         self._rng = rng
-        self._links = links
+        self.links = links
         self._local = local = LocalLog(self, disk, settings, rng, links)
         # These methods are the same for voters and learners.
         self.entries_after = local.entries_after
@@ -84,30 +80,24 @@ class RaftStore:
         self.stage_adoption = local.stage_adoption
         self.make_durable = local.make_durable
         self.write_lazily = local.write_lazily
-        self.mirror = Mirror(lambda: self._links.partner(), self.now)
-        self.is_suspended = False
+        self._mode = mode = VotingMode(self, local, settings, rng, clock)
+        self.follow_mode = mode.follow_mode
+        self.suspend = mode.suspend
+        self.resume = mode.resume
+        self.note_leader = mode.note_leader
+        self.mirror = Mirror(lambda: self.links.partner(), self.now)
         self.peer = peer
-        self._voter: Voter | None = None
         self._proposer = Proposer(settings)
         self._client = self._new_client()
         self._leader_clock = forwarding.LeaderClock()
         self._forward_batches = ForwardBatches(
-            lambda to, data, timeout_s: self._links.forward(to, data, timeout_s),
+            lambda to, data, timeout_s: self.links.forward(to, data, timeout_s),
             self._leader_clock,
             self.now,
         )
-        self._switching = False
         # A dict preserves the order, so that simulations replay exactly.
         self._changed: dict[asyncio.Future[None], None] = {}
-        self._was_leader = False
-        # The last result of RaftCore.standing().
-        self._standing: tuple[int, bool, object] = (0, False, None)
-        self._deaf_until = 0.0  # Raft messages are ignored briefly after the core has stopped.
-        self._hint = ("", 0, True)  # A learner's (leader, term, quorum), from the feed.
-        self._tasks = Tasks()
         self._closed = False
-        self._passive_since = 0.0
-        self._voted = False  # Whether this peer has been a voter since its core started.
         changes = VoterChanges(self)
         self.add_voter = changes.add_voter
         self.remove_voter = changes.remove_voter
@@ -143,7 +133,7 @@ class RaftStore:
             rng or random.Random(os.urandom(16)),
             clock or LoopClock(),
         )
-        store.is_suspended = suspended
+        store._mode.is_suspended = suspended
         await adoption.finish(disk, peer, store._rng)
         loaded = load(disk, peer)
         if loaded is not None:
@@ -265,9 +255,9 @@ class RaftStore:
         if self._voter is None:
             return StoreStatus(
                 "learner",
-                self._hint[0],
-                self._hint[1],
-                self._hint[2],
+                self._mode.hint[0],
+                self._mode.hint[1],
+                self._mode.hint[2],
                 voters,
                 last,
                 applied,
@@ -294,6 +284,14 @@ class RaftStore:
         )
 
     @property
+    def _voter(self) -> Voter | None:
+        return self._mode.voter
+
+    @property
+    def is_suspended(self) -> bool:
+        return self._mode.is_suspended
+
+    @property
     def is_voter(self) -> bool:
         """Return whether a Raft core is running on this peer."""
         return self._voter is not None
@@ -311,7 +309,7 @@ class RaftStore:
 
     async def forward_read(self, leader: str, deadline: float) -> int | None:
         """Request a read index from the leader. Return None if it does not provide one."""
-        reply = await self._links.forward_read(leader, forwarding.READ_INDEX, deadline - self.now())
+        reply = await self.links.forward_read(leader, forwarding.READ_INDEX, deadline - self.now())
         return forwarding.decode_answer(reply).index or None
 
     def require_running(self) -> None:
@@ -330,16 +328,16 @@ class RaftStore:
 
     @property
     def term(self) -> int:
-        return self._voter.core.term if self._voter is not None else self._hint[1]
+        return self._mode.term
 
     def leader(self) -> str:
         """Return the known leader, or "" if it is unknown or is this peer."""
-        leader = self._voter.core.leader if self._voter is not None else self._hint[0]
+        leader = self._voter.core.leader if self._voter is not None else self._mode.hint[0]
         return "" if leader == self.peer else leader
 
     def has_quorum(self) -> bool:
         if self._voter is None or not self._voter.core.votes:
-            return self._hint[2]
+            return self._mode.hint[2]
         return self._voter.core.has_quorum(self.now())
 
     def is_full(self) -> bool:
@@ -372,12 +370,12 @@ class RaftStore:
 
     def _pump_proposals(self) -> None:
         if self._voter is None or not self._voter.core.can_propose:
-            self._fail_proposals("this peer is no longer the leader")
+            self.fail_proposals("this peer is no longer the leader")
         else:
             self._voter.do(lambda core, now: self._proposer.pump(core, now))
 
     async def forward_operation(self, leader: str, operation: bytes, deadline: float) -> Answer:
-        await self._leader_clock.refresh(leader, self._links.forward_read, deadline, self.now)
+        await self._leader_clock.refresh(leader, self.links.forward_read, deadline, self.now)
         async with asyncio.timeout(max(0.0, deadline - self.now())):
             return await self._forward_batches.add(leader, operation, deadline)
 
@@ -437,32 +435,14 @@ class RaftStore:
             or self.is_suspended
         ):
             return
-        if self._voter is not None:
-            self._voter.receive(peer, envelope.message)
-        elif self.now() >= self._deaf_until and isinstance(
-            envelope.message,
-            messages.Append | messages.Vote | messages.PreVote | messages.SnapshotChunk,
-        ):
-            self._tasks.spawn(self._wake_for(peer, envelope.message))
-
-    async def _wake_for(self, peer: str, message: messages.Message) -> None:
-        """Start the Raft core because a learner received a Raft message.
-
-        This peer is about to become a voter or recently was one. A leader's message can be dropped,
-        because the leader resends it promptly. A candidate's request is delivered, because its
-        retry would arrive after the core has stopped again. The candidate may need this vote under
-        a configuration that this peer does not have yet (thesis 4.1).
-        """
-        await self._become_voter()
-        if self._voter is not None and isinstance(message, messages.Vote | messages.PreVote):
-            self._voter.receive(peer, message)
+        self._mode.deliver(peer, envelope.message)
 
     def lost(self, peer: str) -> None:
         """Handle a broken connection to a voter, which occurs as soon as its process exits."""
         if self._voter is not None:
             self._voter.do(lambda core, now: core.lost(peer, now))
 
-    # Modes
+    # Creating and replacing the log
 
     async def bootstrap(self, pool: str) -> None:
         """Create a new pool with this peer as its only voter."""
@@ -488,7 +468,7 @@ class RaftStore:
             )
             self._local.state_machine.replace(StateMachine(self.settings).state.freeze(), (0, 0))
             self._local.snapshot_meta = None
-            self._hint = ("", 0, True)
+            self._mode.hint = ("", 0, True)
             self._client = self._new_client()
             await self._create(pool, log)
             await self._disk.remove(SNAPSHOT)
@@ -498,24 +478,6 @@ class RaftStore:
         await storage.create()
         self._local.attach(storage)
         self.follow_mode()
-
-    def suspend(self, *, quorum: bool = False) -> None:
-        """Stop voting, leading and learning. Commits wait if `quorum` is true, or else they fail."""
-        self.is_suspended = True
-        self._hint = ("", self.term, quorum)
-        if self._voter is not None:
-            self._voter.stop()
-            self._voter = None
-        self._fail_proposals("this peer has suspended replication")
-        self._wake()
-
-    def resume(self) -> None:
-        if self.is_suspended:
-            self.is_suspended = False
-            self._hint = ("", self.term, True)
-            if self._local.storage is not None:
-                self.follow_mode()
-            self._wake()
 
     async def become_sole_voter(self) -> None:
         """Commit the whole log and continue as the only voter, without asking the other voters.
@@ -533,148 +495,16 @@ class RaftStore:
             await self._local.make_durable()
         self.resume()
 
-    def _fail_proposals(self, why: str) -> None:
+    def fail_proposals(self, why: str) -> None:
         self.mirror.close()
         self._proposer.fail(why)
 
-    def follow_mode(self) -> None:
-        """Switch between voter and learner according to the configuration in the local log."""
-        assert self._local.storage is not None
-        log = self._local.storage.log
-        if self.is_suspended:
-            return
-        if self._voter is None and self.peer in log.config.voters:
-            if log.durable_index == log.last_index:
-                self._start_voter()
-            else:
-                self._tasks.spawn(self._become_voter())
-        elif self._voter is not None and not self._voter.core.votes:
-            self._maybe_retire(self._voter.core)
-
-    def _maybe_retire(self, core: RaftCore) -> None:
-        """Stop the Raft core if this voter was removed, or if its promotion was abandoned.
-
-        A promotion counts as abandoned when the leader stops sending messages.
-        """
-        removed = self._voted and core.log.config.index <= self._local.state_machine.applied[0]
-        silent = (
-            self.now() - max(core.election.leader_heard, self._passive_since)
-            > MISSED_HEARTBEATS_MAX * self.settings.heartbeat_s
-        )
-        if not core.is_leader and (removed or silent):
-            self._become_learner()
-
-    async def _become_voter(self) -> None:
-        if self._switching or self._voter is not None or self._local.storage is None:
-            return
-        self._switching = True
-        try:
-            async with self._local.lock:
-                self._local.storage.lazy_s = None
-                await self._local.storage.flush()
-                if self._voter is None and not self._closed and not self.is_suspended:
-                    self._start_voter()
-        except StorageError:
-            pass  # It has already been reported to on_fatal.
-        finally:
-            self._switching = False
-
-    def _start_voter(self) -> None:
-        assert self._local.storage is not None
-        self._local.storage.lazy_s = None
-        self._passive_since = self.now()
-        self._voted = False
-        self._standing = (0, False, None)
-        core = RaftCore(
-            self.peer,
-            self._local.storage.log,
-            self._local.state_machine.applied[0],
-            self.settings,
-            self._rng,
-            self.now(),
-        )
-        self._voter = Voter(
-            core,
-            self._local.storage,
-            self._clock,
-            self._links.send,
-            self._on_progress,
-            self._local.read_snapshot,
-            self._install_from_leader,
-            self.fail,
-            self._links.on_forgetful,
-            self._links.on_conflict,
-        )
-        self._on_progress()
-
-    def _become_learner(self) -> None:
-        assert self._voter is not None and self._local.storage is not None
-        self._hint = (self._voter.core.leader, self._voter.core.term, True)
-        # Messages that are still in flight would start a core that no leader talks to.
-        self._deaf_until = self.now() + self.settings.heartbeat_s
-        self._voter.stop()
-        self._voter = None
-        self._local.storage.lazy_s = self.settings.learner_write_s
-        self._fail_proposals("this peer is no longer a voter")
-        self._wake()
-
-    # The voter's progress
-
-    def _on_progress(self) -> None:
-        voter = self._voter
-        if voter is None or self._local.storage is None:
-            return
-        core, before = voter.core, self._standing
-        standing = self._standing = core.standing()
-        commit_index, votes, rest = standing
-        if votes and standing == before:
-            return  # Most events change nothing.
-        self._local.apply_until(commit_index)
-        if rest != before[2]:
-            self._follow_role(core)
-        self._voted = self._voted or votes
-        if not votes or (core.election.removed and not core.is_leader):
-            self._retire_soon(core)
-
-    def _follow_role(self, core: RaftCore) -> None:
-        if self._was_leader and not core.is_leader:
-            self._fail_proposals("this peer is no longer the leader")
-            if not core.election.hears_majority(self.now(), self.settings.election_min_s):
-                logger.warning(
-                    "this peer is no longer the leader, because most voters did not answer in "
-                    "time; check their daemons, their state disks and the network"
-                )
-        self._was_leader = core.is_leader
-        self._wake()
-
-    def _retire_soon(self, core: RaftCore) -> None:
-        if core.election.removed:
-            self._become_learner()
-        else:
-            self._maybe_retire(core)
-
-    def _wake(self) -> None:
+    def wake(self) -> None:
         changed, self._changed = self._changed, {}
         for waiter in changed:
             if not waiter.done():
                 waiter.set_result(None)
-        self._links.on_change()
-
-    async def _install_from_leader(self, install: Install) -> bool:
-        async with self._local.lock:
-            if install.index > self._local.state_machine.applied[0]:
-                try:
-                    await self._local.install(install.index, install.last_term, install.data)
-                except OtherHistory as error:
-                    self._links.on_conflict(self.leader(), str(error))
-                    raise
-            return True
-
-    def note_leader(self, leader: str, term: int, quorum: bool) -> None:
-        """Record the leader, term and quorum that the feed reports to a learner."""
-        if (leader, term, quorum) != self._hint and not self.is_suspended:
-            self._hint = (leader, term, quorum)
-            self._wake()
+        self.links.on_change()
 
     def require_leader(self) -> Voter:
         self.require_running()
@@ -690,15 +520,13 @@ class RaftStore:
             logger.critical("stopping the configuration store because of an error: %s", error)
             if self._voter is not None:
                 self._voter.stop()
-            self._fail_proposals(str(error))
-            self._wake()
-            self._links.on_fatal(error)
+            self.fail_proposals(str(error))
+            self.wake()
+            self.links.on_fatal(error)
 
     async def _stop_parts(self) -> None:
-        if self._voter is not None:
-            self._voter.stop()
-            self._voter = None
-        self._fail_proposals(
+        self._mode.stop_voter()
+        self.fail_proposals(
             "the configuration store is closed because this peer is stopping or changing pools"
         )
         await self._local.stop_compacting()
@@ -710,11 +538,10 @@ class RaftStore:
         """Stop the store. Every acknowledged change is already on disk."""
         self._closed = True
         self._forward_batches.close()
-        for task in list(self._tasks):
-            task.cancel()
+        self._mode.close()
         await self._stop_parts()
         self._local.state_machine.history.close()
-        self._wake()
+        self.wake()
         self._disk.close()
 
     def leads_with(self, voter: Voter) -> bool:
