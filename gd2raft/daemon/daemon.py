@@ -100,18 +100,18 @@ class Daemon:
         self.pool.load()
         await self.pool.open_tls()
         # `systemctl start glusterd` sends this signal (see gd2raft-as-glusterd.service).
-        loop.add_signal_handler(signal.SIGUSR2, lambda: parts.processes.resume())
+        loop.add_signal_handler(signal.SIGUSR2, lambda: parts.local.processes.resume())
         parts: Parts = Parts(self.config, self.pool, self._spawn, self.stop)
         self._to_close = parts.to_close
         prepare_decoding()
-        await parts.processes.start()
+        await parts.local.processes.start()
         await forget_mounts(Path(self.config.rundir))
         await parts.switch.open()
-        await parts.rpc.start()
+        await parts.link.rpc.start()
         # Otherwise it shares the machine with other daemons.
         if not is_loopback(self.config.peer_host):
-            await parts.names.look()
-            self._supervise("host name watch", lambda: parts.names.watch(self._renew_record))
+            await parts.link.names.look()
+            self._supervise("host name watch", lambda: parts.link.names.watch(self._renew_record))
         await parts.switch.start()
         await parts.rest.start()
         gc.freeze()  # The code and the loaded state are permanent, so collections can skip them.
@@ -122,12 +122,12 @@ class Daemon:
         self._spawn(
             glusterd_socket.serve(
                 self.config,
-                parts.context,
+                parts.local.context,
                 http=parts.rest.adopt,
                 sunrpc=parts.sunrpc.adopt,
             )
         )
-        await parts.mover.where()
+        await parts.link.mover.where()
         await self.pool.history_checked()  # A peer that was detached must not start its bricks.
         await self._unless_it_runs_twice(parts)
         if self._stop.is_set():
@@ -135,8 +135,8 @@ class Daemon:
         await parts.storage.start()
         for worker in parts.workers:
             worker.start()
-        self._supervise("address change", parts.mover.run)
-        self._supervise("recovery notification", parts.recovery_notifier.run)
+        self._supervise("address change", parts.link.mover.run)
+        self._supervise("recovery notification", parts.link.recovery_notifier.run)
 
     def _renew_record(self) -> None:
         self.pool.member.renew()
@@ -151,7 +151,7 @@ class Daemon:
         A second process, started from a copy of the state directory, must not start the bricks.
         """
         await wait_event(self.pool.member.became_current, ALONE_S)
-        while parts.duplicates.suspected(loop_time()) and not (
+        while parts.link.duplicates.suspected(loop_time()) and not (
             self.pool.current or self._stop.is_set()
         ):
             await wait_event(self._stop, 0.1)

@@ -81,7 +81,8 @@ def gluster_of(pool: Pool, number: int) -> Reconciler:
         membership=known, host="", port=24007, bind_address="", workdir=Path("/var/lib/glusterd"),
         processes=processes,
         features=FeatureServices(context, (), registry().volfiles),
-        misplaced=lambda: False, certificates=VolumeTls(Path("/nowhere"), known),
+        misplaced=lambda: False,
+        stale=lambda path: False, certificates=VolumeTls(Path("/nowhere"), known),
         quorum=ServerQuorum(membership=known, running=lambda path: False, ping=AsyncMock(), on_change=lambda: None),
     )  # fmt: skip
     return gluster
