@@ -49,3 +49,14 @@ class StockSession:
         return (
             "features.read-only: on" in self.secondary.gluster("volume", "info", self.copy).stdout
         )
+
+
+def catch_up(primary: Site, volume: str, timeout_s: float) -> None:
+    """Wait until gd2raft reports that all changes made so far have arrived."""
+
+    def reached() -> bool:
+        (found,) = json.loads(primary.gd2("--json", "georep", "status", volume).stdout)["sessions"]
+        return {worker["checkpoint_completed"] for worker in found["workers"]} == {"Yes"}
+
+    primary.gd2("georep", "config", volume, "checkpoint=now")
+    wait_for("the session reaches a checkpoint", reached, timeout_s, every=1.0)

@@ -76,7 +76,7 @@ class Site:
         if not target.exists():
             target.mkdir()
             source = f"{','.join(peer.name for peer in self.peers)}:/{volume}"
-            options = "attribute-timeout=0,entry-timeout=0"
+            options = "attribute-timeout=0,entry-timeout=0,acl"
             self.client.run(["mount", "-t", "glusterfs", "-o", options, source, target])
         return self.client.path(str(target))
 

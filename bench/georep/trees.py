@@ -1,4 +1,4 @@
-"""Writes sample trees, and compares two trees by contents, owners, modes and links."""
+"""Writes sample trees, and compares two trees by contents, owners, modes, links and attributes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from bench.rig.sides import NotDone
 
 SHOWN_MAX = 20
 SELF_HEAL_DIRECTORY = ".glusterfs-anonymous-inode-"
-"""A replicated volume hides this directory of its own, but gsyncd copies it like any other."""
+"""A replicated volume hides this directory of its own, but glusterd's gsyncd copies it."""
+ATTRIBUTES = ("user.", "system.posix_acl_", "security.NTACL")
 
 
 class Entry(NamedTuple):
@@ -24,11 +25,12 @@ class Entry(NamedTuple):
     owner: tuple[int, int]
     content: str  # The size and digest of a file, or the target of a symbolic link.
     links: tuple[str, ...] = ()  # All names of a file that has hard links.
+    attributes: tuple[tuple[str, bytes], ...] = ()
 
 
 def describe(root: Path) -> dict[str, Entry]:
     """Return every entry below the root by its relative path."""
-    entries: dict[str, Entry] = {}
+    entries = {".": _entry(root, root.stat())}
     names_by_inode: dict[int, list[str]] = defaultdict(list)
     pending = [root]
     while pending:
@@ -36,8 +38,7 @@ def describe(root: Path) -> dict[str, Entry]:
             if path.name.startswith(SELF_HEAL_DIRECTORY):
                 continue
             name, status = str(path.relative_to(root)), path.lstat()
-            owner = (status.st_uid, status.st_gid)
-            entries[name] = Entry(stat.filemode(status.st_mode), owner, _content(path, status))
+            entries[name] = _entry(path, status)
             names_by_inode[status.st_ino].append(name)
             if stat.S_ISDIR(status.st_mode):
                 pending.append(path)
@@ -113,10 +114,17 @@ def change(top: Path) -> None:
     os.chmod(top / "docs/ä b", 0o600)
 
 
+def _entry(path: Path, status: os.stat_result) -> Entry:
+    names = [] if stat.S_ISLNK(status.st_mode) else sorted(os.listxattr(path))
+    attributes = tuple((n, os.getxattr(path, n)) for n in names if n.startswith(ATTRIBUTES))
+    owner = (status.st_uid, status.st_gid)
+    return Entry(stat.filemode(status.st_mode), owner, _content(path, status), (), attributes)
+
+
 def _content(path: Path, status: os.stat_result) -> str:
     if stat.S_ISLNK(status.st_mode):
         return os.readlink(path)
     if not stat.S_ISREG(status.st_mode):
-        return ""
+        return f"device {status.st_rdev}" if status.st_rdev else ""
     data = path.read_bytes()
     return f"{len(data)} bytes, SHA-256 {hashlib.sha256(data).hexdigest()[:16]}"

@@ -171,6 +171,16 @@ def failover(session: Session, words: Parsed) -> None:
     _await_role(session, words, session.write("POST", *path, "failover", body=body), ("secondary",))
 
 
+def _refuse_if_different(session: Session, words: Parsed) -> None:
+    """Raise Problem if the daemon has cancelled a planned failover because the sites differ."""
+    for problem in session.get(*_session_path(words)).data["problems"]:
+        if problem["code"] == "GEOREP_INCOMPLETE":
+            raise Problem(
+                f"the failover was cancelled and the volume is writable again, because {problem['what']}",
+                hint=problem["do"],
+            )
+
+
 def failback(session: Session, words: Parsed) -> None:
     stays = words.flag("stay-secondary")
     session.confirm(
@@ -194,6 +204,8 @@ def _await_role(session: Session, words: Parsed, answer: Answer, wanted: tuple[s
 
     if not words.flag("no-wait") and not session.settings.dry_run:
         answer = _poll(session, _volume_path(words), done, SWITCH_WAIT_S)
+        if answer.data["role"] == "primary" and "primary" not in wanted:
+            _refuse_if_different(session, words)
         if answer.data["role"] not in wanted:
             raise Problem(
                 f"the change of roles has not finished. {georep_text.role_text(answer.data, session.paint)}",
@@ -261,7 +273,7 @@ COMMANDS = {
     "start": Spec(
         _of_session(
             "[resync] [force] [no-wait]",
-            Word("resync", help="Copy the files that are missing or differ in size or time."),
+            Word("resync", help="Compare the contents of all files, and copy what differs."),
             Word("force", help="Restart the session if it is running or paused."),
             NO_WAIT,
         ),
@@ -339,7 +351,8 @@ COMMANDS = {
         ),
         "Make the secondary the primary.\n\n"
         "Run it on the primary for a planned failover. The primary becomes "
-        "read-only, sends its last changes, and becomes the secondary. If the primary is lost, run "
+        "read-only, sends its last changes, and becomes the secondary if a quick check finds no "
+        "difference. If the primary is lost, run "
         "it on the secondary with force. The command then says what may be lost." + WHICH,
         failover,
         ("gd2 georep failover data", "gd2 georep failover backup force"),

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from gd2cli.check_text import report_text
 from gd2cli.problems import clean
-from gd2cli.tables import Cell, Paint, table
+from gd2cli.tables import Cell, Paint, counted, table
 
 STYLES = {"Active": "good", "Faulty": "bad", "Stalled": "bad", "Unknown": "bad"}
 CRAWLS = {"Hybrid Crawl": "full copy", "History Crawl": "catching up", "Changelog Crawl": "live"}
@@ -45,6 +46,8 @@ def session_text(session: dict[str, Any], paint: Paint) -> str:
     )
     heads = ["Brick", "Status", "Mode", "Lag", "Complete until (UTC)", "Sends to"]
     lines = [paint("head", clean(heading)), table(heads, map(_worker_row, workers), paint)]
+    if "equal_at" in session:
+        lines.append(clean(f"Both sites were last found equal: {session['equal_at'] or 'never'}"))
     if workers and workers[0]["checkpoint_completed"] != "N/A":
         known = [w["checkpoint_completed"] for w in workers if w["worker_status"] != "Unknown"]
         state = (
@@ -95,3 +98,24 @@ def unsent_text(unsent: dict[str, Any], paint: Paint) -> str:
     lines = [table(["Change", "Path"], rows, paint)] if rows else []
     lines += [clean(f"The list is incomplete: {reason}") for reason in unsent["incomplete"]]
     return "\n".join(lines) or "Every change has been sent."
+
+
+def schedule_text(report: dict[str, Any]) -> str:
+    if not report["next-run"]:
+        return "Schedule: off"
+    parts = [f"{d} {report[f'{d}-period']}" for d in ("quick", "deep") if report[f"{d}-period"]]
+    parts += [f"at {report['at']} UTC", *["with repair"] * report["repairs"]]
+    missed = f". A run is late: {report['missed']}" if report["missed"] else ""
+    return f"Schedule: {', '.join(parts)}; the next check is at {report['next-run']}{missed}"
+
+
+def check_text(report: dict[str, Any], paint: Paint) -> str:
+    busy = f"{counted(report['changing'], 'file')} kept changing and could not be compared."
+    lines = [
+        *([busy] if report["changing"] else []),
+        f"Last found equal: {report['equal-at'] or 'never'}",
+        f"Last found equal in all contents: {report['contents-equal-at'] or 'never'}",
+        schedule_text(report),
+    ]
+    head = report_text(f"secondary {report['secondary']}", report, paint)
+    return "\n".join([head, "", *map(clean, lines)])

@@ -261,6 +261,8 @@ TREE = {
             "resume": Leaf("georep_commands:resume", "Continue a paused session."),
             "config": Leaf("georep_commands:config", "List or change the settings of a session."),
             "unsent": Leaf("georep_commands:unsent", "List the changes that have not been sent."),
+            "check": Leaf("georep_check_commands:check", "Compare a primary with its secondary."),
+            "repair": Leaf("georep_check_commands:repair", "Make a secondary equal its primary."),
             "delete": Leaf("georep_commands:delete", "Delete a stopped session."),
             "revoke": Leaf("georep_commands:revoke", "Withdraw a primary's access to a secondary."),
             "failover": Leaf("georep_commands:failover", "Make the secondary the primary."),

@@ -11,7 +11,6 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.features.georep import records
-from gd2raft.features.georep.commands import sharding
 
 FAR = "77777777-1111-4111-8111-111111111111"
 HOST = {"name": "far1", "peer_id": FAR, "keys": ["ssh-ed25519 " + "A" * 68]}
@@ -117,7 +116,7 @@ def test_deleting_the_volume_leaves_no_record(pool: Pool) -> None:
 
 
 @pytest.mark.parametrize("fields", [{"options": {records.SHARD: "on"}}, {"group": "virt"}])
-def test_sharding_cannot_be_enabled_during_a_session_from_a_token(
+def test_sharding_cannot_be_enabled_during_a_session_to_an_old_secondary(
     pool: Pool, fields: dict[str, Any]
 ) -> None:
     accept(pool)
@@ -125,10 +124,48 @@ def test_sharding_cannot_be_enabled_during_a_session_from_a_token(
         pool.plan("volume-set", volume="v1", **fields)
 
 
-def test_a_sharded_volume_refuses_a_token_and_warns_about_a_root_session(pool: Pool) -> None:
+@pytest.mark.parametrize(("receiver", "reason"), [("", "arrives empty"), ("plain", "cut off")])
+def test_a_sharded_volume_needs_a_sharded_secondary_with_a_receiver(
+    pool: Pool, receiver: str, reason: str
+) -> None:
     pool.do("volume-set", volume="v1", options={records.SHARD: "on"})
-    with pytest.raises(Refused, match="arrives empty"):
-        accept(pool)
-    far = {"secondary": FAR, "remotevol": "w", "remotehosts": [{"host": "far1"}]}
-    pool.do("georep-create", volume="v1", **far)
-    assert "lose a shard" in sharding.warnings(pool.view(), "v1")[0]
+    fields: dict[str, Any] = {"volume": "v1", "token": "", "key": "k"}
+    with pytest.raises(Refused, match=reason):
+        pool.plan("georep-accept", **fields, enrolled=ENROLLED | {"receiver": receiver})
+    pool.do("georep-accept", **fields, enrolled=ENROLLED | {"receiver": "sharded"})
+
+
+def accept_with_receiver(pool: Pool) -> records.SiteCheck:
+    pool.do(
+        "georep-accept", volume="v1", token="", key="k", enrolled=ENROLLED | {"receiver": "plain"}
+    )
+    known = records.site_check(pool.view(), session(pool))
+    assert known is not None
+    return known
+
+
+def test_a_new_session_has_a_schedule_and_repairs_only_what_an_earlier_one_may_have_left(
+    pool: Pool,
+) -> None:
+    assert not accept_with_receiver(pool).owes_repair
+    schedule = records.schedule(pool.view(), session(pool))
+    assert schedule is not None and (schedule.deep, schedule.repair) == ("weekly", True)
+    pool.do("georep-schedule", **ONLY)
+    assert records.schedule(pool.view(), session(pool)) is None
+    pool.do("georep-stop", **ONLY)
+    pool.do("georep-delete", **ONLY)
+    assert accept_with_receiver(pool).owes_repair
+
+
+def test_a_check_needs_a_running_session_and_runs_once_at_a_time(pool: Pool) -> None:
+    accept(pool)
+    with pytest.raises(Refused, match="has not confirmed"):
+        pool.plan("georep-check", **ONLY)
+    accept_with_receiver(pool)
+    pool.do("georep-check", **ONLY)
+    with pytest.raises(Refused, match="already running"):
+        pool.plan("georep-repair", **ONLY)
+    pool.do("georep-check-stop", **ONLY)
+    pool.do("georep-pause", **ONLY)
+    with pytest.raises(Refused, match="is paused"):
+        pool.plan("georep-check", **ONLY)

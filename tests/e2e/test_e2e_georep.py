@@ -42,6 +42,7 @@ def connect(primary: Site, secondary: Site) -> tuple[Path, Path, str]:
     token = secondary.gd2("georep", "invite", "w").stdout.strip()
     primary.gd2("georep", "create", "v", token)
     trees.until_equal(here, there)
+    until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)
     return here, there, token
 
 

@@ -19,7 +19,7 @@ from gd2raft.features.georep.accounts import authorized_keys
 from gd2raft.features.georep.failover import Frozen, obstacle
 from gd2raft.features.georep.primary_leader import merged_hosts
 from gd2raft.features.georep.programs import gate
-from gd2raft.features.georep.programs.gsyncd_shim import DataUnpickler
+from gd2raft.features.georep.programs.as_secondary import DataUnpickler
 from gd2raft.features.georep.promotion import common_start
 
 ID, PARENT = "77777777-1111-4111-8111-111111111111", "88888888-1111-4111-8111-111111111111"
@@ -173,7 +173,9 @@ def test_a_passive_brick_reports_no_lag_for_sent_changes_after_its_worker_fails(
     day.mkdir(parents=True)
     (day / "CHANGELOG.1003").touch()  # The active brick closed the same changes at 1001.
     monkeypatch.setattr(workers, "read_mark", lambda *_: 1000)
-    monitor: Any = SimpleNamespace(directory=tmp_path, conf=tmp_path, xattr_prefix="")
+    monitor: Any = SimpleNamespace(
+        directory=tmp_path, conf=tmp_path, xattr_prefix="", verified_at=0
+    )
     launch: Any = SimpleNamespace(position=None, rollover_s=3, has_copies=False)
     assert workers.observe(monitor, launch, brick).oldest == 1003
     (tmp_path / f"passive_{quote_plus(brick)}").touch()

@@ -18,6 +18,7 @@ ENROLLED = {"volume": "w", "volume_id": SECONDARY_ID, "user": "geo", "port": 22,
 
 CREATE = ("georep-create", {**SESSION, "remotevol": "w", "remotehosts": [{"host": "far1"}]})
 ACCEPT = ("georep-accept", {**VOLUME, "token": "", "key": "secret", "enrolled": ENROLLED})
+CHECKABLE = ("georep-accept", {**ACCEPT[1], "enrolled": {**ENROLLED, "receiver": "plain"}})
 INVITE = ("georep-invite", OFFER)
 PAUSE = ("georep-pause", SESSION)
 FAILOVER = ("georep-failover", OFFER)
@@ -41,6 +42,10 @@ REQUESTS: dict[str, tuple[dict[str, Any], tuple[Any, ...]]] = {
     "georep-resume": (SESSION, (ACCEPT, PAUSE)),
     "georep-config": ({**SESSION, "options": {"sync-jobs": "5"}}, (CREATE,)),
     "georep-delete": ({**SESSION, "reset-sync-time": True}, (CREATE,)),
+    "georep-check": ({**SESSION, "deep": True}, (CHECKABLE,)),
+    "georep-repair": (SESSION, (CHECKABLE,)),
+    "georep-check-stop": (SESSION, (CHECKABLE, ("georep-check", SESSION))),
+    "georep-schedule": ({**SESSION, "quick": "daily"}, (CHECKABLE,)),
     "georep-invite": (OFFER, ()),
     "georep-revoke": (VOLUME, (INVITE,)),
     "georep-failover": (OFFER, (ACCEPT,)),

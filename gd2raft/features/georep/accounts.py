@@ -1,7 +1,7 @@
 """Keeps the ssh account of each secondary volume on the peers that have one of its bricks.
 
 The account is an unprivileged system user. Root owns its home directory and its keys, and every key
-runs programs/gate.py. The mountbroker lets the user mount only that one volume.
+runs programs/gate.py. It can run programs only in a jail that contains that one volume.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import control, keys, records, tools
+from gd2raft.features.georep import control, keys, receivers, records, tools
 from gd2raft.features.georep.commands.invite import USER_PREFIX
 from gd2raft.features.georep.records import Secondary
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
@@ -36,7 +36,6 @@ class Gate(msgspec.Struct):
 
     volume: str
     receives: bool
-    syncdaemon: str
 
 
 class Accounts:
@@ -73,7 +72,7 @@ class Accounts:
         if secondary.user not in self._servers:
             path, serve = home / "control.sock", partial(control.serve, self._context)
             self._servers[secondary.user] = await asyncio.start_unix_server(
-                partial(serve, secondary.user), path
+                partial(serve, home), path
             )
             path.chmod(0o600)
             os.chown(path, user.pw_uid, -1)
@@ -127,16 +126,12 @@ async def _add_user(home: Path) -> pwd.struct_passwd:
 
 def _furnish(home: Path, user: pwd.struct_passwd, secondary: Secondary) -> bool:
     """Write the account's files, and return whether a primary has just lost its access."""
-    for directory in (HOMES, home, home / ".ssh", home / "logs"):
+    for directory in (HOMES, home, home / ".ssh", home / receivers.SOCKETS, home / receivers.JAIL):
         directory.mkdir(mode=0o755, exist_ok=True)
         directory.chmod(0o755)
-    os.chown(home / "logs", user.pw_uid, user.pw_gid)
-    gate = Gate(secondary.volume, secondary.receives, str(tools.syncdaemon()))
+    gate = Gate(secondary.volume, secondary.receives)
     files = {
         "gate.py": tools.GATE.read_text(),
-        "gsyncd_shim.py": tools.SHIM.read_text(),
-        "gsyncd.conf": f"[vars]\nsecondary-log-file = {home}/logs/gsyncd.log\n"
-        f"gluster-cli-options = --log-file={home}/logs/cli.log\n",
         "gate.json": msgspec.json.encode(gate).decode(),
         ".ssh/authorized_keys": authorized_keys(home, secondary, time.time()),
     }

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
+import contextlib
 import secrets
 from collections.abc import Iterable
-from pathlib import Path
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -15,19 +14,29 @@ from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import control, host_keys, keys, link, records, status, unsent
-from gd2raft.features.georep.commands import common, create, failover, invite, lifecycle, sharding
+from gd2raft.features.georep import (
+    control,
+    host_keys,
+    keys,
+    link,
+    records,
+    site_check,
+    status,
+    unsent,
+)
+from gd2raft.features.georep.commands import checks, common, create, failover, invite, lifecycle
 from gd2raft.features.georep.commands.failover import GeorepFailback, GeorepFailover
 from gd2raft.features.georep.primary_peer import READY, SETTLE
-from gd2raft.features.georep.workers import GSYNCD_PID
+from gd2raft.features.georep.programs.brick_files import first_name
+from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
 QUERY_S, SHOWN_MAX = 20.0, 10
 REMOVAL_LAG_MAX_S = 30
-INTERNAL_NAMES = (".trashcan", ".glusterfs", ".shard", ".gfid")
 
 AnOffer = TypeVar("AnOffer", bound=invite.Offer)
 
@@ -51,20 +60,13 @@ async def _with_entry(
     return replace(request, entry=min(hosts, key=lambda host: host.peer_id != context.peer_id))
 
 
-def _first_name(root: Path) -> str:
-    with os.scandir(root) as entries:
-        return next((each.name for each in entries if not each.name.startswith(INTERNAL_NAMES)), "")
-
-
 async def prepare_invite(
     context: FeatureContext, request: invite.GeorepInvite
 ) -> invite.GeorepInvite:
     volume = invite.invitable(_view(context), request)
     request = await _with_entry(context, volume, request)
     try:
-        name = (
-            "" if request.force else await through_mount(context, volume, GSYNCD_PID, _first_name)
-        )
+        name = "" if request.force else await through_mount(context, volume, GSYNCD_PID, first_name)
     except QueryFailed as error:
         raise Refused(str(error), hint=error.hint, code="not-mounted") from error
     if name:
@@ -96,7 +98,9 @@ async def prepare_accept(
     """Redeem the token, after every check that could still refuse the command."""
     keys.parse_token(request.token)
     volume = create.primary_volume(_view(context), request.volume)
-    sharding.refuse_unprivileged(volume)
+    if records.is_on(volume, records.SHARD):
+        refusal = "geo-replication of a sharded volume requires gd2raft 0.9.0 on every peer"
+        feature_levels.require(context.view(), "site-check", refusal)
     await _check_primary(context, volume)
     key = secrets.token_hex(32)
     enrolled = await link.redeem(context, volume, request.token, key)
@@ -119,7 +123,7 @@ async def prepare_start(context: FeatureContext, request: lifecycle.GeorepStart)
 
 
 async def _settle(
-    context: FeatureContext, request: lifecycle.SessionRequest | create.GeorepCreate
+    context: FeatureContext, request: common.SessionRequest | create.GeorepCreate
 ) -> Iterable[str]:
     """Answer only after the online peers have written the files and stopped what must stop."""
     view = _view(context)
@@ -182,8 +186,7 @@ async def prepare_failover(context: FeatureContext, request: GeorepFailover) -> 
     if gap := next(found.gaps(), None):
         raise Conflict(
             f"a failover would lose data, because {gap.what}",
-            hint=gap.do
-            or f"fix the cause, and run `gd2 georep start {session.volume} resync force`",
+            hint=gap.do,
             code="secondary-incomplete",
         )
     if session.state == "Started" and (bad := [b for b in found.leading if b.report.cause]):
@@ -193,6 +196,12 @@ async def prepare_failover(context: FeatureContext, request: GeorepFailover) -> 
             code="session-faulty",
         )
     return await _offer_back(context, session, request)
+
+
+async def _warn_if_unchecked(context: FeatureContext, request: GeorepFailover) -> Iterable[str]:
+    view = _view(context)
+    refusal = checks.obstacle(view, common.session_of(view, request.volume, request.secondary))
+    return [f"the two sites are not compared, because {refusal.message}"] if refusal else []
 
 
 async def prepare_failback(context: FeatureContext, request: GeorepFailback) -> GeorepFailback:
@@ -243,11 +252,20 @@ async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> 
                 )
 
 
-async def _warn_of_sharding(
-    context: FeatureContext, request: create.GeorepCreate | VolumeSet
-) -> Iterable[str]:
-    view = _view(context)
-    return sharding.warnings(view, common.volume_of(view, request.volume).name)
+async def _learn_before_sharding(context: FeatureContext, request: VolumeSet) -> None:
+    """Ask the secondaries whether they are sharded, which they may have become a moment ago."""
+    view = context.view()
+    volume = view.volume(request.volume)
+    may_shard = request.group or any(name.endswith("shard") for name in request.options)
+    if volume and may_shard and not records.is_on(volume, records.SHARD):
+        for session in (each for each in records.sessions(view, volume.name) if each.invited):
+            with contextlib.suppress(Refused):
+                answer = await link.call(context, link.Login.of(session), link.Describe())
+                await site_check.learn(context, session, answer.secondary)
+
+
+async def _nothing(context: FeatureContext, request: VolumeSet) -> None:
+    """Leave a dry run with what the last heartbeat has learned."""
 
 
 _SETTLED = (
@@ -261,10 +279,10 @@ ADMISSION = (
     Admission(requests=(invite.GeorepInvite, invite.GeorepRevoke), finish=_sync_accounts),
     Admission(requests=(create.GeorepAccept,), prepare=prepare_accept, preview=preview_accept),
     Admission(requests=(lifecycle.GeorepStart,), prepare=prepare_start),
-    Admission(requests=(create.GeorepCreate, VolumeSet), finish=_warn_of_sharding),
+    Admission(requests=(VolumeSet,), prepare=_learn_before_sharding, preview=_nothing),
     Admission(requests=_SETTLED, finish=_settle),
     Admission(requests=(lifecycle.GeorepDelete,), prepare=_remember_session, finish=_release),
-    Admission(requests=(GeorepFailover,), prepare=prepare_failover),
+    Admission(requests=(GeorepFailover,), prepare=prepare_failover, warnings=_warn_if_unchecked),
     Admission(requests=(GeorepFailback,), prepare=prepare_failback),
     Admission(requests=(RemoveBrickCommit,), prepare=check_removal),
     # These requests name hosts of the other site, which must not be looked up as peers.

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from gd2raft.core import events, model, plan
 from gd2raft.core.plan import Change, View
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep.records import Secondary, Session
+from gd2raft.features.georep.records import Secondary, Session, SiteCheck
 
 COMMIT_S = 10.0
 
@@ -28,7 +28,7 @@ async def commit(
 
 
 async def update(
-    context: FeatureContext, old: Session | Secondary, *more: Change, **fields: object
+    context: FeatureContext, old: Session | Secondary | SiteCheck, *more: Change, **fields: object
 ) -> bool:
     """Change fields of a record, if the store still holds exactly `old`."""
 

@@ -1,87 +1,107 @@
 """Proves that file contents reach the secondary, after every start of a session and once a day.
 
-gsyncd can report success while every file arrives empty. One peer therefore writes a small file of
-random bytes to the root of the primary, reads it back from the secondary, and deletes it.
+gsyncd can report success while every file arrives empty. One peer therefore writes a file of random
+bytes to the root of the primary, compares it at both sites as their clients see it, and deletes it.
 """
 
 from __future__ import annotations
 
 import asyncio
-import hashlib
+import os
 import secrets
 import time
 from pathlib import Path
 
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import changes, records, status, tools
+from gd2raft.features.georep import changes, comparison, records, status
+from gd2raft.features.georep.differences import TEST_FILE, Item
 from gd2raft.features.georep.monitors import Monitor
-from gd2raft.features.georep.workers import GSYNCD_PID
+from gd2raft.features.georep.programs.attributes import SHARD_SIZE
+from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
-NAME_PREFIX = ".gd2-georep-check-"
-REPEAT_S, READ_BACK_S = 86400.0, 90.0
-RETRY_FIRST_S, RETRY_MAX_S = 1.0, 60.0
-FILE_BYTES = 8192
+REPEAT_S = 86400.0
+RETRY_FIRST_S, RETRY_MAX_S = 0.2, 30.0
+FILE_BYTES, SHARD_BYTES_MAX = 8192, 256 << 20
+FAULTS = {
+    "missing": "did not arrive",
+    "size": "arrived empty or cut off",
+    "contents": "arrived damaged",
+}
 
 
 def is_due(monitor: Monitor) -> bool:
     """Return whether this peer should check the session now."""
-    session, context = monitor.session, monitor.context
-    online = [peer for peer in monitor.volume.peer_ids() if peer in context.online()]
+    session = monitor.session
     old = session.check != "failed" and time.time() > session.checked + REPEAT_S
     wanted = session.check == "pending" or (old and session.switch is None)
-    return wanted and monitor.should_run and online[:1] == [context.peer_id]
+    return wanted and monitor.should_run and monitor.runs_checks
 
 
 async def run(monitor: Monitor) -> None:
     """Check the session and store the result. This takes as long as the session is behind."""
-    context, session = monitor.context, monitor.session
-    content, prefix = secrets.token_bytes(FILE_BYTES), f"{NAME_PREFIX}{session.id[:8]}-"
+    prefix = f"{TEST_FILE}{monitor.session.id[:8]}-"
     name = prefix + secrets.token_hex(4)
-
-    def remove(root: Path) -> None:
-        for path in root.glob(f"{prefix}*"):
-            path.unlink(missing_ok=True)
-
-    def write(root: Path) -> None:
-        remove(root)  # An interrupted check may have left its file.
-        (root / name).write_bytes(content)
-
     try:
-        await through_mount(context, monitor.volume, GSYNCD_PID, write)
-        error = await _verdict(monitor, name, content)
-        await through_mount(context, monitor.volume, GSYNCD_PID, remove)
+        async with comparison.connected(monitor) as sites:
+            await asyncio.to_thread(_remove, sites.root, prefix)  # An interrupted check leaves one.
+            await _write(monitor, sites, name)
+            error = await _verdict(monitor, sites, name)
+            await asyncio.to_thread(_remove, sites.root, prefix)
     except QueryFailed:
-        return  # The volume is not available. The next round tries again.
-    await _store(context, session, error)
+        return  # A volume is not available. The next round tries again.
+    await _store(monitor.context, monitor.session, error)
 
 
-async def _verdict(monitor: Monitor, name: str, content: bytes) -> str:
+def _remove(root: Path, prefix: str) -> None:
+    for path in root.glob(f"{prefix}*"):
+        path.unlink(missing_ok=True)
+
+
+async def _write(monitor: Monitor, sites: comparison.Sites, name: str) -> None:
+    """Write the test file. In a sharded volume, it continues in a second shard."""
+
+    def write_at(offset: int) -> None:
+        with (sites.root / name).open("r+b" if offset else "wb") as file:
+            file.seek(offset)
+            file.write(secrets.token_bytes(FILE_BYTES))
+
+    await asyncio.to_thread(write_at, 0)
+    if sites.connection.as_client and records.is_on(monitor.volume, records.SHARD):
+        size = await through_mount(
+            monitor.context,
+            monitor.volume,
+            GSYNCD_PID,
+            lambda root: os.getxattr(root / name, SHARD_SIZE),
+        )
+        if (offset := int.from_bytes(size, "big")) <= SHARD_BYTES_MAX:
+            await asyncio.to_thread(write_at, offset)
+
+
+async def _verdict(monitor: Monitor, sites: comparison.Sites, name: str) -> str:
     """Wait until the file has arrived or should have. Return what is wrong with it, if anything."""
     context, pause_s = monitor.context, RETRY_FIRST_S
-    due, sent = time.time() + 2 * records.rollover_s(monitor.volume), False
-    while (found := await _read_back(monitor, name)) != hashlib.sha256(content).hexdigest():
-        if found and sent:
-            arrived = {"missing": "did not arrive", "size 0": "arrived empty"}
-            return f"a test file {arrived.get(found, 'arrived damaged')}, although gsyncd reported success"
+    due, sent = time.time() + 2 * records.rollover_s(monitor.volume), 0
+    while fault := await _fault(sites, name):
+        if sent > 1:  # The second look is past the secondary's cache.
+            return f"a test file {fault}, although gsyncd reported success"
         progress = await status.gather(context.query_peers, context.view(), monitor.session)
-        sent = progress.complete_until > due
-        await asyncio.sleep(pause_s)
-        pause_s = min(2 * pause_s, RETRY_MAX_S)
+        sent += progress.complete_until > due
+        await asyncio.sleep(max(pause_s, sent))
+        pause_s = min(1.2 * pause_s, RETRY_MAX_S)
     return ""
 
 
-async def _read_back(monitor: Monitor, name: str) -> str:
-    """Return the file's digest on the secondary, "missing" or "size N", or "" if it is unreachable."""
-    host = secrets.choice([host.name for host in monitor.hosts()] or [monitor.session.host])
-    ran = await tools.run(
-        *monitor.command("check", name, str(FILE_BYTES)),
-        *("--local-path", "/content-check", "--local-node", "primary"),
-        *("--resource-remote", f"{monitor.session.user}@{host}", "--resource-remote-id", "check"),
-        timeout_s=READ_BACK_S,
-    )
-    return ran.output.partition("sha256=")[2].strip()
+async def _fault(sites: comparison.Sites, name: str) -> str:
+    for deep in (False, True):
+        items: list[Item] = []
+        await sites.compare([name], deep, items.append)
+        if not (kinds := [item.kind for item in items if item.path == name]):
+            raise QueryFailed("the test file was deleted")
+        if kinds[0] in FAULTS:
+            return FAULTS[kinds[0]]
+    return ""
 
 
 async def _store(context: FeatureContext, checked: records.Session, error: str) -> None:

@@ -11,18 +11,21 @@ import contextlib
 import hmac
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Change, CommandError, Conflict, Refused, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import changes, host_keys, keys, link, records, tools
+from gd2raft.features.georep import changes, host_keys, keys, link, receivers, records, tools
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.commands.create import Enrolled
 from gd2raft.features.georep.commands.failover import PROMOTE, GeorepPromote
 from gd2raft.features.georep.commands.invite import REVOKE, GeorepRevoke
+from gd2raft.features.georep.programs.gate import RECEIVE
 from gd2raft.features.georep.records import Secondary
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
@@ -32,13 +35,17 @@ COMMIT_ATTEMPTS = 25
 
 
 async def serve(
-    context: FeatureContext, user: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    context: FeatureContext, home: Path, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
     with contextlib.closing(writer), contextlib.suppress(OSError, ValueError):
         role, _, text = (await asyncio.wait_for(reader.readline(), READ_S)).partition(b" ")
+        if role.strip() == RECEIVE.encode():
+            writer.write(f"{await receivers.start(context, home)}\n".encode())
+            await writer.drain()
+            return
         try:
             message = msgspec.json.decode(text, type=link.Message)
-            answer = await _answer(context, user, role == b"session", message)
+            answer = await _answer(context, home.name, role == b"session", message)
         except msgspec.MsgspecError:
             error = "the secondary's daemon does not understand the request"
             answer = link.Answer(error=error, hint="upgrade gd2raft on the secondary")
@@ -93,6 +100,8 @@ async def _describe(
         user=secondary.user,
         port=secondary.access.port,
         hosts=tuple(listed),
+        receiver=_receiver(context.view(), volume),
+        has_unsent=secondary.has_unsent,
     )
     fault, hint = _fault(context, volume, secondary)
     return link.Answer(
@@ -102,6 +111,12 @@ async def _describe(
         promoted=secondary.promotion is not None,
         returns=secondary.returns,
     )
+
+
+def _receiver(view: model.View, volume: model.Volume) -> records.Receiver:
+    if not feature_levels.enabled(view, "site-check"):
+        return ""
+    return "sharded" if records.is_on(volume, records.SHARD) else "plain"
 
 
 def _fault(context: FeatureContext, volume: model.Volume, secondary: Secondary) -> tuple[str, str]:

@@ -9,6 +9,7 @@ from gd2raft.core.plan import Refused
 from gd2raft.features.georep import link, tools
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.programs.session_files import UNSUPPORTED_FILE
 from gd2raft.features.georep.records import Host
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
@@ -31,6 +32,15 @@ def local_fault(monitor: Monitor) -> Fault | None:
     except QueryFailed as error:
         return Fault(str(error), error.hint)
     return None
+
+
+def unsupported_gsyncd(monitor: Monitor) -> Fault | None:
+    """Return what the monitor found missing in gsyncd at its last start, if anything."""
+    try:
+        cause = (monitor.directory / UNSUPPORTED_FILE).read_text()
+    except OSError:
+        return None
+    return Fault(cause, "install GlusterFS 10 or 11 on this peer, or upgrade gd2raft")
 
 
 async def diagnose(monitor: Monitor) -> Diagnosis:

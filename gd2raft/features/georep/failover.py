@@ -2,8 +2,9 @@
 
 The command has made the primary read-only. The phases are:
 
-    draining       Wait until every change has been sent. After a forced failover nothing can be
-                   sent, so only note whether changes remain.
+    draining       Wait until every change has been sent, and compare the two sites. A difference
+                   cancels the failover. After a forced failover nothing can be sent, so
+                   only note whether changes remain.
     handing-over   The session is stopped. Send the secondary a token for this volume.
 
 The secondary then promotes itself (promotion.py) and redeems the token, which deletes the session.
@@ -12,18 +13,23 @@ The secondary then promotes itself (promotion.py) and redeems the token, which d
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import time
 
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.plan import Refused
+from gd2raft.core.plan import CommandError, Refused
+from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import changes, control, keys, link, records, status, unsent
+from gd2raft.features.georep.commands import checks
+from gd2raft.features.georep.commands.failover import CANCEL, GeorepCancel
 from gd2raft.features.georep.records import Secondary, Session, Switch
 from gd2raft.features.georep.status import SessionStatus
 
-POLL_S, REPEAT_S = 1.0, 10.0
+POLL_S, REPEAT_S, COMMAND_S = 1.0, 10.0, 60.0
 
 
 class Frozen(dict[tuple[str, float, str], int]):
@@ -54,11 +60,38 @@ def obstacle(found: SessionStatus, switch: Switch, frozen: Frozen, rollover_s: i
     return waiting
 
 
+async def _compare_sites(context: FeatureContext, session: Session, switch: Switch) -> str:
+    """Run a quick check of the frozen volumes. Return what to wait for, or "" if it has passed."""
+    known = records.site_check(context.view(), session)
+    if known is None or checks.obstacle(context.view(), session):
+        return ""  # The command has warned about this.
+    last = known.progress if known.failover == switch.began else None
+    if last and last.result == "consistent" and not known.changing:
+        return ""
+    if last and last.incomplete and time.time() < last.ended + REPEAT_S:
+        return f"the sites could not be compared: {last.incomplete[0]}"
+    if last is None or last.ended:
+        progress = CheckProgress(started=time.time())
+        await changes.update(context, known, progress=progress, failover=switch.began, changing=0)
+    return "the two sites are being compared"
+
+
 async def _drain(
     context: FeatureContext, volume: model.Volume, session: Session, switch: Switch, own: Secondary
 ) -> str:
     found = await status.gather(context.query_peers, context.view(), session)
+    if (
+        (known := found.known)
+        and known.failover == switch.began
+        and known.progress
+        and known.progress.counts
+    ):
+        with contextlib.suppress(CommandError):
+            await context.run_command(CANCEL.name, GeorepCancel(volume=volume.name), COMMAND_S)
+        return "the two sites differ"
     if waiting := obstacle(found, switch, context.instance(Frozen), records.rollover_s(volume)):
+        return waiting
+    if not switch.superseded and (waiting := await _compare_sites(context, session, switch)):
         return waiting
     if switch.superseded:
         left = await unsent.gather(context.query_peers, context.view(), volume, session)

@@ -32,10 +32,10 @@ OBSERVED = (
     Code(
         status.INCOMPLETE,
         Severity.WARNING,
-        "The secondary lacks changes that gsyncd treats as sent. The volume is sharded, a test file "
-        "did not arrive intact, or gsyncd gave up on some files or operations.",
-        "Find the cause in the session's gsyncd.log and fix it. Then copy what is missing with "
-        "`gd2 georep start VOLUME resync force`.",
+        "The secondary differs from the primary although gsyncd treats the changes as sent. A check "
+        "found differences, a test file did not arrive intact, gsyncd gave up on some files, or the "
+        "session cannot copy a sharded volume.",
+        "Fix the cause that the finding names, and run `gd2 georep repair VOLUME`.",
         STATUS,
     ),
 )

@@ -178,8 +178,8 @@ async def redeem(context: FeatureContext, volume: model.Volume, text: str, key: 
         host=context.view().brick_host(next(volume.bricks())),
         public_key=keys.public_key(key),
     )
+    message = Enrol(token.secret, primary, records.is_on(volume, records.SHARD))
     try:
-        message = Enrol(token.secret, primary, records.is_on(volume, records.SHARD))
         answer = await call(context, login, message)
     except LinkError as error:
         answer = Answer()
@@ -190,6 +190,14 @@ async def redeem(context: FeatureContext, volume: model.Volume, text: str, key: 
             raise
     if answer.secondary is None:
         raise LinkError(f"{token.host} did not describe its volume", hint="try again")
+    if message.sharded and not answer.secondary.receiver:
+        with contextlib.suppress(Refused):
+            await call(context, login._replace(secret=key), Release())
+        raise Refused(
+            f"volume {volume.name} is sharded, and every file would arrive empty on {token.host}",
+            hint="upgrade all peers of the secondary to gd2raft 0.9.0, and get a new token",
+            code="old-secondary",
+        )
     others = [host for host in answer.secondary.hosts if host.name != token.host]
     entry = [host for host in answer.secondary.hosts if host.name == token.host]
     if not entry and not others:

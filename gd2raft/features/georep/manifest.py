@@ -6,6 +6,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.features.georep import (
     accounts,
     admission,
+    check_routes,
     failover,
     health,
     host_keys,
@@ -15,12 +16,21 @@ from gd2raft.features.georep import (
     primary_peer,
     promotion,
     records,
+    resend,
     rest,
+    site_check,
     ssh_key_routes,
     unsent,
     workers,
 )
-from gd2raft.features.georep.commands import amendments, create, going_back, invite, lifecycle
+from gd2raft.features.georep.commands import (
+    amendments,
+    checks,
+    create,
+    going_back,
+    invite,
+    lifecycle,
+)
 from gd2raft.features.georep.commands import failover as failover_commands
 from gd2raft.features.georep.stock import procedure as stock
 
@@ -33,13 +43,14 @@ FEATURE = Feature(
         invite.INVITE,
         invite.REVOKE,
         *lifecycle.COMMANDS,
+        *checks.COMMANDS,
         *failover_commands.COMMANDS,
     ),
     amend={**amendments.AMEND, "takeover-back": going_back.refuse_going_back},
     health=health.CHECKS,
     admission=admission.ADMISSION,
-    routes=(*rest.ROUTES, *ssh_key_routes.ROUTES),
-    replies=rest.REPLIES,
+    routes=(*rest.ROUTES, *check_routes.ROUTES, *ssh_key_routes.ROUTES),
+    replies=rest.REPLIES | check_routes.REPLIES,
     gluster_cli={**mountbroker.PROCEDURES, stock.NUMBER: stock.PROCEDURE},
     queries=(
         accounts.SYNC,
@@ -47,6 +58,7 @@ FEATURE = Feature(
         primary_peer.READY,
         primary_peer.SETTLE,
         promotion.JOURNALS,
+        resend.QUERY,
         ssh_key_routes.READ_KEYS,
         unsent.QUERY,
         workers.STATUS,
@@ -62,5 +74,7 @@ FEATURE = Feature(
         primary_peer.FILES,
         primary_peer.WATCH,
         promotion.CONTROLLER,
+        site_check.CONTROLLER,
+        site_check.SCHEDULER,
     ),
 )

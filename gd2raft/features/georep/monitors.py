@@ -43,7 +43,7 @@ UNPRIVILEGED_RSYNC = " ".join(
 is repeated ten times. GlusterFS's own forced command cannot pass a wildcard to the remote rsync.
 """
 
-LAUNCH_FORMAT = 2
+LAUNCH_FORMAT = 3
 """Increase this when Launch or turns.Turn changes, so that an upgrade restarts running workers."""
 
 
@@ -55,6 +55,7 @@ class Launch(msgspec.Struct, kw_only=True):
     """
 
     generation: str
+    invited: bool
     pid_file: str
     sockets: dict[str, str]
     has_copies: bool
@@ -91,10 +92,18 @@ class Monitor:
             stem = f"gsyncd-{volume.name}-{session.host}-{session.secondary_volume}"
             self.pid_file = GLUSTERD_RUN / f"{stem}.pid"
         self.conf = self.directory / "gsyncd.conf"
+        known = records.site_check(context.view(), session)
+        self.verified_at = known.verified_at if known else 0.0
 
     @property
     def should_run(self) -> bool:
         return self.session.state == "Started" and self.volume.state is model.VolumeState.STARTED
+
+    @property
+    def runs_checks(self) -> bool:
+        """Return whether this is the one peer that compares the two sites."""
+        online = [peer for peer in self.volume.peer_ids() if peer in self.context.online()]
+        return online[:1] == [self.context.peer_id]
 
     def hosts(self) -> list[Host]:
         """Return the secondary's hosts that the workers use."""
@@ -180,6 +189,7 @@ class Monitor:
         assigned = {each.new: False for each in stand_ins} | {s.older: True for s in stand_ins}
         return Launch(
             generation=self.generation(),
+            invited=self.session.invited,
             pid_file=str(self.pid_file),
             sockets={brick.path: socket_of(brick.path) for brick in self.bricks},
             has_copies=self.volume.set_size > 1,

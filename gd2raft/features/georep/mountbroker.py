@@ -18,7 +18,7 @@ import structlog
 from gd2raft.core import model
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import broker_mounts, records
+from gd2raft.features.georep import broker_mounts
 from gd2raft.gluster import glusterd_volfile
 from gd2raft.gluster_cli import wire
 from gd2raft.gluster_cli.call import Call, Refusal
@@ -40,7 +40,7 @@ async def _mount(call: Call) -> Values:
     view, label = call.view(), call.values["label"]
     options = await asyncio.to_thread(glusterd_volfile.read)
     volumes = [v.partition("=")[2] for v in call.values.values() if v.startswith("volfile-id=")]
-    if len(volumes) != 1 or not _may_mount(view, options, label, name := volumes[0]):
+    if len(volumes) != 1 or not _may_mount(options, label, name := volumes[0]):
         number = errno.EPERM if USER_OPTION + label in options else errno.ENOENT
         raise _refusal(
             number,
@@ -97,17 +97,16 @@ async def _clean_up(context: FeatureContext) -> float | None:
     for made in broker_mounts.find_all(_root(options)):
         user = await asyncio.to_thread(_user_name, made.uid)
         # A mount belongs to root until it is ready.
-        if made.volume and made.uid and not _may_mount(context.view(), options, user, made.volume):
+        if made.volume and made.uid and not _may_mount(options, user, made.volume):
             await broker_mounts.unmount(made, "--force", "--lazy")
         elif made.is_old():
             await broker_mounts.unmount(made)
     return CLEAN_UP_EVERY_S
 
 
-def _may_mount(view: model.View, options: Mapping[str, str], user: str, volume: str) -> bool:
-    """Check the pool's invitations, and the grants that gluster-mountbroker writes to glusterd.vol."""
-    listed = filter(None, options.get(USER_OPTION + user, "").split(","))
-    return volume in listed or volume in records.granted(view, user)
+def _may_mount(options: Mapping[str, str], user: str, volume: str) -> bool:
+    """Check the grants that gluster-mountbroker writes to glusterd.vol."""
+    return volume in filter(None, options.get(USER_OPTION + user, "").split(","))
 
 
 def _root(options: Mapping[str, str]) -> Path:

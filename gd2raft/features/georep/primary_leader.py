@@ -15,7 +15,7 @@ from gd2raft.core import plan
 from gd2raft.core.plan import Change, CommandError, View
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import admission, changes, link, records, status
+from gd2raft.features.georep import admission, changes, link, records, site_check, status
 from gd2raft.features.georep.commands.failover import FAILOVER, GeorepFailover
 from gd2raft.features.georep.records import Host, Problem, Session, StandIn
 from gd2raft.features.georep.status import SessionStatus
@@ -71,8 +71,11 @@ class Supervision:
         with contextlib.suppress(CommandError):  # The workers report an unreachable secondary.
             found = await status.gather(context.query_peers, context.view(), session)
             known = found.lag_s is not None and not any(found.gaps())
-            message = link.Describe(0 if found.sharded else found.complete_until if known else None)
+            # Earlier releases reported the copy of a sharded volume as complete.
+            until = 0 if found.of_shards else found.complete_until if known else None
+            message = link.Describe(until)
             answer = await link.call(context, link.Login.of(session), message)
+            await site_check.learn(context, session, answer.secondary)
             if answer.secondary and answer.secondary.hosts:
                 hosts = merged_hosts(session.hosts, answer.secondary.hosts)
                 await changes.update(context, session, hosts=hosts)

@@ -8,6 +8,7 @@ the brick is idle, programs/changelog_reader.py moves that mark to just before t
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shutil
 import time
@@ -19,6 +20,8 @@ from urllib.parse import quote_plus
 import msgspec
 
 from gd2raft.features.georep.programs.changelog_reader import CHANGELOGS, Index, index_paths
+
+PATHS_MAX = 3
 
 T = TypeVar("T")
 
@@ -37,8 +40,9 @@ class WorkerStatus(msgspec.Struct):
 class WorkerNotes(msgspec.Struct):
     """What programs/gsyncd_shim.py records about a worker.
 
-    `registered` is when the worker began to read the brick's changelogs. `attempts` counts the
-    starts since that last succeeded.
+    `registered` is when the worker began to read the brick's changelogs. `attempts` is above 1
+    from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
+    `unlogged` is the end of the last period with changes that no changelog has recorded.
     """
 
     pid: int = 0
@@ -46,6 +50,8 @@ class WorkerNotes(msgspec.Struct):
     registered: int = 0
     attempts: int = 0
     error: str = ""
+    cause: str = ""
+    unlogged: int = 0
 
 
 class Journal(msgspec.Struct, frozen=True):
@@ -63,11 +69,19 @@ def read_file(directory: Path, kind: str, brick: str, suffix: str, type_: type[T
         return type_()
 
 
-def skipped_batches(directory: Path, brick: str) -> int:
-    try:
-        return (directory / f"skipped_{quote_plus(brick)}").read_bytes().count(b"\n")
-    except OSError:
-        return 0
+def skipped(directory: Path, brick: str, since: float) -> tuple[int, tuple[str, ...]]:
+    """Return how often the worker has given up since a time, and the first files concerned."""
+    count = 0
+    paths: list[str] = []
+    with (
+        contextlib.suppress(OSError, ValueError),
+        (directory / f"skipped_{quote_plus(brick)}").open() as file,
+    ):
+        for moment, _, path in (line.strip().partition(" ") for line in file):
+            if int(moment) >= int(since):
+                count += 1
+                paths += [json.loads(path)] if path and len(paths) < PATHS_MAX else []
+    return count, tuple(paths)
 
 
 def was_passive(directory: Path, brick: str) -> bool:

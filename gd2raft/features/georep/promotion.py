@@ -22,7 +22,7 @@ from gd2raft.core.plan import Change, Failed, Refused, View
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import changes, link, progress, records
-from gd2raft.features.georep.commands import common, create
+from gd2raft.features.georep.commands import checks, common, create
 from gd2raft.features.georep.progress import Journal
 from gd2raft.features.georep.records import Position, Promotion, Secondary
 from gd2raft.gluster.diagnostics.query import Query
@@ -76,6 +76,8 @@ async def _replicate_back(
             config=kept | session.config,
         )
         yield plan.put(view, session.store_key, session)
+        facts = {"receiver": enrolled.receiver, "has_unsent": enrolled.has_unsent}
+        yield from checks.tracked(view, session, time.time(), **facts)
         yield plan.delete(own.store_key)
         yield changes.event(context, "GEOREP_ROLES_CHANGED", volume.name, secondary=session.target)
 

@@ -3,6 +3,8 @@
 Keys, below features/georep/:
     sessions/VOLUME/SECONDARY-ID   Session, on the primary
     problems/SESSION-ID            Problems, which the leader observes for `gd2 health`
+    checks/SESSION-ID              SiteCheck
+    schedules/SESSION-ID           CheckSchedule
     resets/VOLUME/SECONDARY-ID     Reset, left by `delete reset-sync-time`
     marks/VOLUME                   Mark
     secondaries/VOLUME             Secondary, on the secondary
@@ -15,10 +17,13 @@ from typing import Literal
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
+from gd2raft.core.schedules import Schedule
+from gd2raft.core.volumes.check_results import CheckProgress
 
 PREFIX = f"{model.FEATURES}georep/"
 SESSIONS, PROBLEMS, RESETS = f"{PREFIX}sessions/", f"{PREFIX}problems/", f"{PREFIX}resets/"
 MARKS, SECONDARIES = f"{PREFIX}marks/", f"{PREFIX}secondaries/"
+CHECKS, SCHEDULES = f"{PREFIX}checks/", f"{PREFIX}schedules/"
 
 INDEXING, CHANGELOG = "geo-replication.indexing", "changelog.changelog"
 JOURNAL_OPTIONS = (INDEXING, "geo-replication.ignore-pid-check", CHANGELOG)
@@ -29,6 +34,8 @@ ROLLOVER_MIN_S = 2
 """With one second, two changelogs can get the same time, which breaks a brick's history search."""
 
 State = Literal["Created", "Started", "Paused", "Stopped"]
+Receiver = Literal["", "plain", "sharded"]
+"""Whether a secondary's volume is sharded. It is "" unless all its peers have programs/receiver.py."""
 
 
 class Host(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -132,6 +139,55 @@ class Session(Record, frozen=True, kw_only=True, omit_defaults=True):
         return session_key(self.volume, self.secondary_id)
 
 
+class SiteCheck(Record, frozen=True, kw_only=True, omit_defaults=True):
+    """What is known about the equality of a session's two volumes. Sessions before 0.9.0 had none.
+
+    has_unsent: The secondary holds changes that the primary lacks until a failback (Secondary).
+    owes_repair: An earlier session or release may have left damage, which a repair will remove.
+    progress: The latest run. `deletes` lets its repair delete names, and `failover` is the
+        beginning of the failover that waits for it.
+    changing: The files that the latest run did not compare, because they were being written.
+    differences: What the last run that found any has left. If `needs_deep`, a quick check may not
+        see them, and so does not clear them.
+    equal_at: The start of the latest run that found no difference. `verified_at` is the same for
+        runs that compared all contents, and outdates what gsyncd had given up on before.
+    """
+
+    session_id: str
+    volume: str
+    receiver: Receiver = ""
+    has_unsent: bool = False
+    owes_repair: bool = False
+    progress: CheckProgress | None = None
+    deletes: bool = False
+    failover: float = 0.0
+    changing: int = 0
+    differences: str = ""
+    needs_deep: bool = False
+    equal_at: float = 0.0
+    verified_at: float = 0.0
+
+    @property
+    def is_running(self) -> bool:
+        return self.progress is not None and not self.progress.ended
+
+    @property
+    def store_key(self) -> str:
+        return CHECKS + self.session_id
+
+
+class CheckSchedule(Schedule, frozen=True, kw_only=True, omit_defaults=True):
+    """`quick` and `deep` are periods, or empty. With `repair`, each check repairs what it finds."""
+
+    secondary_id: str
+    quick: str = ""
+    deep: str = ""
+    repair: bool = False
+
+    def periods(self) -> set[str]:
+        return {self.quick, self.deep} - {""}
+
+
 class Problem(Record, frozen=True, kw_only=True, omit_defaults=True):
     code: str
     what: str
@@ -229,6 +285,8 @@ class Secondary(Record, frozen=True, kw_only=True, omit_defaults=True):
 KEY_SPACES = (
     KeySpace(SESSIONS, Session),
     KeySpace(PROBLEMS, Problems),
+    KeySpace(CHECKS, SiteCheck),
+    KeySpace(SCHEDULES, CheckSchedule),
     KeySpace(RESETS, Reset),
     KeySpace(MARKS, Mark),
     KeySpace(SECONDARIES, Secondary),
@@ -265,9 +323,12 @@ def problems(view: model.View, session_id: str) -> tuple[Problem, ...]:
     return stored.found if stored else ()
 
 
-def granted(view: model.View, user: str) -> list[str]:
-    """Return the volumes that the user may mount through the mountbroker."""
-    return [each.volume for each in secondaries(view) if each.user == user and each.receives]
+def site_check(view: model.View, session: Session) -> SiteCheck | None:
+    return model.read(view.reader, CHECKS + session.id, SiteCheck)
+
+
+def schedule(view: model.View, session: Session) -> CheckSchedule | None:
+    return model.read(view.reader, SCHEDULES + session.id, CheckSchedule)
 
 
 def is_on(volume: model.Volume, option: str) -> bool:

@@ -61,6 +61,7 @@ class GeorepSession(msgspec.Struct, frozen=True, kw_only=True):
 
     `monitor_status` is Created, Started, Paused or Stopped. `content_check` is pending, passed or
     failed once the session has been started. `options` has the settings that were changed.
+    `equal_at` is when a check last found both sites equal, or empty.
     """
 
     master_volume_id: str
@@ -76,6 +77,7 @@ class GeorepSession(msgspec.Struct, frozen=True, kw_only=True):
     content_check_error: str
     options: dict[str, str]
     lag_limit_seconds: int
+    equal_at: str = ""
     lag_seconds: int | None = None
     workers: list[GeorepWorker] = []
     problems: list[GeorepProblem] = []
@@ -161,6 +163,7 @@ def session_info(
     view: model.View, session: Session, found: status.SessionStatus | None = None
 ) -> GeorepSession:
     volume, hosts = view.volume(session.volume), session.hosts or [records.Host(name=session.host)]
+    known = records.site_check(view, session)
     return GeorepSession(
         master_volume_id=volume.id if volume else "",
         remote_volume_id=session.secondary_id,
@@ -175,6 +178,7 @@ def session_info(
         content_check_error=session.check_error,
         options=session.config,
         lag_limit_seconds=settings.number(session, settings.LAG_LIMIT),
+        equal_at=timestamp(known.equal_at if known else 0),
         lag_seconds=found.lag_s if found else None,
         workers=[worker_info(session, each) for each in found.bricks] if found else [],
         problems=[GeorepProblem(p.code, p.what, p.do) for p in found.problems()] if found else [],

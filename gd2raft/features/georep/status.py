@@ -12,15 +12,11 @@ from gd2raft.core import model
 from gd2raft.core.plan import NotFound
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import settings, sharding
-from gd2raft.features.georep.records import Problem, Session
+from gd2raft.features.georep.records import Problem, Session, SiteCheck
 from gd2raft.rest.backend import Answered
 
 QUERY, QUERY_S = "georep-status", 8.0
-FAULTY, LAGGING, INCOMPLETE = "GEOREP_FAULTY", "GEOREP_LAG", "GEOREP_INCOMPLETE"
-LEFTOVERS = (
-    "run `gd2 georep start VOLUME resync force`. Files that were renamed or deleted at that time may "
-    "remain on the secondary; the manual's page on geo-replication shows how to find them"
-)
+FAULTY, LAGGING, INCOMPLETE = "GEOREP_FAULTY", "GEOREP_LAG", sharding.INCOMPLETE
 
 Ask = Callable[..., Awaitable[Mapping[str, Answered]]]
 """`FeatureContext.query_peers`, or `Api.ask`."""
@@ -45,6 +41,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     journal_first, journal_latest: The brick's first and latest changelog rollover.
     entry, data, meta: The operations in progress.
     failures, skipped: The operations and the batches of files that gsyncd has given up on.
+    skipped_paths: The first of those files, each with the reason.
     online: The brick is running.
     outages, crossed, missed: See turns.Turn.
     """
@@ -62,6 +59,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     meta: int = 0
     failures: int = 0
     skipped: int = 0
+    skipped_paths: tuple[str, ...] = ()
     online: bool = False
     outages: tuple[Outage, ...] = ()
     crossed: tuple[Outage, ...] = ()
@@ -81,7 +79,8 @@ class SessionStatus(msgspec.Struct, frozen=True):
 
     session: Session
     sets: list[list[BrickStatus]]
-    sharded: bool = False
+    known: SiteCheck | None = None
+    of_shards: Problem | None = None
 
     @property
     def bricks(self) -> list[BrickStatus]:
@@ -100,6 +99,12 @@ class SessionStatus(msgspec.Struct, frozen=True):
     @property
     def complete_until(self) -> int:
         return min(each.report.complete_until for each in self.leading)
+
+    def not_sending(self) -> str:
+        """Return why one of the sets does not send its changes, or "" if all do."""
+        idle = (each for each in self.leading if each.report.status != "Active")
+        reasons = (f"{b.name} is {b.report.status.lower()}: {b.report.cause}" for b in idle)
+        return next(reasons, "").removesuffix(": ")
 
     def problems(self) -> list[Problem]:
         return [*self._faults(), *self._lag(), *self.gaps()]
@@ -134,23 +139,34 @@ class SessionStatus(msgspec.Struct, frozen=True):
 
     def gaps(self) -> Iterator[Problem]:
         """Yield the reasons to believe that the secondary lacks changes which count as sent."""
-        if self.sharded:
-            damage = sharding.damage(self.session.user == "root")
-            what = self._about(f"cannot copy a sharded volume: {damage}")
-            yield Problem(code=INCOMPLETE, what=what, do=sharding.ADVICE)
+        if self.of_shards:
+            yield replace(self.of_shards, what=self._about(self.of_shards.what))
         if self.session.check == "failed":
             yield Problem(
-                code=INCOMPLETE, what=self._about(f"is broken: {self.session.check_error}")
+                code=INCOMPLETE,
+                what=self._about(f"is broken: {self.session.check_error}"),
+                do=f"fix the cause, and run `gd2 georep start {self.session.volume} resync force`",
             )
-        if names := [b.name for b in self.bricks if b.report.failures or b.report.skipped]:
-            what = self._about(f"has given up on some changes of {', '.join(names[:3])}")
-            yield Problem(code=INCOMPLETE, what=what)
+        repair = f"run `gd2 georep repair {self.session.volume} {self.session.target}`"
+        for what in self._differences():
+            yield Problem(code=INCOMPLETE, what=self._about(what), do=repair)
+
+    def _differences(self) -> Iterator[str]:
+        if self.known and self.known.differences:
+            yield f"has left differences between the sites: {self.known.differences}"
+        # Only a release before 0.9.0 counts a failure without also listing it as skipped.
+        counts_failures = not (self.known and self.known.verified_at)
+        if bad := [
+            b for b in self.bricks if b.report.skipped or (b.report.failures and counts_failures)
+        ]:
+            paths = list(dict.fromkeys(path for each in bad for path in each.report.skipped_paths))
+            names = paths or [f"some changes of {each.name}" for each in bad]
+            yield f"has given up on {', '.join(names[:3])}"
         if names := [each.name for each in self.bricks if each.report.missed]:
-            what = (
+            yield (
                 "has skipped changes, because the only brick that had recorded them, "
                 f"{names[0]}, was offline when they were due to be sent"
             )
-            yield Problem(code=INCOMPLETE, what=self._about(what), do=LEFTOVERS)
 
 
 def _leading(copies: list[BrickStatus]) -> BrickStatus:
@@ -180,8 +196,9 @@ def combine(
 
     bricks, size = list(map(of, volume.bricks())), volume.set_size
     sets = [bricks[start : start + size] for start in range(0, len(bricks), size)]
-    sharded = records.is_on(volume, records.SHARD)
-    return SessionStatus(session, [_with_lag_of_set(copies) for copies in sets], sharded)
+    known, sharded = records.site_check(view, session), records.is_on(volume, records.SHARD)
+    of_shards = sharding.problem(session, known) if sharded else None
+    return SessionStatus(session, list(map(_with_lag_of_set, sets)), known, of_shards)
 
 
 def _with_lag_of_set(copies: list[BrickStatus]) -> list[BrickStatus]:

@@ -28,10 +28,11 @@ PACKAGES = {
     "sshd": "openssh-server",
     "gluster": "glusterfs-cli",
     "useradd": "passwd",
+    "setpriv": "util-linux",
     PYTHON: "python3",
 }
 FOR_PRIMARY = ("rsync", "ssh", PYTHON)
-FOR_SECONDARY = ("rsync", "sshd", "ssh-keyscan", "gluster", "useradd", PYTHON)
+FOR_SECONDARY = ("rsync", "sshd", "ssh-keyscan", "gluster", "useradd", "setpriv", PYTHON)
 
 
 class Ran(NamedTuple):

@@ -73,6 +73,8 @@ def current(monitor: Monitor, brick: str, synced: int) -> Turn:
     if turn.position != monitor.session.position:
         position = monitor.session.position
         turn = replace(turn, crossed=(), missed=False, position=position)
+    if turn.missed and all(each.ended < monitor.verified_at for each in turn.examined):
+        turn = replace(turn, missed=False)
     with contextlib.suppress(FileNotFoundError):
         if (started_ns := os.stat(monitors.socket_of(brick)).st_mtime_ns) != turn.started_ns:
             ended = started_ns // 10**9

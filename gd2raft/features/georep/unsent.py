@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import re
 from collections.abc import Iterator
@@ -13,18 +12,17 @@ from typing import Literal
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import progress, status
 from gd2raft.features.georep.commands.common import UUID
-from gd2raft.features.georep.content_check import NAME_PREFIX
+from gd2raft.features.georep.differences import TEST_FILE
 from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.programs.brick_files import ROOT, Brick
 from gd2raft.features.georep.records import Session
 from gd2raft.features.georep.workers import Which, monitor_of, observe
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 
 LISTED_MAX, QUERY_S = 1000, 20.0
-ROOT = "00000000-0000-0000-0000-000000000001"
 RECORD = re.compile(rf"([DME])({UUID.pattern})")
 ENTRY = re.compile(rf"(?P<parent>{UUID.pattern})/(?P<name>.+)", re.DOTALL)
 UNLINK, RMDIR, RENAME = "5", "6", "8"
@@ -59,21 +57,6 @@ def parse(changelog: bytes) -> Iterator[tuple[Kind, str, str]]:
             yield kinds.get(operation, "created"), entry["parent"], entry["name"]
 
 
-def path_of(brick: str, gfid: str) -> str:
-    """Return the path of a file or directory in the volume, or "" if it no longer exists."""
-    handle, top = f"{brick}/{handle_of(gfid)}", os.path.realpath(brick)
-    with contextlib.suppress(OSError):
-        for name in os.listxattr(handle, follow_symlinks=False):
-            if name.startswith("trusted.gfid2path."):
-                value = os.getxattr(handle, name, follow_symlinks=False)
-                parent, _, leaf = value.decode(errors="replace").partition("/")
-                return f"{path_of(brick, parent).rstrip('/')}/{leaf}"
-        if os.path.isdir(handle):
-            found = os.fsencode(os.path.realpath(handle).removeprefix(top))
-            return found.decode(errors="replace") or "/"
-    return ""
-
-
 def _changes(brick: str, since: int) -> Iterator[UnsentChange]:
     seen = set()
     for _, changelog in progress.unsent(brick, since):
@@ -81,9 +64,9 @@ def _changes(brick: str, since: int) -> Iterator[UnsentChange]:
             if change not in seen:
                 seen.add(change)
                 kind, gfid, name = change
-                path = path_of(brick, gfid)
+                path = os.fsencode(Brick(brick).path_of(gfid)).decode(errors="replace")
                 path = f"{(path or '(deleted directory)').rstrip('/')}/{name}" if name else path
-                if path and not path.startswith(f"/{NAME_PREFIX}"):
+                if path and not path.startswith(f"/{TEST_FILE}"):
                     yield UnsentChange(path, kind)
 
 

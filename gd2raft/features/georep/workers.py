@@ -25,8 +25,6 @@ from gd2raft.features.georep.progress import WorkerNotes, WorkerStatus
 from gd2raft.features.georep.status import Report
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 
-GSYNCD_PID = -1
-"""The client pid of gsyncd's mounts, which may write to a read-only volume."""
 STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
 FULL_CRAWL = "Hybrid Crawl"
 
@@ -43,6 +41,7 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
     oldest: int
     journal: progress.Journal
     skipped: int
+    skipped_paths: tuple[str, ...]
     turn: turns.Turn
 
 
@@ -67,14 +66,17 @@ def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observatio
         synced = position.time
     # A passive brick copies the mark of the active one, which rolls over at other moments.
     slack_s = launch.rollover_s if progress.was_passive(monitor.directory, brick) else 0
+    oldest = next((n for n, _ in progress.unsent(brick, synced + slack_s)), 0) if synced else 0
+    skipped, paths = progress.skipped(monitor.directory, brick, monitor.verified_at)
     return Observation(
         worker=worker,
         notes=notes,
         alive=progress.is_worker(notes.pid, monitor.conf),
         synced=synced,
-        oldest=next((n for n, _ in progress.unsent(brick, synced + slack_s)), 0) if synced else 0,
+        oldest=oldest or (notes.unlogged if 0 < synced < notes.unlogged - 1 else 0),
         journal=journal,
-        skipped=progress.skipped_batches(monitor.directory, brick),
+        skipped=skipped,
+        skipped_paths=paths,
         turn=turns.current(monitor, brick, synced) if launch.has_copies else turns.Turn(),
     )
 
@@ -89,7 +91,9 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
             max(seen.synced, seen.oldest - rollover_s - 1),
         )
     else:
-        lag_s, until = 0, max(seen.synced, seen.journal.latest)
+        # An active worker moves its mark only after it has looked for unlogged changes.
+        searches = session.state == "Started" and seen.worker.worker_status == "Active"
+        lag_s, until = 0, max(seen.synced, 0 if searches else seen.journal.latest)
     counts = {name: getattr(seen.worker, name) for name in ("entry", "data", "meta", "failures")}
     known: dict[str, Any] = {name: n for name, n in counts.items() if isinstance(n, int)}
     return Report(
@@ -99,6 +103,7 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
         journal_first=seen.journal.first,
         journal_latest=seen.journal.latest,
         skipped=seen.skipped,
+        skipped_paths=seen.skipped_paths,
         outages=seen.turn.outages,
         crossed=tuple(each for each in seen.turn.crossed if each.began < seen.synced),
         missed=seen.turn.missed,
@@ -107,12 +112,14 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
 
 
 def worker_state(seen: Observation) -> status.WorkerState:
-    """Return the state of a worker whose monitor runs. A worker that keeps restarting is faulty."""
+    """Return the state of a worker whose monitor runs. After an exit, only progress ends a fault."""
     reported, notes = seen.worker.worker_status, seen.notes
-    if seen.alive and notes.registered and reported in ("Active", "Passive"):
-        return "Active" if reported == "Active" else "Passive"
-    failed = notes.attempts > 1 or (notes.pid and not seen.alive)
-    return "Faulty" if failed else "Initializing"
+    runs = seen.alive and notes.registered
+    if runs and reported == "Passive":
+        return "Passive"
+    if notes.attempts > 1 or (notes.pid and not seen.alive):
+        return "Faulty"
+    return "Active" if runs and reported == "Active" else "Initializing"
 
 
 class Workers:
@@ -190,6 +197,8 @@ class Workers:
         # Looking for the programs is slow, and a running worker shows that they were found.
         if not (seen.alive and seen.notes.registered) and (fault := diagnosis.local_fault(monitor)):
             return fault
+        if not seen.alive and (fault := diagnosis.unsupported_gsyncd(monitor)):
+            return fault
         if (process := processes.status(monitor.key)).state == "waiting" or process.stopped:
             return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
                 f"gsyncd's monitor has exited ({process.last_error})",
@@ -199,7 +208,7 @@ class Workers:
 
     def _worker_fault(self, monitor: Monitor, seen: Observation) -> Fault:
         return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
-            f"the worker has exited ({seen.notes.error or 'without an error message'})",
+            f"the worker has exited ({seen.notes.cause or seen.notes.error or 'without an error message'})",
             f"it restarts after 10 s. If it fails again, see {monitor.logs}/gsyncd.log, and check "
             "the bricks and the free space of the secondary",
         )

@@ -76,7 +76,8 @@ def protect_options(view: View, request: VolumeSet | VolumeReset, plan: Plan) ->
         )
     if not records.is_on(volume, records.SHARD):
         for session in records.sessions(view, volume.name):
-            sharding.refuse_unprivileged(planned, session.user)
+            known = records.site_check(view, session)
+            sharding.check(planned, session, known.receiver if known else "")
     if lost:
         names = (*lost, records.ROLLOVER)
         kept = {name: volume.options[name] for name in names if name in volume.options}

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import model, plan
-from gd2raft.core.plan import Change, Conflict, NotFound, Plan, Refused, View
+from gd2raft.core.plan import Change, Conflict, NotFound, Plan, Refused, Request, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.georep import records
 from gd2raft.features.georep.records import Session
 
@@ -23,6 +24,13 @@ HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 SSH_KEY = re.compile(r"[a-z][a-z0-9@.-]{2,60} [A-Za-z0-9+/=]{40,3000}")
+
+
+class SessionRequest(Request, frozen=True, kw_only=True):
+    """`secondary` is the secondary volume's id, HOST::VOLUME, or `-` for the only session."""
+
+    volume: str
+    secondary: VolumeText
 
 
 def require_level(view: View) -> None:
@@ -111,7 +119,8 @@ def stored(view: View, session: Session, *more: Change) -> Plan:
 
 
 def removal(session: Session) -> tuple[Change, ...]:
-    return plan.delete(session.store_key), plan.delete(records.PROBLEMS + session.id)
+    others = (records.PROBLEMS, records.CHECKS, records.SCHEDULES)
+    return plan.delete(session.store_key), *(plan.delete(each + session.id) for each in others)
 
 
 def with_options(view: View, volume: model.Volume, options: Mapping[str, str]) -> Change:

@@ -8,8 +8,9 @@ from gd2raft.commands import lookup
 from gd2raft.commands.volume_change import follow_on_peers
 from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
 from gd2raft.features.georep import records
-from gd2raft.features.georep.commands import common, settings, sharding
+from gd2raft.features.georep.commands import checks, common, settings, sharding
 from gd2raft.features.georep.records import Host, Position, Session
 
 SESSIONS_MAX = 16
@@ -39,13 +40,18 @@ class GeorepCreate(Request, frozen=True, kw_only=True):
 
 
 class Enrolled(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """The secondary that accepted a token. `hosts` starts with the host that the token named."""
+    """The secondary that accepted a token. `hosts` starts with the host that the token named.
+
+    See records.SiteCheck for `receiver` and `has_unsent`.
+    """
 
     volume: str
     volume_id: str
     user: str
     port: int
     hosts: tuple[Host, ...]
+    receiver: records.Receiver = ""
+    has_unsent: bool = False
 
 
 class GeorepAccept(Request, frozen=True, kw_only=True):
@@ -119,9 +125,8 @@ def plan_accept(view: View, request: GeorepAccept, ids: Ids) -> Plan:
             code="bad-token",
         )
     session = invited_session(view, volume, request.enrolled, request.key, ids.uuid())
-    return _created(
-        view, volume, common.started(session, ids.now) if request.start else session, ids
-    )
+    session = common.started(session, ids.now) if request.start else session
+    return _created(view, volume, session, ids, request.enrolled.receiver)
 
 
 def invited_session(
@@ -161,7 +166,14 @@ def check_secondary(session: Session) -> None:
         )
 
 
-def _created(view: View, volume: model.Volume, session: Session, ids: Ids) -> Plan:
+def _lacks_proof(view: View, session: Session) -> bool:
+    known = records.site_check(view, session)
+    return known is None or known.owes_repair or not known.receiver
+
+
+def _created(
+    view: View, volume: model.Volume, session: Session, ids: Ids, receiver: records.Receiver = ""
+) -> Plan:
     check_secondary(session)
     if session.secondary_id == volume.id:
         raise Refused(
@@ -180,7 +192,15 @@ def _created(view: View, volume: model.Volume, session: Session, ids: Ids) -> Pl
     if view.reader.get(reset := f"{records.RESETS}{volume.name}/{session.secondary_id}"):
         session = replace(session, position=Position(id=ids.uuid()))
         changes += (plan.delete(reset),)
-    sharding.refuse_unprivileged(volume, session.user)
+    sharding.check(volume, session, receiver if feature_levels.enabled(view, "site-check") else "")
+    if session.invited or records.session(view, volume.name, session.secondary_id) is None:
+        # It continues from the marks of an earlier session, if the bricks have any.
+        owes = (
+            bool(receiver)
+            and records.is_on(volume, records.INDEXING)
+            and _lacks_proof(view, session)
+        )
+        changes += (*checks.tracked(view, session, ids.now, receiver=receiver, owes_repair=owes),)
     return replace(common.stored(view, session, *changes), after=(follow_on_peers(volume),))
 
 

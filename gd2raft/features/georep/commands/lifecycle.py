@@ -9,18 +9,12 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import plan
-from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Request, Route, View
+from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.features.georep import records
-from gd2raft.features.georep.commands import common, settings
+from gd2raft.features.georep.commands import checks, common, settings
+from gd2raft.features.georep.commands.common import SessionRequest
 from gd2raft.features.georep.records import Position, Session, State
-
-
-class SessionRequest(Request, frozen=True, kw_only=True):
-    """`secondary` is the secondary volume's id, HOST::VOLUME, or `-` for the only session."""
-
-    volume: str
-    secondary: VolumeText
 
 
 class GeorepStart(SessionRequest, frozen=True, kw_only=True):
@@ -83,7 +77,8 @@ def plan_start(view: View, request: GeorepStart, ids: Ids) -> Plan:
     lookup.started_volume(view, session.volume)
     if request.resync:
         session = replace(session, position=Position(id=ids.uuid()), stand_ins=())
-    return common.stored(view, common.started(session, ids.now))
+    noted = checks.tracked(view, session, ids.now) if request.resync and not session.invited else ()
+    return common.stored(view, common.started(session, ids.now), *noted)
 
 
 def plan_stop(view: View, request: GeorepStop, ids: Ids) -> Plan:

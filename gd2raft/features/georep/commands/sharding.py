@@ -1,35 +1,60 @@
-"""Refuses or warns about sessions that cannot copy a sharded volume faithfully."""
+"""Decides whether a session can copy a sharded volume.
+
+The size of a sharded file is an attribute that only root may set, and its other blocks are hidden
+files that only a sharded secondary joins to it.
+"""
 
 from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.features.georep import records
+from gd2raft.features.georep.records import Problem, Receiver, Session, SiteCheck
 
-ADVICE = "do not rely on this copy, and back up the volume's files in another way"
-
-
-def damage(privileged: bool) -> str:
-    """Describe what happens to the files of a sharded volume in a session."""
-    if privileged:
-        return "a large file can lose a shard without an error on the secondary"
-    return "every file arrives empty on the secondary"
+INCOMPLETE = "GEOREP_INCOMPLETE"
 
 
-def refuse_unprivileged(volume: model.Volume, user: str = "") -> None:
-    if records.is_on(volume, records.SHARD) and user != "root":
+def obstacle(session: Session, receiver: Receiver) -> tuple[str, str] | None:
+    """Return what would happen to the files of a sharded primary and what to do, or None."""
+    if session.user == "root" or receiver == "sharded":
+        return None
+    if receiver:
+        return (
+            "large files are cut off on the secondary, which is not sharded",
+            f"run `gd2 volume set {session.secondary_volume} {records.SHARD} on` there",
+        )
+    return "every file arrives empty on the secondary", (
+        "upgrade all peers of both sites to gd2raft 0.9.0"
+        if session.invited
+        else "use a session from a token (`gd2 georep invite`), or a session of root"
+    )
+
+
+def check(volume: model.Volume, session: Session, receiver: Receiver) -> None:
+    if records.is_on(volume, records.SHARD) and (found := obstacle(session, receiver)):
         raise Refused(
-            f"this geo-replication session cannot copy volume {volume.name} with {records.SHARD} "
-            f"on, because {damage(False)}",
-            hint="replicate a volume without sharding, or back up this one in another way",
+            f"the session to {session.target} cannot copy volume {volume.name} with "
+            f"{records.SHARD} on, because {found[0]}",
+            hint=found[1],
             code="geo-replication",
         )
 
 
-def warnings(view: model.View, name: str) -> list[str]:
-    volume = view.volume(name)
-    return [
-        f"volume {name} is sharded, so {damage(session.user == 'root')} {session.target}; {ADVICE}"
-        for session in records.sessions(view, name)
-        if volume and records.is_on(volume, records.SHARD)
-    ]
+def problem(session: Session, known: SiteCheck | None) -> Problem | None:
+    """Return why the copy of a sharded volume cannot be trusted, if it cannot."""
+    if found := obstacle(session, known.receiver if known else ""):
+        return Problem(
+            code=INCOMPLETE, what=f"cannot copy a sharded volume: {found[0]}", do=found[1]
+        )
+    if known is None:
+        what = "may have lost shards of large files before gd2raft 0.9.0"
+        return Problem(
+            code=INCOMPLETE, what=what, do=f"run `gd2 georep start {session.volume} resync force`"
+        )
+    if known.owes_repair:
+        return Problem(
+            code=INCOMPLETE,
+            what="has not yet repaired the sharded files that it copied earlier",
+            do=f"the repair runs by itself. Follow it with `gd2 georep check {session.volume} status`",
+        )
+    return None

@@ -1,1 +1,5 @@
-"""Programs that run in the system's Python, as gsyncd does. They use only the standard library."""
+"""The programs that run in or beside gsyncd, under the system's Python.
+
+They use only the standard library and import each other by relative names, because they run as the
+package `programs` without the rest of gd2raft.
+"""

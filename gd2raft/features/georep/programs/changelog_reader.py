@@ -2,7 +2,7 @@
 
 The library depends on announcements from the brick. A race in the brick can put a new subscriber
 on a list that never receives any, and subscribing always takes two seconds. This reader looks for
-the same files on the brick instead. Like the shim, it uses only the standard library.
+the same files on the brick instead.
 """
 
 from __future__ import annotations
@@ -197,6 +197,9 @@ class Reader:
         self._versions: dict[int, set[tuple[int, int]]] = {}
         """The files that were read under the name of the latest rollover, by inode and time."""
         self._batch: list[str] = []
+        self._written: set[str] = set()
+        self.unlogged: Callable[[int, int, set[str]], list[str]] = lambda *_: []
+        """Returns further gfids whose data changed in a period (see unlogged.py)."""
 
     def register(self, brick: str, work: str, *_: object) -> None:
         """Wait until the brick records changes. The connection only shows when the brick stops."""
@@ -252,13 +255,17 @@ class Reader:
         if select.select([self._socket], [], [], 0)[0]:
             # rsync would skip the files of an offline brick as if they had been deleted.
             raise ConnectionError("the brick has stopped")
-        self._batch, moment = [], start
+        self._batch, self._written, moment = [], set(), start
         for moment in range(start, end + 1):
             with contextlib.suppress(FileNotFoundError):
                 self._read_one(index, moment)
             if len(self._batch) == BATCH_FILES_MAX:
                 break
         self._versions = {moment: self._versions.get(moment, set())}
+        if start <= end and (gfids := self.unlogged(start, moment, self._written)):
+            self._batch = self._batch or [str(self._work / f"CHANGELOG.{moment}")]
+            with open(self._batch[-1], "a") as file:
+                file.writelines(f"D {gfid}\n" for gfid in gfids)
         return moment
 
     def _read_one(self, index: Index, moment: int) -> None:
@@ -279,7 +286,10 @@ class Reader:
     def _publish(self, name: str, changelogs: list[bytes]) -> None:
         with (self._work / name).open("wb") as file:
             try:
-                file.writelines(line for each in changelogs for line in decode(each))
+                for line in (line for each in changelogs for line in decode(each)):
+                    file.write(line)
+                    if line.startswith(b"D "):
+                        self._written.add(line[2:-1].decode(errors="replace"))
             except ValueError as error:
                 logging.error("cannot read all of %s, because %s, moving on", name, error)
         self._batch.append(file.name)

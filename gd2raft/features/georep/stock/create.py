@@ -20,8 +20,9 @@ from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.plan import Conflict, Refused
 from gd2raft.features.georep import link, records, tools
 from gd2raft.features.georep.commands import common
+from gd2raft.features.georep.programs.brick_files import first_name
+from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.features.georep.stock import names
-from gd2raft.features.georep.workers import GSYNCD_PID
 from gd2raft.gluster_cli.call import Call
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process.mount import MountFailed, MountPlace
@@ -187,8 +188,7 @@ async def _inspect(place: MountPlace, volume: str) -> tuple[int, bool]:
 
     def look(root: Path) -> tuple[int, bool]:
         space = os.statvfs(root)
-        with os.scandir(root) as entries:
-            return space.f_blocks * space.f_frsize, any(e.name != ".trashcan" for e in entries)
+        return space.f_blocks * space.f_frsize, bool(first_name(root))
 
     try:
         async with place.mounted(volume, client_pid=GSYNCD_PID, timeout_s=MOUNT_S) as root:

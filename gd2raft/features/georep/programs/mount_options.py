@@ -1,0 +1,17 @@
+"""The options of the GlusterFS clients that copy and compare files."""
+
+FRESH = (
+    "fopen-keep-cache=off",
+    "xlator-option=*-md-cache.pass-through=true",
+    "xlator-option=*-nl-cache.pass-through=true",
+    "xlator-option=*-quick-read.max-file-size=0",
+    "xlator-option=*-write-behind.flush-behind=off",
+)
+"""Disables the caches that can outlive a change which keeps a file's size and time. The kernel still
+keeps names and attributes for a second, which is the shortest pause between two batches of changes.
+A write that fails is reported when the file is closed.
+"""
+GSYNCD_PID, CLIENT_PID = -1, -4
+"""Clients with these pids may write to a read-only volume. The first sees each shard as a file of its
+own, and silently ignores most extended attributes. The second sees what ordinary clients see.
+"""

@@ -1,0 +1,105 @@
+"""Sends files again for a repair. The worker does this itself, between two batches of changes.
+
+A second process could overwrite a newer version that the worker has just sent. The daemon puts each
+request in resend_BRICK/ as a JSON list of paths, and the worker deletes it when it is done. Every
+active worker receives every path, and sends the files and shards that are on its own brick.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import stat
+from collections.abc import Iterator
+from typing import Any
+
+from . import attributes, hints
+from .brick_files import ROOT, Brick, gfid_of
+from .delivery import OF_VOLUME, Delivery
+from .session_files import session_file
+from .shards import last_shard, shard_path
+
+RECORDS_FILE = "RESEND.0"
+
+
+class Resend:
+    def __init__(self, brick: Brick, delivery: Delivery) -> None:
+        self._brick, self._delivery = brick, delivery
+        self._has_sent_root = False
+
+    def run(self, crawler: Any) -> None:
+        if not self._has_sent_root:  # A full crawl leaves out the attributes of the root directory.
+            self._replay(crawler, [f"M {ROOT} SETATTR"])
+            self._has_sent_root = True
+        for request in sorted(session_file("resend", self._brick.path).glob("*.json"))[:1]:
+            try:
+                paths = json.loads(request.read_text())
+            except FileNotFoundError:
+                return
+            self._send(crawler, paths)
+            request.unlink(missing_ok=True)
+
+    def _send(self, crawler: Any, paths: list[str]) -> None:
+        records: list[str] = []
+        server, absent = crawler.secondary.server, []
+        for path in paths:
+            try:
+                if gfid := gfid_of(path):
+                    records += self._records(server, path, gfid)
+                else:
+                    absent.append(path)
+            except OSError as error:  # The next comparison reports the file again.
+                if error.errno in OF_VOLUME:
+                    raise
+        self._replay(crawler, records)
+        # A directory whose rename was lost has been moved by now, and is not deleted.
+        for path in absent:
+            if _is_complete() and not gfid_of(path):
+                _purge(server, path)
+
+    def _records(self, server: Any, path: str, gfid: str) -> Iterator[str]:
+        if status := self._brick.status(gfid):
+            if stat.S_IFMT(status.st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
+                _purge(server, path)  # A link's target and a device's numbers cannot be changed.
+            if gfid != ROOT:
+                parent, name = os.path.split(path)
+                yield hints.creation(gfid, status, f"{gfid_of(parent or '.')}/{name}")
+            yield f"D {gfid}" if stat.S_ISREG(status.st_mode) else f"M {gfid} SETATTR"
+        yield from self._shards(server, gfid, has_first_block=status is not None)
+
+    def _shards(self, server: Any, gfid: str, has_first_block: bool) -> Iterator[str]:
+        holes = []
+        for number in range(1, last_shard(attributes.read(self._brick, gfid)) + 1):
+            path = shard_path(gfid, number)
+            if (shard := self._brick.gfid_at(path)) and self._brick.status(shard):
+                yield f"D {shard}"
+            elif has_first_block and not gfid_of(path):
+                holes.append(os.path.basename(path))
+        if holes and self._delivery.has_receiver and _is_complete():
+            server.drop_shards(holes)
+
+    def _replay(self, crawler: Any, records: list[str]) -> None:
+        """Process the records as gsyncd does those of a full crawl, which moves no progress mark."""
+        path, name = os.path.join(crawler.tempdir, RECORDS_FILE), crawler.name
+        with open(path, "wb") as file:
+            file.writelines(os.fsencode(f"{line}\n") for line in dict.fromkeys(records))
+        crawler.name = "xsync"
+        crawler.process([path], 0)
+        crawler.name = name
+
+
+def _is_complete() -> bool:
+    """Return whether the mount reaches every set of bricks, so that a missing name is really gone."""
+    try:
+        return os.getxattr(".", "dht.subvol.status").rstrip(b"\0") == b"1"
+    except OSError as error:  # A volume with one set may have no distribute xlator.
+        return error.errno in (errno.ENODATA, errno.ENOTSUP)
+
+
+def _purge(server: Any, path: str) -> None:
+    try:
+        server.purge(path)
+    except OSError as error:
+        if error.errno in OF_VOLUME:
+            raise

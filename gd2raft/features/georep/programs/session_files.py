@@ -1,0 +1,120 @@
+"""The files through which the daemon and gsyncd's processes on the primary inform each other.
+
+They are in the directory of gsyncd.conf. The daemon describes the session in launch.json
+(monitors.Launch). Each worker reports in worker_BRICK.json (progress.WorkerNotes) and lists what it
+gave up on in skipped_BRICK. In a replica or disperse set, it obeys turn_BRICK.json (turns.Turn).
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote_plus
+
+from .brick_files import Brick
+
+UNSUPPORTED_FILE = "unsupported"
+CLEAN_UP = """
+read -r _
+for mount in "$1"/gsyncd-aux-mount-*; do umount -l "$mount"; rmdir "$mount"; done
+rm -rf "$1"/gsyncd-aux-ssh-*
+rmdir "$1"
+"""
+
+
+def option(name: str) -> str:
+    return sys.argv[sys.argv.index(name) + 1]
+
+
+def session_file(kind: str, brick: str, suffix: str = "") -> Path:
+    return Path(option("-c")).with_name(f"{kind}_{quote_plus(brick)}{suffix}")
+
+
+def read_json(path: Path) -> dict[str, Any]:
+    try:
+        return dict(json.loads(path.read_text()))
+    except (OSError, ValueError):
+        return {}
+
+
+def launch() -> dict[str, Any]:
+    return read_json(Path(option("-c")).with_name("launch.json"))
+
+
+def note_unsupported(text: str) -> None:
+    path = Path(option("-c")).with_name(UNSUPPORTED_FILE)
+    if text:
+        path.write_text(text)
+    else:
+        path.unlink(missing_ok=True)
+
+
+class Notes(logging.Handler):
+    """Records what gsyncd reports only in its log."""
+
+    def __init__(self, brick: Brick) -> None:
+        super().__init__()
+        self.brick = brick
+        self.path = session_file("worker", brick.path, ".json")
+        self.notes = read_json(self.path)
+        host = option("--resource-remote").rpartition("@")[2]
+        attempts = max(self.notes.get("attempts", 0), 1) + 1 if self.notes else 1
+        self.update(pid=os.getpid(), host=host, registered=0, attempts=attempts)
+
+    def update(self, **values: object) -> None:
+        self.notes.update(values)
+        draft = self.path.with_suffix(".new")
+        draft.write_text(json.dumps(self.notes))
+        draft.replace(self.path)
+
+    def progressed(self) -> None:
+        """Record that the worker has done its work, which alone ends an earlier fault."""
+        if self.notes["attempts"] or self.notes.get("error"):
+            self.update(attempts=0, error="", cause="")
+
+    def skip(self, path: str = "", reason: str = "") -> None:
+        """Record that a change was given up on."""
+        what = f" {json.dumps(printable(f'{path} ({reason})'))}" if path else ""
+        with session_file("skipped", self.brick.path).open("a") as file:
+            file.write(f"{int(time.time())}{what}\n")
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.levelno < logging.ERROR:
+            return
+        text = record.getMessage()
+        if "moving on" in text:
+            self.skip()
+        if text.startswith(
+            "command returned error"
+        ):  # The whole command line would hide the cause.
+            program, code = text.partition("cmd=")[2].split(" ")[0], text.rpartition("error=")[2]
+            text = f"{program} exited with code {code.rstrip('}]')}"
+        error = record.exc_info[1] if record.exc_info else None
+        text = f"{type(error).__name__}: {error}" if error else text
+        self.update(error=printable(self.brick.with_paths(text)))
+
+
+def printable(text: str) -> str:
+    return text.encode(errors="backslashreplace").decode()[:500]
+
+
+def use_private_directory() -> None:
+    """Put gsyncd's mount and ssh socket in a directory that is removed even after a SIGKILL."""
+    tempfile.tempdir = tempfile.mkdtemp(prefix="gd2geo-", dir="/run")  # Socket paths are limited.
+    reader, _open_until_exit = os.pipe()
+    subprocess.Popen(
+        ["sh", "-c", CLEAN_UP, "clean-up", tempfile.tempdir],
+        stdin=reader,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        cwd="/",
+        start_new_session=True,
+    )
+    os.close(reader)

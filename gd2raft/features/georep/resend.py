@@ -1,0 +1,87 @@
+"""Asks the workers of a session to send files again, and waits until they have (programs/resend.py)."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import uuid
+from collections.abc import Sequence
+from pathlib import Path
+from urllib.parse import quote_plus
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import status, tools
+from gd2raft.features.georep.commands.common import UUID
+from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.workers import Which, monitor_of
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+
+BATCH_PATHS_MAX, POLL_S = 500, 1.0
+
+
+class Request(Which, frozen=True):
+    """Without `paths`, it only asks whether the request `id` is done. Paths are in hexadecimal."""
+
+    id: str
+    bricks: list[str]
+    paths: list[str] = []
+
+
+class Pending(msgspec.Struct, frozen=True):
+    count: int
+
+
+def _hand_to_workers(monitor: Monitor, request: Request) -> Pending:
+    paths = [os.fsdecode(bytes.fromhex(each)) for each in request.paths]
+    own = (brick.path for brick in monitor.bricks if brick.id in request.bricks)
+    files = [Path(monitor.directory, f"resend_{quote_plus(b)}", f"{request.id}.json") for b in own]
+    for file in files if paths else ():
+        file.parent.mkdir(exist_ok=True)
+        for abandoned in file.parent.glob("*.json"):
+            abandoned.unlink(missing_ok=True)
+        tools.keep_file(file, json.dumps(paths))
+    return Pending(sum(file.exists() for file in files))
+
+
+async def _answer(context: FeatureContext, volume: model.Volume, request: Request) -> Pending:
+    if not UUID.fullmatch(request.id):
+        raise QueryFailed("the id of the request is not a UUID")
+    return await asyncio.to_thread(_hand_to_workers, monitor_of(context, volume, request), request)
+
+
+async def send(monitor: Monitor, paths: Sequence[str]) -> None:
+    """Make the secondary's files equal these files of the primary, in order. Raises QueryFailed."""
+    for start in range(0, len(paths), BATCH_PATHS_MAX):
+        batch = [os.fsencode(path).hex() for path in paths[start : start + BATCH_PATHS_MAX]]
+        bricks = await _active_bricks(monitor)
+        request = Request(monitor.session.secondary_id, str(uuid.uuid4()), [b.id for b in bricks])
+        await _pending(monitor, bricks, msgspec.structs.replace(request, paths=batch))
+        while await _pending(monitor, bricks, request):
+            await asyncio.sleep(POLL_S)
+            if await _active_bricks(monitor) != bricks:
+                raise QueryFailed("another brick has become active during the repair")
+
+
+async def _active_bricks(monitor: Monitor) -> list[model.Brick]:
+    context = monitor.context
+    found = await status.gather(context.query_peers, context.view(), monitor.session)
+    if waiting := found.not_sending():
+        raise QueryFailed(waiting)
+    return [each.brick for each in found.leading]
+
+
+async def _pending(monitor: Monitor, bricks: list[model.Brick], request: Request) -> int:
+    peers, arguments = sorted({brick.peer_id for brick in bricks}), msgspec.to_builtins(request)
+    answers = await monitor.context.query_peers(
+        monitor.volume, QUERY.name, arguments, peers=peers, timeout_s=status.QUERY_S
+    )
+    if failed := next((answer.error for answer in answers.values() if answer.error), ""):
+        raise QueryFailed(failed)
+    return sum(answer.read(Pending).count for answer in answers.values())
+
+
+QUERY = Query("georep-resend", _answer, arguments=Request, members_only=True)

@@ -1,0 +1,175 @@
+"""Starts the checks and repairs that are due, performs them on one peer, and stores their results.
+
+A run that is interrupted by a restart or by the loss of its peer begins again from the first file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from gd2raft.core.plan import Change, CommandError
+from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.extension.controller import Controller
+from gd2raft.extension.scheduler import ScheduledWork
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import changes, monitors, records
+from gd2raft.features.georep.check_run import Run
+from gd2raft.features.georep.commands import checks
+from gd2raft.features.georep.commands.create import Enrolled
+from gd2raft.features.georep.monitors import Monitor
+from gd2raft.features.georep.records import CheckSchedule, Session, SiteCheck
+from gd2raft.tasks import cancel_tasks
+
+POLL_S, REPORT_S, RETRY_S, COMMAND_S = 3.0, 5.0, 300.0, 30.0
+
+
+async def learn(context: FeatureContext, session: Session, secondary: Enrolled | None) -> None:
+    """Store what a secondary reports about itself. After its upgrade, the session owes a repair."""
+    if secondary is None or not secondary.receiver:
+        return
+    known = records.site_check(context.view(), session)
+    facts: dict[str, object] = {"receiver": secondary.receiver, "has_unsent": secondary.has_unsent}
+    facts |= {} if known and known.receiver else {"owes_repair": True}
+    await changes.commit(
+        context,
+        session.volume,
+        lambda view: (
+            checks.tracked(view, session, time.time(), **facts)
+            if records.session(view, session.volume, session.secondary_id)
+            else ()
+        ),
+    )
+
+
+class Runs:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._tasks: dict[tuple[str, float], asyncio.Task[None]] = {}
+
+    async def reconcile(self) -> float | None:
+        context, due = self._context, {}
+        local = monitors.local(context) if context.has_glusterd_socket else []
+        for monitor in (each for each in local if each.runs_checks):
+            if (known := records.site_check(context.view(), monitor.session)) is None:
+                continue
+            if known.progress and known.is_running:
+                due[known.session_id, known.progress.started] = (monitor, known, known.progress)
+            elif known.owes_repair and monitor.should_run:
+                await self._begin_owed_repair(monitor.session, known)
+        for key, task in list(self._tasks.items()):
+            if task.done():
+                self._tasks.pop(key).result()
+            elif key not in due:
+                await cancel_tasks(self._tasks.pop(key))
+        for key in due.keys() - self._tasks.keys():
+            self._tasks[key] = asyncio.create_task(_perform(*due[key]))
+        return POLL_S if local else None
+
+    async def _begin_owed_repair(self, session: Session, known: SiteCheck) -> None:
+        last = known.progress
+        if not (last and last.action == "repair" and time.time() < last.ended + RETRY_S):
+            with contextlib.suppress(CommandError):
+                await _repair(self._context, session.volume, session.secondary_id)
+
+    async def stop(self) -> None:
+        await cancel_tasks(*self._tasks.values())
+        self._tasks.clear()
+
+
+async def _perform(monitor: Monitor, known: SiteCheck, progress: CheckProgress) -> None:
+    run = Run(monitor, known, progress)
+    task = asyncio.create_task(run.perform())
+    try:
+        while not (await asyncio.wait([task], timeout=REPORT_S))[0]:
+            await _store(monitor, run)
+        task.result()
+    finally:
+        await cancel_tasks(task)
+    while True:
+        if await _store(monitor, run):
+            return
+        await asyncio.sleep(1)
+
+
+async def _store(monitor: Monitor, run: Run) -> bool:
+    """Store the run's progress. Return False if that must be repeated."""
+    context, progress = monitor.context, run.progress
+    known = records.site_check(context.view(), monitor.session)
+    if (
+        not (known and known.progress and known.is_running)
+        or known.progress.started != progress.started
+    ):
+        return True  # The run was stopped.
+    fields: dict[str, object] = {"progress": progress, "changing": run.changing}
+    events: list[Change] = []
+    if progress.ended:
+        fields |= conclusions(known, progress, run.changing)
+        data = {
+            "secondary": monitor.session.target,
+            "action": progress.action,
+            "result": progress.result,
+        }
+        events.append(changes.event(context, "GEOREP_SITES_COMPARED", known.volume, **data))
+    try:
+        return replace(known, **fields) == known or await changes.update(
+            context, known, *events, **fields
+        )
+    except CommandError:
+        return False
+
+
+def conclusions(known: SiteCheck, progress: CheckProgress, changing: int) -> dict[str, object]:
+    """Return the fields of the record that a finished run changes."""
+    fields: dict[str, object] = {}
+    if progress.action == "repair" and progress.deep and not progress.incomplete:
+        fields["owes_repair"] = False
+    if progress.problems:
+        first, others = progress.problems[0], progress.problem_count - 1
+        more = f" and {others} more" if others else ""
+        fields["differences"] = f"{first.path[:300]} ({first.kind}){more}"
+        fields["needs_deep"] = known.needs_deep or "contents" in progress.counts
+    elif progress.result == "consistent" and (progress.deep or not known.needs_deep):
+        fields |= {"equal_at": progress.started, "differences": "", "needs_deep": False}
+        if progress.deep and not changing:
+            fields["verified_at"] = progress.started
+    return fields
+
+
+async def _repair(
+    context: FeatureContext, volume: str, secondary_id: str, deep: bool = True
+) -> None:
+    """Begin a repair that deletes nothing, because the primary may be the site that lost a file."""
+    request = checks.GeorepRepair(
+        volume=volume, secondary=secondary_id, keep_extra=True, quick=not deep
+    )
+    await context.run_command(checks.REPAIR.name, request, COMMAND_S)
+
+
+async def _run_schedule(
+    context: FeatureContext, schedule: CheckSchedule, due: Collection[str]
+) -> None:
+    volume, secondary, deep = schedule.volume, schedule.secondary_id, schedule.deep in due
+    if schedule.repair:
+        await _repair(context, volume, secondary, deep)
+    else:
+        request = checks.GeorepCheck(volume=volume, secondary=secondary, deep=deep)
+        await context.run_command(checks.CHECK.name, request, COMMAND_S)
+
+
+CONTROLLER = Controller(
+    name="geo-replication checks",
+    reconcile=lambda context: context.instance(Runs).reconcile(),
+    watches=(records.CHECKS,),
+    stop=lambda context: context.instance(Runs).stop(),
+)
+SCHEDULER = ScheduledWork(
+    name="geo-replication schedules",
+    prefix=records.SCHEDULES,
+    type=CheckSchedule,
+    run=_run_schedule,
+).controller()

@@ -1,0 +1,270 @@
+"""The secondary equals the primary, as seen through ordinary mounts of both."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import stat
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from bench.common import report as bench_report
+from bench.georep import machine, sessions, trees
+from bench.georep.sites import GD2RAFT, Site, sites
+from bench.peers.against import unpack
+from bench.rig.sides import wait_for
+from gd2raft.features.georep import accounts
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+long = pytest.mark.long
+
+MIB = 1 << 20
+SHARDED = ("features.shard", "on", "features.shard-block-size", "4MB")
+ACL = "0x0200000001000600ffffffff02000600d204000004000000ffffffff10000600ffffffff20000000ffffffff"
+"""user::rw-, user:1234:rw-, group::---, mask::rw-, other::---"""
+BEFORE = f"""
+chown 33:33 .; setfattr -n user.root -v r .; mkfifo pipe; mknod zero c 1 5
+mkdir old; ln -s a old/l; ln old/l old/l2
+setfattr -n system.posix_acl_default -v {ACL} old; setfattr -n system.posix_acl_access -v {ACL} old
+echo hi > small
+head -c 10M /dev/urandom > old.img; truncate -s 12M old-sparse
+echo port=1111 > conf; head -c 64K /dev/urandom > punched; echo a > f; setfattr -n user.a -v 1 f
+"""
+AFTER = f"""
+echo port=2222 > new; touch -r conf new; cp -p new conf
+fallocate -p -o 0 -l 32K punched; fallocate -p -o 5M -l 1M old.img; touch allocated
+setfattr -x user.a f; setfattr -n user.b -v 2 f; chmod 600 f; setfattr -n system.posix_acl_access -v {ACL} f
+mknod null c 1 3; truncate -s 12M sparse; setfattr -x system.posix_acl_default old
+mkdir inherits; setfattr -n system.posix_acl_default -v {ACL} inherits; mkdir inherits/d; touch inherits/f
+mkdir daily.0; ln -s a daily.0/l; cp -al daily.0 daily.1; echo s > su; chmod 4755 su; ln su su2
+echo x | dd of=old-sparse bs=1M seek=9 conv=notrunc; setfattr -n security.NTACL -v nt small
+"""
+
+
+class Pair(NamedTuple):
+    primary: Site
+    secondary: Site
+    here: Path
+    there: Path
+
+    def shell(self, script: str) -> None:
+        subprocess.run(["sh", "-ec", script], cwd=self.here, check=True, capture_output=True)
+
+    def catch_up(self) -> None:
+        sessions.catch_up(self.primary, "v", 150)
+
+    def differences(self) -> list[str]:
+        self.catch_up()
+        return trees.differences(self.here, self.there)
+
+    def run(self, *words: str) -> tuple[int, dict[str, Any]]:
+        done = self.primary.gd2("--json", "georep", *words, "--wait", check=False)
+        assert done.stdout, done.stderr
+        return done.returncode, json.loads(done.stdout)
+
+    def health(self) -> str:
+        return self.primary.gd2("health", check=False).stdout
+
+
+def connect(primary: Site, secondary: Site, *options: str, before: str = "") -> Pair:
+    for site, name in ((primary, "v"), (secondary, "w")):
+        site.volume(name)
+        if options:
+            site.gluster("volume", "set", name, *options)
+    pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
+    pair.shell(before)
+    token = secondary.gd2("georep", "invite", "w").stdout.strip()
+    assert "arrived intact" in primary.gd2("georep", "create", "v", token).stdout
+    return pair
+
+
+def write_images(top: Path, count: int) -> None:
+    top.mkdir()
+    for number in range(count):
+        with (top / str(number)).open("wb") as image:
+            image.seek(9 * MIB if number % 5 == 0 else 0)
+            image.write(random.Random(number).randbytes(14 * MIB - image.tell()))
+
+
+@pytest.fixture(scope="module")
+def sharded() -> Iterator[Pair]:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        yield connect(primary, secondary, *SHARDED, before=BEFORE)
+
+
+def test_every_kind_of_change_arrives_without_a_repair(sharded: Pair) -> None:
+    assert sharded.differences() == []
+    sharded.shell(AFTER)
+    write_images(sharded.here / "images", 5)
+    assert sharded.differences() == []
+    sharded.shell(
+        "fallocate -l 1M allocated || true; truncate -s 1M images/1; truncate -s 13M images/1"
+    )
+    assert sharded.differences() == []
+    assert "GEOREP" not in sharded.health()
+
+
+def test_a_check_can_be_scheduled_and_stopped(sharded: Pair) -> None:
+    def check(*words: str) -> str:
+        return sharded.primary.gd2("georep", "check", "v", *words).stdout
+
+    assert "deep weekly, at 03:00 UTC, with repair" in check("status")
+    assert "quick daily, deep monthly" in check("schedule", "quick", "daily", "deep", "monthly")
+    assert check("schedule", "off") == "Schedule: off\n"
+    sharded.primary.gd2("georep", "config", "v", "change-interval=2")  # The workers restart.
+    assert "running" in check("--deep")
+    assert "it was stopped" in check("stop")
+    sharded.primary.gd2("georep", "config", "v", "--reset", "change-interval")
+
+
+def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded: Pair) -> None:
+    primary, secondary, here, there = sharded
+    sharded.shell("mkdir -p 'd/a [b]'; echo 1 > d/lost; echo 2 > d/mode; echo 3 > 'd/a [b]/c\n*'")
+    sharded.shell("head -c 6M /dev/urandom > d/image")
+    sharded.catch_up()
+    code, report = sharded.run("check", "v", "--deep")
+    assert (code, report["problems"]) == (0, [])
+
+    writable = secondary.client.folder / "writable"
+    writable.mkdir()
+    mount = ["glusterfs", "-s", secondary.hosts[0].name, "--volfile-id=w", "--client-pid=-4"]
+    secondary.client.run([*mount, writable])
+    damaged = secondary.client.path(str(writable)) / "d"
+    (damaged / "lost").unlink()
+    (damaged / "mode").chmod(0o600)
+    (damaged / "extra").write_text("only here")
+    (damaged / "a [b]/c\n*").write_text("longer")
+    gfid = os.getxattr(here / "d/image", "glusterfs.gfid.string")[:36].decode()
+    with secondary.hosts[0].path(f"{machine.BRICKS}/w/.shard/{gfid}.1").open("r+b") as shard:
+        shard.write(b"rot")
+
+    refused = primary.gd2("georep", "failover", "v", check=False)
+    assert refused.returncode and "gd2 georep repair v" in refused.stderr, refused
+    (here / "still-writable").touch()
+    code, report = sharded.run("check", "v", "--deep")
+    assert code == 1
+    assert {problem["path"]: problem["kind"] for problem in report["problems"]} == {
+        "/d/lost": "missing",
+        "/d/mode": "metadata",
+        "/d/extra": "extra",
+        "/d/a [b]/c\n*": "size",
+        "/d/image": "contents",
+    }
+    wait_for("health reports it", lambda: "GEOREP_INCOMPLETE" in sharded.health(), 60, every=1.0)
+
+    assert sharded.run("repair", "v", "--keep-extra")[1]["kinds"] == {"extra": 1}
+    assert sharded.run("repair", "v")[0] == 0
+    assert sharded.differences() == []
+    (here / "d/lost").rename(here / "d/found")  # This arrives only if the repair kept the gfid.
+    primary.gd2("georep", "failover", "v")
+    assert trees.differences(here, there) == []
+    assert stat.S_ISREG((there / "d/found").stat().st_mode)
+
+
+@long
+def test_a_hundred_sharded_images_arrive_whole_while_a_busy_one_raises_no_alarm() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        pair = connect(primary, secondary, *SHARDED)
+        for batch in range(4):
+            write_images(pair.here / "images", 25)
+            assert pair.differences() == [], batch
+            pair.shell("rm -r images")
+        pair.shell("head -c 9M /dev/urandom > busy")
+        loop = "while :; do dd if=/dev/urandom of=busy bs=4K seek=1500 count=1 conv=notrunc; sleep 0.1; done"
+        with subprocess.Popen(
+            ["sh", "-c", loop], cwd=pair.here, stderr=subprocess.DEVNULL
+        ) as writer:
+            try:
+                code, report = pair.run("check", "v", "--deep")
+            finally:
+                writer.kill()
+        assert (code, report["problems"]) == (0, [])
+
+
+@long
+def test_growing_the_primary_deletes_nothing_on_the_secondary() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        pair = connect(primary, secondary)
+        primary.gluster(
+            "volume", "add-brick", "v", primary.brick("v2"), primary.brick("v3"), "force"
+        )
+        primary.gd2("volume", "rebalance", "v", "fix-layout", "start", "--wait")
+        pair.shell("for i in $(seq 40); do echo $i > f$i; mv f$i g$i; ln g$i h$i; done")
+        assert pair.differences() == []
+        primary.gluster("volume", "add-brick", "v", primary.brick("v4"), "force")
+        primary.gd2("volume", "rebalance", "v", "fix-layout", "start", "--wait")
+        primary.client.run(["umount", primary.client.folder / pair.here.name])
+        pair.here.rmdir()
+        primary.mount("v")
+        pair.shell("for i in $(seq 40); do cat g$i h$i; done")
+        assert pair.differences() == []
+        primary.gd2("georep", "pause", "v")
+        primary.gd2("volume", "rebalance", "v", "start", "--wait")
+        primary.gd2("georep", "resume", "v")
+        assert pair.differences() == []
+
+
+@long
+def test_files_arrive_whole_after_the_secondary_was_full() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        disk = f"{machine.BRICKS}/w"
+        secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=24m", "tmpfs", disk)
+        pair = connect(primary, secondary)
+        pair.shell("for i in 1 2 3 4; do head -c 8M /dev/urandom > $i; done; echo small > 5")
+        wait_for("health names the cause", lambda: "No space left" in pair.health(), 90, every=1.0)
+        secondary.run("mount", "-o", "remount,size=200m", disk)
+        assert pair.differences() == []
+
+
+@long
+def test_a_file_that_cannot_be_written_is_named_and_the_key_reads_only_the_volume() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        outside = f"{machine.BRICKS}/other"
+        secondary.run("sh", "-c", f"mkdir {outside}; echo private > {outside}/file")
+        pair = connect(primary, secondary, before=f"mkdir locked; echo 1 > own; ln -s {outside} l")
+        pair.catch_up()
+        (receiver,) = secondary.hosts[0].path(str(accounts.HOMES)).glob("*/receivers/*")
+        (files,) = primary.hosts[0].path("/var/lib/gd2raft/geo-replication").iterdir()
+        keys = f"/var/lib/gd2raft/geo-replication/{files.name}"
+        source = f"{receiver.parents[1].name}@{secondary.hosts[0].name}:/proc/{receiver.name}/cwd"
+        ssh = f"ssh -i {keys}/key -oUserKnownHostsFile={keys}/known_hosts"
+        for name, readable in (("own", True), ("l/file", False)):
+            copy = f"echo {name} | rsync --files-from=- -e '{ssh}' {source} /run/copy/"
+            primary.run("sh", "-c", copy, check=False)
+            assert primary.hosts[0].path(f"/run/copy/{name}").exists() == readable
+
+        secondary.run("chattr", "+i", f"{machine.BRICKS}/w/locked")
+        try:
+            pair.shell("mkdir locked/new; echo 2 > later")
+            assert pair.differences() == ["'locked/new' is missing"]
+            wait_for("health names it", lambda: "/locked/new" in pair.health(), 60, every=1.0)
+        finally:
+            secondary.run("chattr", "-i", f"{machine.BRICKS}/w/locked")
+        assert pair.run("repair", "v")[0] == 0
+        assert pair.differences() == []
+        wait_for("health recovers", lambda: "GEOREP" not in pair.health(), 60, every=1.0)
+
+
+@long
+def test_a_sharded_session_of_an_earlier_release_repairs_itself_after_the_upgrade(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unpack((bench_report.ROOT / "tests/released/0.8.0/commit").read_text().strip(), tmp_path)
+    monkeypatch.setenv("PYTHONPATH", f"{tmp_path}:{tmp_path}/cli:{tmp_path}/volgen")
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        pair = connect(primary, secondary, *SHARDED, before="head -c 10M /dev/urandom > image")
+        pair.catch_up()
+        assert (pair.there / "image").stat().st_size == 0
+        monkeypatch.delenv("PYTHONPATH")
+        for site in (secondary, primary):
+            site.kill_daemon(0)
+            site.start_daemon(0)
+            site.until_answers(0)
+        wait_for("health reports it", lambda: "sharded" in pair.health(), 60, every=1.0)
+        wait_for("the repair has run", lambda: "GEOREP" not in pair.health(), 240, every=2.0)
+        assert pair.differences() == []

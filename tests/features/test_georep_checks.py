@@ -1,0 +1,127 @@
+"""How the two sites are compared, and how changelogs are completed, without any daemon."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
+from gd2raft.features.georep import (
+    comparison,
+    differences,
+    progress,
+    records,
+    site_check,
+    tools,
+    workers,
+)
+from gd2raft.features.georep.programs import attributes
+
+NAMES = (
+    "plain",
+    "a [b]*?",
+    "back\\slash",
+    "both\\*",
+    "line\nbreak",
+    os.fsdecode(b"caf\xe9"),
+    "x => y",
+    "\\#012",
+)
+
+
+def dry_run(top: Path, paths: list[str] | None) -> dict[str, str]:
+    command = [*comparison.RSYNC, "--checksum", f"{top}/here/", f"{top}/there"]
+    output = subprocess.check_output(
+        command, input=differences.rules(paths), env={"PATH": tools.PATH}
+    )
+    items = filter(None, map(differences.parse, output.split(b"\n")))
+    return {item.path: item.kind for item in items if item.kind}
+
+
+@pytest.mark.real
+def test_rsync_reports_each_kind_of_difference_for_any_name(tmp_path: Path) -> None:
+    here, there = tmp_path / "here/d", tmp_path / "there/d"
+    for site, text in ((here, "1"), (there, "2")):
+        site.mkdir(parents=True)
+        for name in (*NAMES, "mode", "linked", "link"):
+            (site / name).write_text(text if name in NAMES else "same")
+            os.utime(site / name, (1, 1))
+    (here / "link").unlink()
+    os.link(here / "linked", here / "link")
+    (here / "mode").chmod(0o600)
+    (there / "extra").mkdir()
+    found = dry_run(tmp_path, None)
+    assert {found.pop("d/link", ""), found.pop("d/linked", "")} == {"", "link"}
+    expected = {f"d/{name}": "contents" for name in NAMES} | {
+        "d/mode": "metadata",
+        "d/extra": "extra",
+    }
+    assert found == expected
+    for path, kind in expected.items():
+        assert dry_run(tmp_path, [path]) == {path: kind}
+
+
+def test_a_quick_check_does_not_clear_what_only_a_deep_one_can_see() -> None:
+    quick = CheckProgress(started=1.0, ended=2.0)
+    deep = replace(quick, deep=True)
+    known = records.SiteCheck(session_id="s", volume="v")
+    for run, differs in (
+        (deep.with_problems([CheckProblem(kind="contents", path="/f")]), True),
+        (quick, True),
+        (deep.with_gap("it was stopped"), True),
+        (deep, False),
+    ):
+        known = replace(known, **site_check.conclusions(known, run, 0))
+        assert (bool(known.differences), bool(known.equal_at)) == (differs, not differs)
+
+
+def test_skipped_files_are_named_until_a_later_check_has_verified_all_contents(
+    tmp_path: Path,
+) -> None:
+    (tmp_path / "skipped_b").write_text('100\n200 "/a (Input/output error)"\n')
+    assert progress.skipped(tmp_path, "b", 0) == (2, ("/a (Input/output error)",))
+    assert progress.skipped(tmp_path, "b", 201) == (0, ())
+
+
+def test_a_restarted_worker_is_faulty_until_it_makes_progress() -> None:
+    def state(attempts: int) -> str:
+        seen = workers.Observation(
+            worker=progress.WorkerStatus(worker_status="Active"),
+            notes=progress.WorkerNotes(pid=1, registered=1, attempts=attempts),
+            alive=True,
+            synced=1,
+            oldest=5,
+            journal=progress.Journal(),
+            skipped=0,
+            skipped_paths=(),
+            turn=workers.turns.Turn(),
+        )
+        return workers.worker_state(seen)
+
+    assert [state(1), state(2), state(0)] == ["Active", "Faulty", "Active"]
+
+
+def test_the_receiver_sets_no_attribute_that_glusterfs_takes_for_a_command() -> None:
+    assert all(map(attributes.is_copied, ("security.NTACL", "system.posix_acl_default")))
+    assert not any(
+        map(attributes.is_copied, ("trusted.io-stats-dump", "trusted.gfid", "security.selinux"))
+    )
+
+
+@pytest.mark.real
+def test_a_gsyncd_that_lacks_a_patched_name_is_reported(tmp_path: Path) -> None:
+    copy = tmp_path / "syncdaemon"
+    subprocess.run(["cp", "-r", tools.syncdaemon(), copy], check=True)
+    (copy / "primary.py").write_text(
+        (copy / "primary.py").read_text().replace("is_sticky", "other")
+    )
+    command = [tools.PYTHON, tools.SHIM, "monitor", "-c", tmp_path / "gsyncd.conf"]
+    done = subprocess.run(
+        command, env={"GD2_SYNCDAEMON": str(copy)}, capture_output=True, text=True
+    )
+    assert done.returncode == 1
+    assert "lacks primary.GPrimaryXsyncMixin.is_sticky" in (tmp_path / "unsupported").read_text()
