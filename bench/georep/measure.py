@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import filecmp
 import os
 import time
 from collections.abc import Sequence
@@ -22,6 +23,7 @@ SETTLE_S = 5.0
 STALLED_S, RESTARTS_MAX = 40.0, 5
 """A working session of glusterd delivers a file within about 21 s."""
 DAY_S = 86400
+MIB, SHARD_MIB = 1 << 20, 64
 
 
 class Pair:
@@ -34,6 +36,7 @@ class Pair:
         self.lag_s: list[float] = []
         self.restarts = 0
         self.differences: list[str] = []
+        self.image_traffic_mib: float | None = None
         self.idle: dict[str, float] = {}
         if primary.daemon != GD2RAFT:
             machine.allow_login(primary.hosts[0], secondary.hosts[0])
@@ -126,6 +129,34 @@ def contents(pairs: Sequence[Pair]) -> None:
     for pair in pairs:
         mounts = pair.primary.mount(pair.source), pair.secondary.mount(pair.copy)
         pair.differences = trees.remaining_differences(*mounts, ARRIVAL_S / 2)
+
+
+def image_traffic(pair: Pair, size_mib: int) -> None:
+    """Change 1 MiB of a sharded image that has arrived, and count the secondary's traffic."""
+    primary, secondary = pair.primary, pair.secondary
+    pair.stop()
+    for site in (primary, secondary):
+        site.volume("images")
+        site.gluster("volume", "set", "images", "features.shard", "on")
+    sessions.with_token(primary, secondary, "images", "images")
+    with (primary.mount("images") / "image").open("wb", buffering=0) as image:
+        for _ in range(size_mib):
+            image.write(os.urandom(MIB))
+        os.fsync(image.fileno())
+        sessions.catch_up(primary, "images", ARRIVAL_S + size_mib)
+        before = _traffic_bytes(secondary.hosts[0])
+        os.pwrite(image.fileno(), os.urandom(MIB), size_mib // 2 * MIB + 12345)
+    sessions.catch_up(primary, "images", ARRIVAL_S)
+    pair.image_traffic_mib = (_traffic_bytes(secondary.hosts[0]) - before) / MIB
+    if not filecmp.cmp(
+        primary.mount("images") / "image", secondary.mount("images") / "image", False
+    ):
+        pair.differences.append("the sharded image differs")
+
+
+def _traffic_bytes(host: Host) -> int:
+    counters = host.run(["cat", "/proc/net/dev"]).stdout.partition("eth0:")[2].split()
+    return int(counters[0]) + int(counters[8])
 
 
 def idle(pairs: Sequence[Pair], seconds: float) -> None:

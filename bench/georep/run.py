@@ -63,6 +63,7 @@ def _parser() -> argparse.ArgumentParser:
     for name, kind, default, text in (
         ("--rounds", common.count, 3, "how many sessions each side sets up"),
         ("--writes", common.count, 30, "how many files are timed for the lag"),
+        ("--image", common.count, 2048, "the size of the sharded image in MiB"),
         ("--idle", common.positive, 30.0, "seconds for which the idle sessions are measured"),
     ):
         parser.add_argument(name, type=kind, default=default, help=f"{text} (default: {default:g})")
@@ -83,6 +84,8 @@ def _measure(options: argparse.Namespace) -> tuple[Pair, Pair]:
         measure.lag(pairs, options.writes)
         measure.contents(pairs)
         measure.idle(pairs, options.idle)
+        print("sharded image", file=sys.stderr, flush=True)
+        measure.image_traffic(pairs[0], options.image)
     return pairs
 
 
@@ -103,6 +106,10 @@ def table(*pairs: Pair) -> list[list[str]]:
         ["lag of a write, s", *(spread(p.lag_s) for p in pairs)],
         ["restarts of a stalled worker before that", *(str(p.restarts) for p in pairs)],
         ["paths that differ", *(str(len(p.differences)) for p in pairs)],
+        [
+            "traffic after 1 MiB of a sharded image has changed, MiB",
+            *("-" if p.image_traffic_mib is None else f"{p.image_traffic_mib:.1f}" for p in pairs),
+        ],
         *([title, *(f"{p.idle[key]:.2f}" for p in pairs)] for key, title in IDLE_ROWS.items()),
     ]
 
@@ -114,7 +121,8 @@ def conclusion(mine: Pair, other: Pair) -> str:
     )
     return (
         "Times are medians, with the minimum and maximum in parentheses. Relative to glusterd, the "
-        f"set-up time is {setup}, and the lag is {lag}."
+        f"set-up time is {setup}, and the lag is {lag}. The goal for the image is at most one shard "
+        f"of {measure.SHARD_MIB} MiB ({'met' if (mine.image_traffic_mib or 0) <= measure.SHARD_MIB else 'MISSED'})."
     )
 
 
@@ -123,6 +131,7 @@ def result(mine: Pair, other: Pair) -> dict[str, object]:
         "differences": len(mine.differences),
         "their_differences": len(other.differences),
         "ours_over_theirs": ratios(mine, other),
+        "image_traffic_mib": mine.image_traffic_mib,
         "setup_s": {"ours": mine.setup_s, "theirs": other.setup_s},
         "lag_s": {"ours": mine.lag_s, "theirs": other.lag_s},
         "idle": {"ours": mine.idle, "theirs": other.idle},
@@ -143,6 +152,8 @@ def facts(options: argparse.Namespace, load: float) -> list[str]:
         f"{measure.LAG_WINDOW_S:g} s. If glusterd's worker has stalled, it is restarted beforehand.",
         "The trees are compared by contents, owners, modes and links after renames, deletes and "
         "overwrites.",
+        f"The image has {options.image} MiB of random bytes. The traffic is what the secondary's "
+        "interface receives and sends until the change has arrived. It is not measured for glusterd.",
         f"The idle sessions are measured for {options.idle:g} s. The bricks are the same "
         "program on both sides, so their rows show the cost of gd2raft's shorter intervals: a "
         "changelog rollover every 3 s instead of 15 s, and a check for changes every 1 s instead of 5 s.",
