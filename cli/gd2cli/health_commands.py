@@ -6,24 +6,19 @@ The codes are stable, so scripts and runbooks may rely on them.
 from __future__ import annotations
 
 import sys
-import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.problems import Problem, clean
+from gd2cli.health_text import ENTRIES_MAX, entries_of, full_lines, more, tally
+from gd2cli.problems import Problem
 from gd2cli.spec import Spec
-from gd2cli.tables import Cell, Paint, counted, table
-from gd2cli.times import ago, parse_duration
+from gd2cli.tables import Paint, counted
+from gd2cli.times import parse_duration
 from gd2cli.upgrade_commands import upgrade_lines
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from gd2cli.session import Session
 
-FINDINGS_SHOWN_MAX = 30
-COMMANDS_SHOWN_MAX = 3
-STYLES = {"error": "bad", "warning": "warn"}
 CHANGES = ("mute", "unmute")
 
 
@@ -45,16 +40,11 @@ def health(session: Session, words: Parsed) -> None:
 
 def print_notices(findings: list[dict[str, Any]]) -> None:
     """Print a healthy pool's findings to stderr, because programs compare the line on stdout."""
-    shown = findings[:FINDINGS_SHOWN_MAX]
-    lines = []
-    for code, last in {f["code"]: f for f in shown}.items():
-        lines += [f"notice {code}: {clean(f['what'])}" for f in shown if f["code"] == code]
-        lines += [f"  {clean(text)}" for text in (last["do"], last.get("command")) if text]
-    if more := len(findings) - len(shown):
-        lines.append(f"... and {more} more (--json shows all)")
+    entries = entries_of(findings)
+    lines = [line for entry in entries[:ENTRIES_MAX] for line in full_lines(entry, Paint(False))]
     if lines:
         print(end="", flush=True)  # Keep the verdict first when both streams share a pipe.
-        print("\n".join(lines), file=sys.stderr)
+        print("\n".join([*lines, *more(len(entries) - ENTRIES_MAX)]), file=sys.stderr)
 
 
 def change(session: Session, words: Parsed) -> None:
@@ -93,41 +83,14 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
     quiet = [f"muted: {', '.join(sorted({f['code'] for f in muted}))}"] if muted else []
     if data["healthy"]:
         return "\n".join([f"{paint('good', 'healthy')}: {count}", *quiet])
-    now = time.time()
-    findings = findings or muted
-    rows = [
-        [Cell(f["code"], STYLES.get(f["severity"], "")), f["what"], since(f, now)]
-        for f in findings[:FINDINGS_SHOWN_MAX]
+    entries = entries_of(findings or muted)
+    blocks = [
+        f"{paint('bad', f'not healthy, {tally(entries)} found')}: {count}",
+        *("\n".join(full_lines(entry, paint)) for entry in entries[:ENTRIES_MAX]),
+        *more(len(entries) - ENTRIES_MAX),
+        *quiet,
     ]
-    more = len(findings) - FINDINGS_SHOWN_MAX
-    lines = [
-        f"{paint('bad', f'not healthy, {tally(findings)} found')}: {count}",
-        "",
-        table(["Code", "What", "Since"], rows, paint),
-    ]
-    lines += [f"... and {more} more (--json shows all)"] if more > 0 else []
-    return "\n".join([*lines, *quiet, "", "What to do:", *advice(findings)])
-
-
-def tally(findings: list[dict[str, Any]]) -> str:
-    """Count notices separately, because they do not make the pool unhealthy."""
-    notices = sum(f["severity"] == "info" for f in findings)
-    if not notices:
-        return str(len(findings))
-    return f"{counted(len(findings) - notices, 'problem')} and {counted(notices, 'notice')}"
-
-
-def advice(findings: list[dict[str, Any]]) -> Iterator[str]:
-    """Yield the advice for each code, followed by the first few suggested commands."""
-    for code, do in {f["code"]: f["do"] for f in findings}.items():
-        yield f"  {code}: {clean(do)}"
-        commands = {f["command"]: 0 for f in findings if f["code"] == code and f.get("command")}
-        yield from (f"    {clean(command)}" for command in list(commands)[:COMMANDS_SHOWN_MAX])
-
-
-def since(finding: dict[str, Any], now: float) -> str:
-    earlier = "" if finding.get("since-exact", True) else " or earlier"
-    return ago(finding.get("since"), now) + earlier
+    return "\n\n".join(blocks)
 
 
 COMMANDS = {

@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from gd2cli.wrapping import clean as clean
+from gd2cli.wrapping import wrapped
+
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
 INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
@@ -47,14 +50,13 @@ class Problem(Exception):
         self.lines = tuple(lines)
         self.trail = tuple(trail)
 
-    def text(self) -> str:
-        shown = [
-            (label, clean(text))
-            for label, text in (*self.lines, ("what to do", self.hint), *self.trail)
-            if text
-        ]
-        head = ": ".join(part for part in ("gd2", self.what, clean(self.message)) if part)
-        return "\n".join([head, *(f"  {label}: {text}" for label, text in shown)])
+    def text(self, columns: int | None = None) -> str:
+        """Format the error. Without `columns`, each part stays on one line for scripts and logs."""
+        head = ": ".join(part for part in ("gd2", self.what, self.message) if part)
+        lines = wrapped(head, "", "    ", columns)
+        for label, text in (*self.lines, ("what to do", self.hint), *self.trail):
+            lines += wrapped(text, f"  {label}: ", "    ", columns) if text else []
+        return "\n".join(lines)
 
 
 class OutcomeUnknown(Problem):
@@ -178,12 +180,3 @@ def _field(items: Sequence[Mapping[str, Any]], name: str) -> str:
 
 def _text(value: Any) -> str:
     return "" if value is None else str(value)[:FIELD_CHARS_MAX]
-
-
-def clean(text: str) -> str:
-    """Replace control characters, so that untrusted text cannot control the terminal.
-
-    >>> clean("a\\x1b[31mb")
-    'a?[31mb'
-    """
-    return "".join(c if c.isprintable() else " " if c in "\n\t\r" else "?" for c in text)

@@ -5,12 +5,14 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.health_commands import STYLES
+from gd2cli import older_daemons
+from gd2cli.health_text import brief_lines, entries_of, tally
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, counted, size, table
 from gd2cli.waiting import UNFINISHED
 from gd2cli.words import Grammar, Parsed
+from gd2cli.wrapping import wrapped
 
 if TYPE_CHECKING:
     from gd2cli.session import Session
@@ -21,7 +23,7 @@ PARTS = {
     "capacity": ("capacity",),
     "jobs": ("jobs",),
 }
-FINDINGS_MAX, PEERS_MAX, VOLUMES_MAX = 5, 8, 12
+ENTRIES_MAX, PEERS_MAX, VOLUMES_MAX = 5, 8, 12
 NEARLY_FULL, FULL = 0.85, 0.95
 SPACE = ["Size", "Used", "Free", "Use%"]
 Json = dict[str, Any]
@@ -67,12 +69,9 @@ def status_text(data: Json, paint: Paint) -> str:
 def _health(health: Json, paint: Paint) -> list[str]:
     if health["healthy"]:
         return [f"Health:  {paint('good', 'healthy')}"]
-    found = [f for f in health["findings"] or health["muted"] if f["severity"] != "info"]
-    head = paint("bad", counted(len(found), "problem"))
-    lines = [f"Health:  {head} (`gd2 health` explains what to do)"]
-    for each in found[:FINDINGS_MAX]:
-        lines.append(f"  {paint(STYLES[each['severity']], each['code'])}: {clean(each['what'])}")
-    return lines
+    entries = [e for e in entries_of(health["findings"] or health["muted"]) if not e.is_notice]
+    lines = [f"Health:  {paint('bad', tally(entries))} (`gd2 health` explains what to do)"]
+    return lines + [line for entry in entries[:ENTRIES_MAX] for line in brief_lines(entry, paint)]
 
 
 def _pool(cluster: Json | None, paint: Paint) -> list[str]:
@@ -88,11 +87,12 @@ def _space(capacity: Json) -> list[str]:
     if not raw["capacity"]:
         return []
     silent = sum(bool(peer["error"]) for peer in capacity["peers"])
-    return [
-        f"Space:   {size(raw['used'])} of {size(raw['capacity'])} used ({_share(raw):.0%}), "
+    text = (
+        f"{size(raw['used'])} of {size(raw['capacity'])} used ({_share(raw):.0%}), "
         f"{size(raw['free'])} free, counting every copy"
         + (f", without {counted(silent, 'peer')} that did not report" if silent else "")
-    ]
+    )
+    return wrapped(text, "Space:   ", " " * 9)
 
 
 def _jobs(jobs: list[Json] | None) -> list[str]:
@@ -128,17 +128,9 @@ def _peers(cluster: Json | None, capacity: Json, health: Json, paint: Paint) -> 
 def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
     if not volumes:
         return "" if health["volumes"] else "There are no volumes."
-    findings = (*health["findings"], *health["muted"])
-    degraded = {f["about"].get("volume") for f in findings if f["code"] in DEGRADING}
 
     def state(volume: Json) -> Cell:
-        if volume["state"] != "Started":
-            return Cell("not started" if volume["state"] == "Created" else "stopped")
-        if not volume["serving"]:
-            return Cell("unavailable", "bad") if volume["complete"] else Cell("unknown", "warn")
-        if volume["bricks-online"] < volume["bricks"] or volume["name"] in degraded:
-            return Cell("degraded", "warn")
-        return Cell("serving", "good")
+        return volume_state(volume, health)
 
     # Show the volumes that need attention first, and then the fullest.
     volumes = sorted(volumes, key=lambda v: (state(v).style in ("", "good"), -_share(v["size"])))
@@ -149,11 +141,20 @@ def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
     text = table(["Volume", "State", "Type", "Bricks", *SPACE], rows, paint)
     text += _more(len(volumes) - VOLUMES_MAX, "gd2 status --json")
     if partial := [v["name"] for v in volumes[:VOLUMES_MAX] if not (v["complete"] or v["serving"])]:
-        text += f"\nNot all bricks reported, so the figures of {', '.join(partial)} may be too low."
+        note = f"Not all bricks reported, so the figures of {', '.join(partial)} may be too low."
+        text = "\n".join([text, *wrapped(note)])
     return text
 
 
-DEGRADING = ("VOLUME_DEGRADED", "BRICK_STALE", "BRICK_HANGS", "SPLIT_BRAIN", "HEAL_PENDING")
+def volume_state(volume: Json, health: Json) -> Cell:
+    """Return the state that the daemon has computed, in the same words as the dashboard."""
+    if volume["state"] != "Started":
+        return Cell("not started" if volume["state"] == "Created" else "stopped")
+    if (states := health.get("volume-states")) is None:
+        states = {volume["name"]: {"state": older_daemons.volume_state(volume, health)}}
+    found = states.get(volume["name"], {"state": "serving"})
+    text = found.get("remark") or found["state"]
+    return Cell(text, {"serving": "good", "unavailable": "bad", "damaged": "bad"}.get(text, "warn"))
 
 
 def _share(space: Json) -> float:

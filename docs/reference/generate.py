@@ -20,8 +20,7 @@ import click
 from gd2cli import main as cli
 from gd2cli.tree import WordsCommand
 from gd2raft import config
-from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST, Code
-from gd2raft.core.monitoring.conditions import EVENTS
+from gd2raft.core.findings import Code, catalog
 from gd2raft.core.volumes.options import Option
 from gd2raft.daemon.registry import registry
 from gd2raft.pool_file.document import Document
@@ -98,7 +97,7 @@ def configuration() -> str:
 def codes() -> list[Code]:
     """Return all health codes. Building the registry adds those of the features."""
     registry()
-    return list(BY_NAME.values())
+    return list(catalog().values())
 
 
 def health() -> str:
@@ -115,7 +114,7 @@ def health() -> str:
             "An **error** means that clients cannot use a volume, or that the configuration cannot be"
             " changed. A **warning** means that this could happen next.",
             "`gd2 health mute CODE for 2h` makes the verdict ignore a code for a while, and `gd2 health unmute"
-            f" CODE` ends that. {', '.join(sorted(ALWAYS_TOLD))} always affect the verdict, because `healthy` means"
+            f" CODE` ends that. {', '.join(sorted(c.name for c in codes() if c.always_counts))} always affect the verdict, because `healthy` means"
             " that clients can use every started volume.",
             _table(("code", "severity", "meaning"), rows),
         )
@@ -125,17 +124,18 @@ def health() -> str:
 def health_code(code: Code) -> str:
     command = code.command.format(name="NAME", peer="PEER", volume="VOLUME")
     metric = f'`gd2raft_health_findings{{code="{code.name}"}}`'
-    counts = ". The pool is still reported as unhealthy." if code.name in ALWAYS_TOLD else ""
+    counts = ". The pool is still reported as unhealthy." if code.always_counts else ""
     rows = [
         ("severity", code.severity.value),
         ("meaning", code.means.replace("](../", "](../../")),
         ("what to do", code.do),
         ("first command", command and f"`{command}`"),
-        ("events", ", then ".join(f"`{name}`" for name in EVENTS.get(code.name, ()))),
+        ("events", ", then ".join(f"`{name}`" for name in code.events or ())),
+        ("listed under", ", ".join(f"[{name}]({name}.md)" for name in code.caused_by)),
         (
             "metric",
             "None. This condition is checked only when health is requested."
-            if code.name in ON_REQUEST
+            if code.on_request
             else metric,
         ),
         ("mute it", f"`gd2 health mute {code.name} for 2h`{counts}"),

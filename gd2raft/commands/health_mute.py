@@ -7,7 +7,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from gd2raft.core import plan
-from gd2raft.core.findings import BY_NAME
+from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
@@ -22,10 +22,10 @@ class HealthMute(Request, frozen=True, kw_only=True):
 
 
 def plan_mute(view: View, request: HealthMute, ids: Ids) -> Plan:
-    if request.code not in BY_NAME:
+    if request.code not in catalog():
         raise NotFound(
             f"there is no health code {request.code[:80]}",
-            hint="use one of these codes: " + ", ".join(BY_NAME),
+            hint="use one of these codes: " + ", ".join(catalog()),
             code="no-such-code",
         )
     until = ids.now + request.seconds if request.seconds else 0.0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from gd2raft.core import plan
-from gd2raft.core.findings import BY_NAME
+from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Request, Route, View
 
@@ -14,7 +14,7 @@ class HealthUnmute(Request, frozen=True, kw_only=True):
 
 def plan_unmute(view: View, request: HealthUnmute, ids: Ids) -> Plan:
     key = mutes.key_of(request.code)
-    if request.code not in BY_NAME or view.reader.get(key) is None:
+    if request.code not in catalog() or view.reader.get(key) is None:
         muted = ", ".join(mute.code for mute in mutes.holding(view.glance, ids.now))
         raise NotFound(
             f"health code {request.code[:80]} is not muted",

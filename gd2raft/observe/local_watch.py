@@ -14,6 +14,7 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.monitoring import older_peers
 from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.volumes import suspect_copies
@@ -153,8 +154,8 @@ class LocalWatch:
             elif known.name in paths and known.code == "SPLIT_BRAIN":
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
-                percent = known.why.partition(" ")[0]
-                disks[known.name] = disk._replace(percent=int(percent) if percent.isdigit() else 0)
+                percent = known.percent or older_peers.percent_used(known.why)
+                disks[known.name] = disk._replace(percent=percent)
 
     def _all(
         self, bricks: list[tuple[model.Volume, model.Brick]]
@@ -165,22 +166,27 @@ class LocalWatch:
         for volume, brick in bricks:
             key = brick.path
             seen.add(key)
+            status = self._processes.status(key)
             down = Condition(
                 code="BRICK_OFFLINE",
                 name=key,
                 volume=volume.name,
                 brick=brick.id,
-                why=self._processes.status(key).last_error,
+                why=status.last_error,
+                reason=status.reason,
             )
             yield down, self._is_down(key, was=down.key in noted)
-            plain = msgspec.structs.replace(down, why="")
-            if self._processes.status(key).online and (pulse := self._files.pulses.get(key)):
+            plain = msgspec.structs.replace(down, why="", reason="")
+            if status.online and (pulse := self._files.pulses.get(key)):
                 yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
             if (disk := self._files.disks.get(key)) is not None:
                 # The heal index of a rolled-back brick describes the past.
                 heals = disk.heals and suspect_copies.find(self._membership.view(), brick) is None
                 used = f"{disk.percent} % used"
-                yield msgspec.structs.replace(plain, code="BRICK_FULL", why=used), disk.percent > 0
+                full = msgspec.structs.replace(
+                    plain, code="BRICK_FULL", why=used, percent=disk.percent
+                )
+                yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
@@ -195,7 +201,9 @@ class LocalWatch:
             if status.finished or status.key.startswith("rebalance"):
                 continue  # Their job reports on these.
             seen.add(status.key)
-            condition = Condition(code="SERVICE_OFFLINE", name=status.key, why=status.last_error)
+            condition = Condition(
+                code="SERVICE_OFFLINE", name=status.key, why=status.last_error, reason=status.reason
+            )
             yield condition, self._is_down(status.key, was=condition.key in noted)
         for key in self._missed.keys() - seen:
             del self._missed[key]

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.process import disk_errors, log_errors, procfs, programs
 from gd2raft.process.command_line import (
     GLUSTER_RUN,
@@ -180,6 +181,7 @@ def check_brick(path: str) -> None:
         f"its directory {path} {found}, so its disk is not mounted or was replaced",
         "mount the disk, and the brick starts automatically; for a new, empty disk, run `gd2 "
         "volume reset-brick VOLUME PEER:/path start` and then commit",
+        Reason.NO_DISK,
     )
 
 

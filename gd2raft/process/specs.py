@@ -127,6 +127,8 @@ class ProcessStatus(msgspec.Struct, frozen=True, kw_only=True):
     """True for a `once` service that exited with code 0."""
     stopped: bool = False
     """True if an administrator stopped the process. It is not restarted until it is resumed."""
+    reason: str = ""
+    """The `conditions.Reason` for `last_error`, if it has one."""
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -185,7 +187,8 @@ class Timing(msgspec.Struct, frozen=True, kw_only=True):
 class Refusal(Exception):
     """A process cannot be started, and an immediate retry will not help."""
 
-    def __init__(self, cause: str, hint: str) -> None:
+    def __init__(self, cause: str, hint: str, reason: str = "") -> None:
         super().__init__(cause)
+        self.reason = reason
         self.cause = cause
         self.hint = hint

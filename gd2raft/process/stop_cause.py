@@ -13,10 +13,7 @@ from gd2raft.process import log_errors
 from gd2raft.process.handle import Handle
 from gd2raft.process.shared_process import Member
 
-STOPPED = (
-    "it was stopped with a signal or gf_attach, and stays offline until `gd2 volume start VOLUME "
-    "force` or a restart of gd2raft"
-)
+STOPPED = "it was stopped with a signal or gf_attach, and is not restarted automatically"
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _SHUTTING_DOWN = r"received signum \((?:15|2)\), shutting down"
 _SHUTTING_DOWN_S = 5.0

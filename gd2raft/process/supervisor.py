@@ -23,6 +23,7 @@ import signal
 import time
 from collections.abc import Callable
 
+from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.process import log_errors, members, procfs, stop_cause
 from gd2raft.process.backoff import Backoff
 from gd2raft.process.command_line import CommandLine, Launch
@@ -230,7 +231,14 @@ class Supervisor:
             last_error=self._last_error,
             finished=self.finished,
             stopped=self.stopped,
+            reason=self._reason(),
         )
+
+    def _reason(self) -> str:
+        if self.stopped:
+            return Reason.STOPPED
+        refusal = self._refusal
+        return refusal.reason if refusal and refusal.cause == self._last_error else ""
 
     def problem(self, *, patience_ended: bool = False) -> Problem | None:
         """Return why the process is not in its desired state, or None if it may get there soon."""

@@ -33,9 +33,9 @@ def test_health_shows_each_problem_with_its_age_and_one_remedy_per_code(gd2, pee
     peer.answers["GET /v1/health"] = (200, health_of(*found))
     result = gd2("health", peers=peer)
     assert result.code == 0
-    assert result.out.startswith("not healthy, 3 found: 2 peers, 1 volume (1 started)\n")
-    assert re.search(r"^VOLUME_OFFLINE +volume v1 +\d+ d$", result.out, re.MULTILINE)
-    assert result.out.count("BRICK_OFFLINE: mend BRICK_OFFLINE") == 1
+    assert result.out.startswith("not healthy, 3 problems found: 2 peers, 1 volume (1 started)\n")
+    assert re.search(r"^VOLUME_OFFLINE \(for \d+ d\): volume v1$", result.out, re.MULTILINE)
+    assert result.out.count("What to do: mend BRICK_OFFLINE") == 1
     assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
 
 
@@ -43,7 +43,7 @@ def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
     found = [finding("BRICK_OFFLINE", "a brick", command=f"start {v}") for v in "aabcd"]
     peer.answers["GET /v1/health"] = (200, health_of(*found))
     assert gd2("health", peers=peer).out.endswith(
-        "  BRICK_OFFLINE: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n"
+        "  What to do: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n    start d\n"
     )
 
 
@@ -52,7 +52,7 @@ def test_json_has_the_findings_and_notices_that_do_not_fit_a_screen(gd2, peer, h
     found = [finding("SOME", f"number {i}") for i in range(32)]
     peer.answers["GET /v1/health"] = (200, health_of(*found) | {"healthy": healthy})
     result = gd2("health", peers=peer)
-    assert "... and 2 more (--json shows all)" in (result.err if healthy else result.out)
+    assert "... and 27 more (--json shows all)" in (result.err if healthy else result.out)
     assert json.loads(gd2("health", "--json", peers=peer).out)["findings"] == found
 
 
@@ -70,7 +70,7 @@ def test_an_unhealthy_pool_counts_problems_and_notices_separately(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(*found))
     result = gd2("health", peers=peer)
     assert result.out.startswith("not healthy, 1 problem and 1 notice found:")
-    assert re.search(r"^PLAIN_HTTP +it is open", result.out, re.MULTILINE)
+    assert re.search(r"^notice PLAIN_HTTP: it is open", result.out, re.MULTILINE)
 
 
 def test_check_reports_health_through_the_exit_code(gd2, peer):
@@ -96,3 +96,46 @@ def test_a_code_is_muted_for_a_while_and_unmuted(gd2, peer):
     assert gd2("health", "unmute", "PEER_OFFLINE", peers=peer).code == 0
     for wrong in ("mute", "mute X for 2", "mute X for 0s", "silence X", "mute X for 2h 3h"):
         assert gd2("health", *wrong.split(), peers=peer).code == 2, wrong
+
+
+def stopped_brick():
+    command = "gd2 volume start vms force"
+    cause = finding(
+        "BRICK_OFFLINE", "volume vms: brick node2:/b is offline: " + "for a long reason " * 9,
+        id="a", do=f"Start the brick again: {command}", command=command,
+    )  # fmt: skip
+    return [
+        finding("VOLUME_OFFLINE", "volume vms is down", severity="error", id="b", cause="a"),
+        finding("CLOCK_SKEW", "a clock is wrong", severity="info", id="c"),
+        cause,
+        finding("HEAL_PENDING", "files need healing", severity="info", id="d", cause="a"),
+    ]
+
+
+def test_one_cause_is_one_entry_with_its_consequences_and_only_its_own_advice(gd2, peer):
+    peer.answers["GET /v1/health"] = (200, health_of(*stopped_brick()))
+    verdict, entry, notice = gd2("health", peers=peer).out.split("\n\n")
+    assert verdict.startswith("not healthy, 1 problem and 1 notice found:")
+    assert entry.startswith("BRICK_OFFLINE: volume vms: brick node2:/b is offline")
+    assert entry.splitlines()[-5:] == [
+        "  As a result:",
+        "    VOLUME_OFFLINE: volume vms is down",
+        "    HEAL_PENDING: files need healing",
+        "  What to do: Start the brick again:",
+        "    gd2 volume start vms force",
+    ]
+    assert max(map(len, entry.splitlines())) <= 100
+    assert notice.startswith("notice CLOCK_SKEW")
+
+
+def test_status_counts_one_cause_once(gd2, peer):
+    peer.answers["GET /v1/health"] = (200, health_of(*stopped_brick()))
+    lines = gd2("status", peers=peer).out.splitlines()
+    assert lines[0].startswith("Health:  1 problem ")
+    assert "    As a result: VOLUME_OFFLINE, HEAL_PENDING" in lines
+    assert max(map(len, lines)) <= 100
+
+
+def test_a_finding_whose_cause_is_not_listed_is_an_entry_of_its_own(gd2, peer):
+    peer.answers["GET /v1/health"] = (200, health_of(stopped_brick()[0]))
+    assert "What to do: mend VOLUME_OFFLINE" in gd2("health", peers=peer).out

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from gd2cli import completion
+from gd2cli.status_commands import volume_state
+from gd2raft.core.findings import Serving
 
 pytestmark = pytest.mark.fast
 
@@ -40,3 +42,14 @@ def test_only_the_bricks_of_the_named_volume_are_completed() -> None:
         for name in "ab"
     ]
     assert completion._bricks(lambda _: volumes, ["b"]) == ["node1:/b"]
+
+
+@pytest.mark.parametrize("state", [each.value for each in Serving])
+def test_a_volume_has_the_state_that_the_daemon_reports(state: str) -> None:
+    health = {"volume-states": {"v": {"state": state, "remark": ""}}}
+    assert volume_state(volume("v", serving=True), health) == state
+    assert volume_state(volume("other", serving=True), health) == "serving"
+
+
+def test_the_state_is_derived_from_the_bricks_for_an_older_daemon() -> None:
+    assert volume_state(volume("v", serving=True), {"findings": [], "muted": []}) == "degraded"

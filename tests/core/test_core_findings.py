@@ -74,7 +74,7 @@ def test_the_most_severe_findings_come_first() -> None:
     down = dict.fromkeys(("b1", "b2", "b3"), "exited with code 1")
     found = findings(pool(), seen(quorum=False, online={"p1", "p3"}, bricks_down=down))
     assert codes(found) == ["NO_QUORUM", "VOLUME_OFFLINE", "PEER_OFFLINE", *["BRICK_OFFLINE"] * 3]
-    assert found[3].what == "volume v1: brick node1:/b: exited with code 1"
+    assert found[3].what == "volume v1: brick node1:/b is offline: exited with code 1"
     assert (found[3].name, found[3].peer_id, found[3].volume) == ("node1:/b", "p1", "v1")
 
 

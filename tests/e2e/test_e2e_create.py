@@ -85,7 +85,7 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_a_third_place_that_the_client_
     assert pool[0].gd2_done("volume", "status", "thin").out.count("Self-heal Daemon") == 2, (
         "the third peer has no data to heal"
     )
-    assert "gd2raft uses port 24007 on that machine" in pool[0].gd2("health").out
+    assert "gd2raft uses port 24007 on that machine" in pool[0].gd2("health").prose
     # No thin-arbiter process runs (as with glusterd): a client serves as long as both bricks are
     # there.
     mount = pool.mount("thin", peer=0)

@@ -6,6 +6,7 @@ With GD2_PICTURES=FOLDER every scene is saved there: wide and on a phone, light 
 from __future__ import annotations
 
 import os
+import signal
 import time
 from pathlib import Path
 
@@ -52,8 +53,8 @@ def test_a_night_on_duty(make_pool: MakePool) -> None:
     pool.start()
     with open_page() as page:
         for part in (
-            *(log_in, create, see_the_past, lose_a_brick, configure, see_a_peer),
-            *(grow, delete, lose_the_quorum),
+            *(log_in, create, see_the_past, lose_a_brick, start_a_stopped_brick),
+            *(configure, see_a_peer, grow, delete, lose_the_quorum),
         ):
             part(page, pool)
         wrong = [line for line in page.browser.get_log("browser") if line["source"] != "network"]
@@ -146,7 +147,7 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     killed_at = time.time()
     took_s = until(lambda: page.run("return window.red_at"), "the brick is red") - killed_at
     print(f"red, with its event, after {took_s:.2f} s")
-    page.find(".finding .command", f"gd2 volume start {NAME} force")
+    page.find(".finding .advice", "Mount the brick's disk")
     scene(page, "brick-down")
     assert page.run(HEAL_TOTAL) == "7", "a file that two bricks list counts once"
     page.click(".finding a", "BRICK_OFFLINE")
@@ -161,6 +162,22 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     away.rename(folder)
     pool[0].must("POST", f"/v1/volumes/{NAME}/start", {"force-start-bricks": True})
     page.find(".head .status.ok", "serving")
+
+
+def start_a_stopped_brick(page: Page, pool: Pool) -> None:
+    pool[0].must("DELETE", "/v1/health/mutes/BRICK_OFFLINE")
+    page.click("nav a", "Overview")
+    pool[1].kill_process(pool.online(NAME)[pool[1].brick("b")], signal.SIGTERM)
+    page.find(".finding .command", f"gd2 volume start {NAME} force")
+    page.find(".finding .results", "VOLUME_DEGRADED")
+    page.find(".verdict.warn", "1 warning")
+    page.find(".tile.warn", "1 degraded")
+    page.find("td .status.warn", "degraded")
+    scene(page, "brick-stopped")
+    page.click(".remedy > button", "Start")
+    submit(page)
+    page.find(".verdict.ok")
+    page.click("td a", NAME)
 
 
 def act(page: Page, button: str, done: str) -> None:

@@ -204,8 +204,8 @@ def test_a_device_is_removed_only_without_bricks_and_leaves_nothing_behind(equip
     assert refused.code == 1 and "still has 1 brick, used by v3" in refused.err
     equipped[0].gd2_done("device", "set", place, "offline")
     assert (
-        f"DEVICE_OFFLINE  device {place} still has 1 brick (volumes: v3)"
-        in equipped[0].gd2("health").out
+        f"DEVICE_OFFLINE: device {place} still has 1 brick (volumes: v3)"
+        in equipped[0].gd2("health").prose
     )
     equipped[0].gd2_done("device", "set", place, "online")
     too_large = equipped[0].gd2("volume", "create", "big", "--size", "50GiB", "--replica", "3")

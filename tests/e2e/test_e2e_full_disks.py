@@ -46,7 +46,7 @@ def test_without_space_for_logs_all_goes_on_and_health_names_the_disk(make_pool:
         run_well(machine, ["mount", "-o", options, logs, logs])
     peer.start().ready()
     pool.online("v")
-    assert "is read-only" in peer.gd2_done("health").out
+    assert "is read-only" in peer.gd2_done("health").prose
     run_well(machine, ["umount", "-l", logs])
 
 

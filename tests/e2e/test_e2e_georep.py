@@ -57,7 +57,7 @@ def refusal(site: Site, *words: str) -> str:
 
 
 def health(site: Site) -> str:
-    return site.gd2("health", check=False).stdout
+    return " ".join(site.gd2("health", check=False).stdout.split())
 
 
 def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_loss() -> None:

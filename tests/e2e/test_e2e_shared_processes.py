@@ -174,7 +174,7 @@ def a_brick_stopped_by_hand_stays_down_alone(pool: Pool, pid: int) -> None:
     peer = pool[0]
     words = peer.machine.gluster_processes()[pid]
     peer.machine.run(["gf_attach", "-d", words[words.index("-S") + 1], peer.brick_folder("a-1")])
-    until(lambda: "start a force" in peer.gd2("health").out, "health reports the stopped brick")
+    until(lambda: "start a force" in peer.gd2("health").prose, "health reports the stopped brick")
     assert [brick["online"] for brick in pool.brick_status("a")] == [True, False]
     peer.gd2_done("volume", "start", "a", "force")
     assert pids(pool, "a", "b") == {pid}
@@ -201,7 +201,7 @@ def a_brick_that_cannot_attach_fails_alone(pool: Pool, pid: int) -> None:
     right = os.getxattr(directory, mark)
     os.setxattr(directory, mark, bytes(range(16)))
     peer.restart()
-    until(lambda: "mismatching volume-id" in peer.gd2("health").out, "health has the cause", 60)
+    until(lambda: "mismatching volume-id" in peer.gd2("health").prose, "health has the cause", 60)
     assert pids(pool, "b") == {pid}
     os.setxattr(directory, mark, right)
     peer.gd2_done("volume", "stop", "a")

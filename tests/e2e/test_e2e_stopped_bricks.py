@@ -112,7 +112,7 @@ def test_a_brick_that_terminates_itself_after_a_disk_error_is_restarted(
 
 
 def stays_down(pool: Pool, peer: Peer) -> None:
-    health_says(pool[0], "BRICK_OFFLINE", "was stopped", "volume start")
+    health_says(pool[0], "BRICK_OFFLINE", "was stopped")
     pause(RESTART_S)
     assert not peer.brick_pids()
 

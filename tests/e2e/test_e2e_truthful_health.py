@@ -66,7 +66,7 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
         subprocess.run(["xfs_io", "-x", "-c", "shutdown", disk], check=True)
         advice = reported(peer, "DISK_FAILED", "Input/output error")["do"]
         reported(peer, "VOLUME_DEGRADED", f"{pool[2].brick('v')} is offline")
-        assert "not mounted" not in peer.gd2("health").out
+        assert "not mounted" not in peer.gd2("health").prose
         peer.gd2_done("volume", "heal", "v", "disable")
         command = advice.partition(": gd2 ")[2].replace("/NEW/PATH", str(new))
         peer.gd2_done(*shlex.split(command))

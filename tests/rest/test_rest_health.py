@@ -31,7 +31,7 @@ def offline(rest: Rest) -> None:
 def test_a_pool_without_problems_is_healthy_and_has_its_counts(rest: Rest):
     assert health(rest) == {
         "healthy": True, "peers": 2, "volumes": 0, "started": 0, "findings": [], "muted": [], "mutes": [],
-        "upgrade": {}, "versions": {"node1": "", "node2": ""},
+        "upgrade": {}, "versions": {"node1": "", "node2": ""}, "volume-states": {},
     }  # fmt: skip
 
 
@@ -41,12 +41,15 @@ def test_a_finding_has_a_subject_a_severity_and_a_remedy(rest: Rest):
     assert found == {
         "code": "PEER_OFFLINE",
         "severity": "warning",
-        "what": f"peer node2 ({OTHER})",
+        "what": f"peer node2 ({OTHER}) is offline",
         "do": BY_NAME["PEER_OFFLINE"].do,
         "about": {"kind": "peer", "name": "node2", "peer-id": OTHER, "volume": ""},
         "since": health(rest)["findings"][0]["since"],
         "since-exact": False,
         "command": "ssh node2 systemctl restart gd2raft",
+        "id": health(rest)["findings"][0]["id"],
+        "cause": "",
+        "volumes": [],
     }
 
 
@@ -112,3 +115,13 @@ def test_an_unknown_code_cannot_be_muted(rest: Rest):
     answer = rest.ask("POST", "/v1/health/mutes/NO_SUCH")
     assert (answer.status, answer.error["fields"]["code"]) == (404, "no-such-code")
     assert rest.ask("POST", "/v1/health/mutes/NO_QUORUM", {"seconds": -1}).status == 400
+
+
+def test_a_consequence_names_its_cause_unless_only_the_cause_is_muted(rest: Rest):
+    offline(rest)
+    volume, brick = health(rest)["findings"]
+    assert (volume["code"], volume["cause"], brick["cause"]) == ("VOLUME_OFFLINE", brick["id"], "")
+    assert "`gd2 volume start v1 force`" in brick["do"]
+    assert rest.ask("POST", "/v1/health/mutes/BRICK_OFFLINE").status == 204
+    assert [f["cause"] for f in health(rest)["findings"]] == [""]
+    assert health(rest)["volume-states"] == {"v1": {"state": "unavailable", "remark": ""}}

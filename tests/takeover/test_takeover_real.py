@@ -57,7 +57,7 @@ def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins
             assert secret not in pasted.decoded(code).hex()
         result = cluster.gd2(first, "volume", "set", "spread", "user.a", "b", check=False)
         assert "glusterd runs on 1 peer: peer2" in result
-        health = cluster.gd2(first, "health", check=False)
+        health = " ".join(cluster.gd2(first, "health", check=False).split())
         assert "gd2 takeover run" in health and "glusterd (peer2)" in health
         client = cluster.mount("spread")
 

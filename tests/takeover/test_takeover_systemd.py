@@ -72,7 +72,7 @@ def step_1_of_the_upgrade_guide_stops_everything(machine: SystemdMachine) -> str
     machine.type("systemctl stop glusterd; killall glusterfs glusterfsd glusterd")
     health = "/opt/gd2raft/bin/gd2 health"
     until(
-        lambda: "was stopped" in machine.type(health).out,
+        lambda: "was stopped" in machine.type(f"{health} --json").out,
         "health reports the stopped brick",
         WAIT_S,
     )

@@ -5,9 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from gd2raft.core import model
-from gd2raft.core.findings import About, Finding
+from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.wording import counted
 
+CLOCK_SKEW = Code(
+    "CLOCK_SKEW",
+    Severity.INFO,
+    "A peer's clock differs from most other clocks by more than 30 seconds. The pool keeps "
+    "working, but tokens and certificates may appear expired or not yet valid, and events get "
+    "wrong timestamps. A large pool compares only the voters and a sample of the other peers.",
+    "Set that peer's clock and keep it synchronized with NTP.",
+    "ssh {peer} timedatectl",
+    on_request=True,
+)
 SKEW_S = 30
 """The largest tolerated difference between clocks. REST tokens are valid a few times as long."""
 UNITS = ((86400, "day"), (3600, "hour"), (60, "minute"), (1, "second"))
@@ -45,4 +55,4 @@ def _finding(view: model.View, peer: str, right: str, skew_s: float) -> Finding:
     size, unit = next(each for each in UNITS if abs(skew_s) >= 2 * each[0])
     how = f"{counted(round(abs(skew_s) / size), unit)} {'ahead of' if skew_s > 0 else 'behind'}"
     what = f"the clock of peer {view.host(peer)} is {how} that of peer {view.host(right)}"
-    return Finding("CLOCK_SKEW", what, About.PEER, view.host(peer), peer)
+    return Finding(CLOCK_SKEW.name, what, About.PEER, view.host(peer), peer)

@@ -12,14 +12,16 @@ Keys:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import enum
+from collections.abc import Iterable
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 import msgspec
 
-from gd2raft.core import model
+from gd2raft.core import model, retired
 from gd2raft.core.events import KINDS, Event, Severity
+from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring.expected import is_expected_of
 
 FOUND = "health/found/"
@@ -28,12 +30,20 @@ MACHINE = "machine"
 """The name of conditions that are notices about a peer's machine. They produce no events."""
 
 
+class Reason(enum.StrEnum):
+    """The causes of an offline process that have advice of their own."""
+
+    STOPPED = "stopped"
+    NO_DISK = "no-disk"
+
+
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """One problem that a peer has detected.
 
-    `code` is a code from core/findings.py. `name` identifies the affected object, such as a peer's
+    `code` is the name of a health code. `name` identifies the affected object, such as a peer's
     id or a brick's path, and `brick` is the brick's id. `why` is the explanation from when the
-    condition began, or the current explanation for the codes in FOLLOWED.
+    condition began, or the current explanation if the code is `followed`. `reason` (a Reason, or a
+    newer daemon's word) and `percent` hold the parts of `why` that programs need.
     """
 
     code: str
@@ -42,6 +52,8 @@ class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     volume: str = ""
     brick: str = ""
     why: str = ""
+    reason: str = ""
+    percent: int = 0
 
     @property
     def key(self) -> str:
@@ -50,26 +62,6 @@ class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 class Conditions(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     found: tuple[Condition, ...] = ()
-
-
-class Names(NamedTuple):
-    """The names of the events that mark the start and the end of a condition."""
-
-    begins: str
-    ends: str
-
-
-EVENTS: Mapping[str, Names] = {
-    "PEER_OFFLINE": Names("PEER_DISCONNECT", "PEER_CONNECT"),
-    "BRICK_OFFLINE": Names("BRICK_DISCONNECTED", "BRICK_CONNECTED"),
-    "BRICK_HANGS": Names("BRICK_HANGS", "BRICK_WORKS"),
-    "SERVICE_OFFLINE": Names("SVC_DISCONNECTED", "SVC_CONNECTED"),
-    "BRICK_FULL": Names("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
-    "CERTIFICATE_ENDS": Names("CERTIFICATE_ENDS", "CERTIFICATE_RENEWED"),
-    "HEAL_PENDING": Names("HEAL_PENDING", "HEAL_DONE"),
-}
-FOLLOWED = frozenset({"BRICK_FULL", "BRICK_OFFLINE", "SERVICE_OFFLINE"})
-"""Codes whose `why` is kept up to date, because a process may fail to restart for a new reason."""
 
 
 def key_of(whose: str) -> str:
@@ -121,17 +113,17 @@ def update(
     old = {condition.key: condition for condition in before.found}
     now, events = {}, []
     for condition in found:
-        if condition.key in old:
-            known = old[condition.key]
-            why = condition.why if condition.code in FOLLOWED and condition.why else known.why
-            now[condition.key] = msgspec.structs.replace(known, why=why)
+        code = catalog().get(condition.code)
+        if (known := old.get(condition.key)) is not None:
+            current = condition if code and code.followed and condition.why else known
+            now[condition.key] = msgspec.structs.replace(current, since=known.since)
             continue
         now[condition.key] = begun = msgspec.structs.replace(condition, since=at)
-        if condition.code in EVENTS:
-            events.append((begun, EVENTS[condition.code].begins))
+        if code and code.events:
+            events.append((begun, code.events.begins))
     for key, condition in old.items():
-        if key not in now and key in well:
-            events.append((condition, EVENTS[condition.code].ends))
+        if key not in now and key in well and (names := catalog()[condition.code].events):
+            events.append((condition, names.ends))
     return Update(Conditions(found=tuple(now[key] for key in sorted(now))), events)
 
 
@@ -147,7 +139,7 @@ def event_of(view: model.View, peer_id: str, told: tuple[Condition, str], at: fl
         data = {"peer": host, "volume": condition.volume}
     else:
         data = {"peer": host, "volume": condition.volume, "brick": condition.name}
-    if name == EVENTS[condition.code].begins and condition.why:
+    if (names := catalog()[condition.code].events) and name == names.begins and condition.why:
         data["error"] = condition.why
     subject = view.peer(condition.name if condition.code == "PEER_OFFLINE" else peer_id)
     planned = is_expected_of(subject, condition.code)
@@ -159,3 +151,7 @@ def event_of(view: model.View, peer_id: str, told: tuple[Condition, str], at: fl
         severity=Severity.INFO if planned else KINDS[name].severity,
         data=data,
     )
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

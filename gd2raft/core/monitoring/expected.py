@@ -9,26 +9,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 
-from gd2raft.core import model
-from gd2raft.core.findings import Finding, brick_name
-
-OF_DAEMON = frozenset({"PEER_OFFLINE", "PEER_UNREACHABLE", "SINGLE_COPY"})
-"""The codes that are expected for any peer in maintenance."""
-OF_PROCESSES = frozenset(
-    {"BRICK_OFFLINE", "SERVICE_OFFLINE", "BRICK_UNREACHABLE", "CLIENT_CUT_OFF"}
-)
-"""The codes that are also expected while maintenance keeps the peer's bricks stopped."""
-OF_COPIES = frozenset(
-    {"PEER_OFFLINE", "BRICK_OFFLINE", "BRICK_HANGS", "BRICK_STALE", "HEAL_PENDING"}
-)
-"""The codes that are causes of VOLUME_DEGRADED."""
+from gd2raft.core import model, retired
+from gd2raft.core.findings import Expected, Finding, Serving, brick_name, catalog
 
 
 def is_expected_of(peer: model.Peer | None, code: str) -> bool:
     """Return whether the peer's maintenance explains a problem of that peer with this code."""
     if peer is None or not peer.in_maintenance:
         return False
-    return code in OF_DAEMON or (peer.bricks_suspended and code in OF_PROCESSES)
+    when = catalog()[code].expected
+    return when is not Expected.NEVER and (when is Expected.IN_MAINTENANCE or peer.bricks_suspended)
 
 
 def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
@@ -39,7 +29,7 @@ def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
     stopped = {peer.id for peer in peers.values() if peer.bricks_suspended}
     explained = {f for f in found if is_expected_of(peers.get(f.peer_id), f.code)}
     explained |= {f for f in found if f.code == "HEAL_PENDING" and _lacks_copy(view, f, stopped)}
-    causes = [f for f in found if f.code in OF_COPIES and f not in explained]
+    causes = [f for f in found if _costs_a_copy(f.code) and f not in explained]
     for finding in found:
         if finding.code == "VOLUME_DEGRADED" and (volume := view.volume(finding.volume)):
             own = set(volume.peer_ids())
@@ -47,6 +37,12 @@ def expected(view: model.View, found: Sequence[Finding]) -> set[Finding]:
             if own & peers.keys() and not any(others):
                 explained.add(finding)
     return explained
+
+
+def _costs_a_copy(code: str) -> bool:
+    """Return whether a finding with this code is enough to cause VOLUME_DEGRADED."""
+    degrades = catalog()[code].state is Serving.DEGRADED and code != "VOLUME_DEGRADED"
+    return degrades or code == "PEER_OFFLINE"
 
 
 def _lacks_copy(view: model.View, finding: Finding, stopped: AbstractSet[str]) -> bool:
@@ -57,3 +53,7 @@ def _lacks_copy(view: model.View, finding: Finding, stopped: AbstractSet[str]) -
         and any(brick_name(view, brick) == finding.name for brick in subvol.bricks)
         for subvol in volume.subvols
     )
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.findings import BY_NAME, About, Code, Finding
+from gd2raft.core.findings import About, Code, Finding, catalog
 from gd2raft.core.plan import BadExtension
 
 
@@ -28,11 +28,11 @@ def register(checks: Iterable[HealthCheck]) -> None:
     """Add the checks while the daemon starts. Raises BadExtension if a code is taken."""
     for check in checks:
         name = check.code.name
-        if name in BY_NAME and _CHECKS.get(name) != check:
+        if name in catalog() and _CHECKS.get(name) != check:
             raise BadExtension(
                 f"the health code {name} is defined twice; rename one, or uninstall its package"
             )
-        _CHECKS[name], BY_NAME[name] = check, check.code
+        _CHECKS[name], catalog()[name] = check, check.code
 
 
 def findings(view: model.View) -> Iterator[Finding]:

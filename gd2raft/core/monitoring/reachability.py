@@ -15,11 +15,80 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.addresses import ip_address, is_loopback
-from gd2raft.core.findings import About, Finding, brick_name
+from gd2raft.core.findings import (
+    About,
+    Code,
+    Expected,
+    Finding,
+    Severity,
+    brick_name,
+)
 from gd2raft.core.security import former_peers
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 from gd2raft.core.wording import listed
 
+PEER_UNREACHABLE = Code(
+    "PEER_UNREACHABLE",
+    Severity.WARNING,
+    "A peer is online, but another peer cannot connect to it. After a change of leader, "
+    "commands may fail or quorum may be lost ([networks](../operate/networks.md)).",
+    "Open port 24008 between all peers, in both directions. Correct any wrong entries for the "
+    "peers in DNS or /etc/hosts.",
+    "gd2 peer status",
+    on_request=True,
+    expected=Expected.IN_MAINTENANCE,
+)
+BRICK_UNREACHABLE = Code(
+    "BRICK_UNREACHABLE",
+    Severity.WARNING,
+    "A peer cannot connect to a brick at the host name that clients use. Self-heal, rebalance "
+    "and mounts on that peer run without the brick.",
+    "Make the name resolve to the brick's machine on all peers and clients. Open port 24007 "
+    "and the brick ports (baseport to maxport).",
+    "gd2 volume status {volume}",
+    on_request=True,
+    expected=Expected.WITHOUT_BRICKS,
+    remark="brick unreachable",
+    caused_by=("BRICK_HANGS",),
+)
+CLIENT_CUT_OFF = Code(
+    "CLIENT_CUT_OFF",
+    Severity.WARNING,
+    "A client has mounted a volume but is not connected to one of its running bricks. The "
+    "client writes fewer copies or cannot see some files. Mounts on the peers themselves are "
+    "not checked.",
+    "Make the brick's host name resolve on the client. Open or forward port 24007 and the "
+    "brick's port. Check that auth.allow and TLS admit the client. The client reconnects "
+    "automatically, unless auth.allow has terminated its mount.",
+    "gd2 volume status {volume} clients",
+    on_request=True,
+    expected=Expected.WITHOUT_BRICKS,
+    remark="client cut off",
+    caused_by=("BRICK_HANGS", "BRICK_UNREACHABLE"),
+)
+CLIENT_NO_DAEMON = Code(
+    "CLIENT_NO_DAEMON",
+    Severity.WARNING,
+    "A mount is connected to bricks but not to any daemon of the pool. The last of its volfile "
+    "servers is down or was detached. The mount does not learn of new bricks, options or TLS "
+    "settings. This is checked in pools of up to 50 peers.",
+    "Start the daemons that are down. If the finding remains, remount the volume on that "
+    "machine before you change the volume.",
+    "gd2 volume status {volume} clients",
+    on_request=True,
+    remark="client without daemon",
+)
+MOUNT_FAILED = Code(
+    "MOUNT_FAILED",
+    Severity.INFO,
+    "A client failed to mount a volume in the last ten minutes. It fetched a volfile from a "
+    "peer and disconnected without looking up that peer's bricks, or it was rejected as too "
+    "old or by a brick's TLS. This code is also reported if a mount on a former peer is not "
+    "connected to any brick.",
+    "On the client, make the bricks' host names resolve to reachable addresses, then mount again.",
+    "gd2 volume info {volume}",
+    on_request=True,
+)
 GROUP_MAX = 12
 """The most peers of a pool or a volume that all check each other."""
 NEWCOMERS_MAX, MEMBERS_MAX = 4, 6
@@ -189,12 +258,12 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
                     "Start the thin arbiter on its machine (setup-thin-arbiter.sh), make its name "
                     "resolve, and open its port."
                 )
-                yield Finding("BRICK_UNREACHABLE", what, About.BRICK, name, volume=volume, do=do)
+                yield Finding(BRICK_UNREACHABLE.name, what, About.BRICK, name, volume=volume, do=do)
         elif kind != "brick":
             name = view.host(target)
             thing = f"peer {name}" if kind == "peer" else f"bricks named {name}:/PATH"
             what = f"{thing} can't be reached {who}"
-            yield Finding("PEER_UNREACHABLE", what, About.PEER, name, target)
+            yield Finding(PEER_UNREACHABLE.name, what, About.PEER, name, target)
         elif (brick := find_brick(view, volume, target)) is not None:
             name = brick_name(view, brick)
             what = f"volume {volume}: brick {name} can't be reached {who}"
@@ -206,7 +275,7 @@ def of_checks(view: model.View, failed: Mapping[Check, str]) -> Iterator[Finding
             )
             do = rename if ADDRESS_FAMILY in who else ""
             yield Finding(
-                "BRICK_UNREACHABLE", what, About.BRICK, name, brick.peer_id, volume, do=do
+                BRICK_UNREACHABLE.name, what, About.BRICK, name, brick.peer_id, volume, do=do
             )
 
 
@@ -262,7 +331,7 @@ def of_clients(
             name = brick_name(view, brick)
             why = _why_missing(view.brick_host(brick), bricks[brick.id], most - connected[brick.id])
             what = f"volume {volume.name}: brick {name} runs, but {why}"
-            yield Finding("CLIENT_CUT_OFF", what, About.BRICK, name, brick.peer_id, volume.name)
+            yield Finding(CLIENT_CUT_OFF.name, what, About.BRICK, name, brick.peer_id, volume.name)
     yield from _refused_by_tls(view, volume, bricks.values(), but=most | former)
     if old := {host for report in reports for host in report.too_old}:
         what = (
@@ -274,7 +343,7 @@ def of_clients(
             f"`gd2 volume reset {volume.name} OPTION` for each option that the daemon's log names "
             "(`a client is too old`)."
         )
-        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif failed := gave_up - former - most:
         hosts = {view.brick_host(brick) for brick in volume.bricks()}
         what = (
@@ -282,7 +351,7 @@ def of_clients(
             f"finding the bricks. It must be able to reach {_listed(hosts)}"
         )
         do = BY_ADDRESS if all(map(ip_address, hosts)) else ""
-        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
     elif bricks and (refused := former & gave_up.union(*mounted)):
         what = (
             f"volume {volume.name}: the former peer {_listed(refused)} fetched the volfile and is "
@@ -292,7 +361,7 @@ def of_clients(
             "Unmount the volume on that machine. If the machine is meant to be a client, check "
             "that auth.allow and TLS admit it and that it can reach the bricks, then remount."
         )
-        yield Finding("MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        yield Finding(MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
 
 
 def _refused_by_tls(
@@ -303,7 +372,7 @@ def _refused_by_tls(
         if who := {h for h in refused if refused[h] == cause and is_outside(view, h)} - but:
             what = f"volume {volume.name} uses TLS, and client {_listed(who)} was rejected: {why}"
             yield Finding(
-                "MOUNT_FAILED", what, About.VOLUME, volume.name, volume=volume.name, do=do
+                MOUNT_FAILED.name, what, About.VOLUME, volume.name, volume=volume.name, do=do
             )
 
 
@@ -335,7 +404,7 @@ def without_daemon(
         f"volume {volume.name}: the mount on {_listed(most - served)} is connected to no daemon "
         "of this pool and will miss configuration changes"
     )
-    return [Finding("CLIENT_NO_DAEMON", what, About.VOLUME, volume.name, volume=volume.name)]
+    return [Finding(CLIENT_NO_DAEMON.name, what, About.VOLUME, volume.name, volume=volume.name)]
 
 
 def _why_missing(host: str, seen: BrickClients, missing: set[str]) -> str:

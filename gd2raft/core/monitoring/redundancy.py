@@ -7,12 +7,57 @@ from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
-from gd2raft.core.findings import About, Finding, brick_name
+from gd2raft.core.findings import (
+    About,
+    Advice,
+    Code,
+    Finding,
+    Serving,
+    Severity,
+    brick_name,
+)
 from gd2raft.core.monitoring.conditions import lost_bricks
+from gd2raft.core.storage import devices
 from gd2raft.core.volumes import availability, generations, suspect_copies
 from gd2raft.core.volumes.availability import Copies, Copy, Level
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
+BRICK_STALE = Code(
+    "BRICK_STALE",
+    Severity.WARNING,
+    "A brick was rolled back to an earlier state, for example by a restore of its server or "
+    "its disk. Self-heal has no record of the writes that it lost, so the brick is kept offline "
+    "while another copy is newer ([restored bricks](../operate/recovery.md#restored-bricks)).",
+    "Run `gd2 volume reset-brick VOLUME BRICK refill`, which sets the old files aside and fills "
+    "the brick from a current copy. If no such copy is left, `gd2 volume reset-brick VOLUME "
+    "BRICK trust` gives up the lost writes.",
+    state=Serving.DEGRADED,
+)
+VOLUME_DEGRADED = Code(
+    "VOLUME_DEGRADED",
+    Severity.WARNING,
+    "Clients can use a volume, but a copy of its data is missing or out of date. A brick is "
+    "offline, its peer is offline, self-heal has not finished, or the brick was rolled back. "
+    "Another failure could make "
+    "files inaccessible. The finding shows how many files are known to need healing. That "
+    "number can rise while self-heal enters new directories. Writes in progress do not count.",
+    "Bring offline bricks back or replace them. Self-heal then runs automatically, and "
+    "`gd2 volume heal VOLUME` starts it at once. Do not stop other bricks of the volume until "
+    "the finding has cleared.",
+    "gd2 volume heal {volume} info summary",
+    state=Serving.DEGRADED,
+    caused_by=(
+        "BRICK_STALE",
+        "BRICK_OFFLINE",
+        "PEER_OFFLINE",
+        "BRICK_HANGS",
+        "SPLIT_BRAIN",
+        "SERVICE_OFFLINE",
+        "BRICK_UNREACHABLE",
+        "CLIENT_CUT_OFF",
+    ),
+)
 NAMED_MAX = 4
 _STATES = {
     Copy.OFFLINE: "is offline",
@@ -65,7 +110,22 @@ def degraded(
     left = sum(max(pending.get(b.id, 0) for b in subvol.bricks) for subvol in volume.subvols)
     progress = f" ({counted(left, 'file')} left to heal)" if left else ""
     what = f"volume {volume.name} is degraded: {', '.join(parts)}{progress}"
-    yield Finding("VOLUME_DEGRADED", what, About.VOLUME, volume.name, volume=volume.name)
+    name = volume.name
+    do, run = Advice() if lost or suspects else _advice_while_healing(volume)
+    yield Finding(VOLUME_DEGRADED.name, what, About.VOLUME, name, volume=name, do=do, run=run)
+
+
+def _advice_while_healing(volume: model.Volume) -> Advice:
+    """Return the advice for a volume whose bricks all run, and that only waits for self-heal."""
+    heal = ("volume", "heal", volume.name)
+    option = "cluster.disperse-" if volume.kind == "disperse" else "cluster."
+    if truth(volume.options.get(f"{option}self-heal-daemon", "on")) is False:
+        return Advice.to_run("Self-heal is disabled on this volume. Enable it", *heal, "enable")
+    return Advice.to_run(
+        "Self-heal is under way, so do not stop other bricks of the volume. If it makes no "
+        f"progress, see the files with `gd2 volume heal {volume.name} info`, and start it again",
+        *heal,
+    )
 
 
 def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
@@ -73,27 +133,43 @@ def stale_bricks(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     for brick in volume.bricks():
         if (suspect := suspect_copies.find(view, brick)) is not None:
             name, why = brick_name(view, brick), suspect_copies.describe(view, volume, suspect)
-            what, do = f"volume {volume.name}: brick {name} {why}", repair(view, volume, brick)
-            yield Finding("BRICK_STALE", what, About.BRICK, name, brick.peer_id, volume.name, do=do)
+            what, place = (
+                f"volume {volume.name}: brick {name} {why}",
+                (name, brick.peer_id, volume.name),
+            )
+            do, run = advice_for_stale(view, volume, brick)
+            yield Finding(BRICK_STALE.name, what, About.BRICK, *place, do=do, run=run)
 
 
 def repair(view: model.View, volume: model.Volume, brick: model.Brick) -> str:
     """Return the advice for a brick that holds a stale copy, or "" for any other brick."""
+    return advice_for_stale(view, volume, brick).do
+
+
+def advice_for_stale(view: model.View, volume: model.Volume, brick: model.Brick) -> Advice:
+    """Return the advice for a stale brick. It has a command only if there is nothing to choose."""
     refill, trust = (suspect_copies.command(view, volume, brick, a) for a in ("refill", "trust"))
     if (suspect := suspect_copies.find(view, brick)) is None:
         left = generations.is_left_behind(brick)
-        return f"The rest of its set was restored, so fill it again: {refill}" if left else ""
+        do = f"The rest of its set was restored, so fill it again: {refill}"
+        return Advice(do, refill) if left else Advice()
     if not suspect.is_outdated:
-        return f"Restore the lost files if you can, and then clear this finding: {trust}"
+        return Advice(
+            f"Restore the lost files if you can, and then clear this finding: {trust}", trust
+        )
     if not suspect_copies.is_held(view, volume, suspect):
-        return f"If this brick's machine was restored, run `{refill}`. Otherwise run `{trust}`."
+        return Advice(
+            f"If this brick's machine was restored, run `{refill}`. Otherwise run `{trust}`."
+        )
     subvol = next(subvol for subvol in volume.subvols if brick in subvol.bricks)
     others = [b for b in subvol.bricks if b != brick and b.type is model.BrickType.BRICK]
     lost = lost_bricks(view, others)
     current = [b for b in others if b.id not in lost and not suspect_copies.find(view, b)]
     if len(current) >= subvol.data_count:
-        return f"Fill it from the current copy, which keeps its old files aside: {refill}"
-    return (
+        return Advice(
+            f"Fill it from the current copy, which keeps its old files aside: {refill}", refill
+        )
+    return Advice(
         f"No current copy is online, so you must choose. Bring one back and run `{refill}`. Or "
         f"give up the newer writes and continue with this brick: `{trust}`."
     )
@@ -109,10 +185,14 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
             f"`dmesg`). Otherwise run `gd2 volume add-brick {volume.name} {new}` and `gd2 volume "
             f"remove-brick {volume.name} {old} force`, and restore the files from a backup."
         )
-    if brick.device:
+    if device := next(
+        (each for each in devices.all_devices(view) if each.id == brick.device), None
+    ):
         return (
-            "Find the brick's device with `gd2 device list` and run `gd2 device set DEVICE "
-            "failed`. Its bricks then move to other devices."
+            "Mark the brick's device as failed, so that its bricks move to other devices: "
+            + shlex.join(
+                ("gd2", "device", "set", f"{view.host(brick.peer_id)}:{device.path}", "failed")
+            )
         )
     return (
         "Mount a working disk and move the brick there, so that self-heal fills it: "

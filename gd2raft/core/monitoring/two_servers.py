@@ -5,11 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from gd2raft.core import model
-from gd2raft.core.findings import About, Finding
+from gd2raft.core.findings import About, Code, Finding, Severity
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes.availability import usable
 
+TWO_SERVERS = Code(
+    "TWO_SERVERS",
+    Severity.INFO,
+    "The pool has two peers, and only one of them votes. The finding shows what happens to "
+    "configuration changes and to each volume when either peer fails "
+    "([two servers](../operate/two-servers.md)).",
+    "To let either server fail without a manual step, add a third peer as a tie-breaker with "
+    "`gd2 peer probe HOST`. It needs no bricks, so a small virtual machine is enough.",
+    on_request=True,
+)
 NAMED_MAX = 3
 
 
@@ -28,7 +38,9 @@ def notice(view: model.View, voters: Sequence[str]) -> Iterator[Finding]:
     voter, learner = sorted(peers, key=lambda peer: peer.id not in voters)
     if voter.id in voters:
         sentences = (failures(voter.name, learner.name), *_outages(view, (learner, voter)))
-        yield Finding("TWO_SERVERS", f"the pool has two peers. {' '.join(sentences)}", About.POOL)
+        yield Finding(
+            TWO_SERVERS.name, f"the pool has two peers. {' '.join(sentences)}", About.POOL
+        )
 
 
 def _outages(view: model.View, peers: Sequence[model.Peer]) -> Iterator[str]:

@@ -21,7 +21,7 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.webhook_add import URL, WebhookAdd
 from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
-from gd2raft.core.findings import ALWAYS_TOLD
+from gd2raft.core.findings import catalog
 from gd2raft.core.security import exposure, removed_acls, volume_tls
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
 from gd2raft.core.volumes.option_effects import (
@@ -96,7 +96,7 @@ async def _after_rekey(context: FeatureContext, _: ClusterRekey) -> list[str]:
 
 
 async def _after_mute(_: FeatureContext, request: HealthMute) -> list[str]:
-    if request.code not in ALWAYS_TOLD:
+    if (code := catalog().get(request.code)) is None or not code.always_counts:
         return []
     return [
         f"{request.code} still affects the health status, because clients may be unable to use a volume"

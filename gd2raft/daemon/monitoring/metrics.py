@@ -13,7 +13,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from gd2raft.core import model
-from gd2raft.core.findings import ALWAYS_TOLD, BY_NAME, ON_REQUEST
+from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
@@ -72,7 +72,8 @@ class DaemonMetrics:
         return "".join([*lines, self._of_health(), self._of_maintenance()])
 
     def _muted(self) -> set[str]:
-        return {mute.code for mute in mutes.holding(self._pool.view(), time.time())} - ALWAYS_TOLD
+        muted = {mute.code for mute in mutes.holding(self._pool.view(), time.time())}
+        return {name for name in muted if name in catalog() and not catalog()[name].always_counts}
 
     def _of_health(self) -> str:
         """Return the health metrics. Only the leader has samples, as all peers would agree."""
@@ -93,8 +94,8 @@ class DaemonMetrics:
         muted = self._muted()
         return family + "".join(
             sample(HEALTH, number[code.name], code=code.name, severity=code.severity.value)
-            for code in BY_NAME.values()
-            if code.name not in muted and code.name not in ON_REQUEST
+            for code in catalog().values()
+            if code.name not in muted and not code.on_request
         )
 
     def _of_maintenance(self) -> str:

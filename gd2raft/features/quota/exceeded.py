@@ -135,6 +135,7 @@ CODE = Code(
     "Delete files in that directory, or raise the limit with `gd2 volume quota VOLUME limit-usage "
     "/PATH 100GB` (or `limit-objects` for the number of files).",
     "gd2 volume quota {volume} list",
+    remark="over quota",
 )
 CHECK = HealthCheck(CODE, find)
 ON_BRICKS = Query("quota-on-bricks", on_bricks, arguments=Which)

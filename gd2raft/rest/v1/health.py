@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import re
 import time
 from collections.abc import Callable, Mapping, Set
@@ -10,8 +11,8 @@ from datetime import UTC, datetime
 from typing import Any
 
 from gd2raft.core import findings, model
-from gd2raft.core.findings import BY_NAME, Finding
-from gd2raft.core.monitoring import health_checks, mutes
+from gd2raft.core.findings import Finding, catalog
+from gd2raft.core.monitoring import causes, health_checks, mutes
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen
 from gd2raft.core.pool import feature_levels
@@ -52,6 +53,10 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
 
     `since` is when the problem began if `since-exact` is true. Otherwise it is when a health
     request to this peer first found the problem.
+
+    `id` identifies the finding for as long as it lasts. If the finding follows from another one in
+    the same list, `cause` is the id of that finding, whose advice comes first. `volumes` names the
+    volumes that the finding affects.
     """
 
     code: str
@@ -62,6 +67,16 @@ class FindingInfo(Shape, frozen=True, kw_only=True):
     since: datetime | None = None
     since_exact: bool = True
     command: str = ""
+    id: str = ""
+    cause: str = ""
+    volumes: tuple[str, ...] = ()
+
+
+class VolumeStateInfo(Shape, frozen=True, kw_only=True):
+    """A started volume's state. `remark` names a lesser problem of a volume that is `serving`."""
+
+    state: findings.Serving
+    remark: str = ""
 
 
 class CodeInfo(Shape, frozen=True, kw_only=True):
@@ -92,7 +107,8 @@ class Health(Shape, frozen=True, kw_only=True):
     muted or that a peer's maintenance explains.
 
     `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's
-    upgrade, and `versions` gives each peer's daemon version.
+    upgrade, and `versions` gives each peer's daemon version. `volume-states` has the started
+    volumes that have a problem, by name. All other started volumes are `serving`.
     """
 
     healthy: bool
@@ -104,6 +120,7 @@ class Health(Shape, frozen=True, kw_only=True):
     mutes: list[MuteInfo]
     upgrade: dict[str, Any]
     versions: dict[str, str]
+    volume_states: dict[str, VolumeStateInfo] = {}
 
 
 class HealthRoutes:
@@ -124,25 +141,35 @@ class HealthRoutes:
         found = health_checks.findings(view, seen, unreachable)
         self._first_seen = {f.key: self._first_seen.get(f.key, now) for f in found}
         explained = expected(view, found)
+        states = causes.volume_states(found)
         if call.access.volume:
             found = [f for f in found if f.volume in {volume.name for volume in volumes}]
         page, headers = paged_in_groups(call, found, place_of)
-        told = [(f, finding_info(f, self._first_seen[f.key])) for f in page]
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
-        silent = explained | {f for f in page if f.code in quiet}
+        silent = explained | {f for f in found if f.code in quiet}
+        # A muted cause must not hide its consequences, so each list is related on its own.
+        roots = causes.root_causes([f for f in found if f not in silent])
+        roots |= causes.root_causes([f for f in found if f in silent])
+        infos = [(f, finding_info(f, self._first_seen[f.key], roots.get(f))) for f in page]
+        started = [v.name for v in volumes if v.state is model.VolumeState.STARTED]
         return Reply(
             headers=headers,
             body=Health(
                 healthy=not any(counts(f.code, quiet) for f in found if f not in explained),
                 peers=len(status["peers"]),
                 volumes=len(volumes),
-                started=sum(v.state is model.VolumeState.STARTED for v in volumes),
-                findings=[info for f, info in told if f not in silent],
-                muted=[info for f, info in told if f in silent],
+                started=len(started),
+                findings=[info for f, info in infos if f not in silent],
+                muted=[info for f, info in infos if f in silent],
                 mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
                 upgrade=status.get("upgrade", {}),
                 versions={p["name"]: p.get("version", "") for p in status["peers"]},
+                volume_states={
+                    name: VolumeStateInfo(state=states[name].state, remark=states[name].remark)
+                    for name in started
+                    if name in states
+                },
             ),
         )
 
@@ -157,22 +184,22 @@ class HealthRoutes:
                     # Strip links within the manual.
                     means=re.sub(r"\[(.+?)\]\(.+?\)", r"\1", code.means),
                     do=code.do,
-                    always_counts=code.name in findings.ALWAYS_TOLD,
+                    always_counts=code.always_counts,
                 )
-                for code in BY_NAME.values()
+                for code in catalog().values()
             ]
         )
 
 
 def place_of(finding: Finding) -> tuple[int, str]:
-    return list(findings.Severity).index(BY_NAME[finding.code].severity), finding.key
+    return list(findings.Severity).index(catalog()[finding.code].severity), finding.key
 
 
 def counts(code: str, muted: Set[str]) -> bool:
     """Return whether a finding with this code makes the pool unhealthy."""
-    if code in findings.ALWAYS_TOLD:
+    if catalog()[code].always_counts:
         return True
-    return code not in muted and BY_NAME[code].severity is not findings.Severity.INFO
+    return code not in muted and catalog()[code].severity is not findings.Severity.INFO
 
 
 async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> Seen:
@@ -242,20 +269,27 @@ async def failing_parts(call: Call) -> list[FailingPart]:
     ]
 
 
-def finding_info(finding: Finding, first_seen: float) -> FindingInfo:
-    code = BY_NAME[finding.code]
+def finding_info(finding: Finding, first_seen: float, cause: Finding | None) -> FindingInfo:
+    code = catalog()[finding.code]
     return FindingInfo(
         code=code.name,
         severity=code.severity,
         what=finding.what,
-        do=finding.do or code.do,
+        do=finding.advice,
         command=finding.command,
         about=AboutInfo(
             kind=finding.about, name=finding.name, peer_id=finding.peer_id, volume=finding.volume
         ),
         since=moment(finding.since or first_seen),
         since_exact=bool(finding.since),
+        id=id_of(finding),
+        cause=id_of(cause) if cause else "",
+        volumes=finding.affected_volumes,
     )
+
+
+def id_of(finding: Finding) -> str:
+    return hashlib.sha256(ascii(finding.key).encode()).hexdigest()[:12]
 
 
 def moment(seconds: float) -> datetime | None:

@@ -64,6 +64,11 @@ class Ran(NamedTuple):
     def json(self) -> Any:
         return json.loads(self.out)
 
+    @property
+    def prose(self) -> str:
+        """Return both streams as one line, because `gd2 health` wraps its text."""
+        return " ".join(f"{self.out} {self.err}".split())
+
 
 class Peer:
     """See the module's docstring.

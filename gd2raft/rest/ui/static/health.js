@@ -1,11 +1,12 @@
-// Health findings grouped by code, and the page that explains a code, lists its findings and mutes it.
+// Health findings grouped by cause, and the page that explains a code, lists its findings and mutes it.
 
 import { ask, get } from "./api.js";
 import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { act, command, dialog, linked, loading, pager, prose, status, table } from "./parts.js";
+import { act, dialog, linked, loading, pager, prose, status, table } from "./parts.js";
+import { remedy } from "./remedies.js";
 
 const IN_A_GROUP = 3;
 const ON_A_PAGE = 30;
@@ -31,21 +32,56 @@ function what_of({ what, about }) {
   return location.hash.startsWith("#/volumes/") ? text.replace(`volume ${about.volume}: `, "") : text;
 }
 
+const lasted = (found) => (Date.now() - new Date(found.since)) / 1000;
+const described = (found) => linked(sentence(what_of(found)), found.about.volume);
+
 // Consecutive findings with the same command show it once, after the last of them.
 const instance = (found, at, list) =>
   h("div", { class: "instance" },
-    h("p", {}, linked(sentence(what_of(found)), found.about.volume)),
-    (found["since-exact"] || found.severity !== "info") && h("time", { class: "quiet", datetime: found.since, title: clock(found.since) },
-      `for ${duration((Date.now() - new Date(found.since)) / 1000)}${found["since-exact"] ? "" : " or longer"}`),
-    found.command && found.command !== list[at + 1]?.command && command(found.command));
+    h("p", {}, described(found)),
+    age(found),
+    found.command && found.command !== list[at + 1]?.command && remedy(found.command));
+
+// A start time that is not exact says nothing about a problem that was only just noticed.
+const age = (found) =>
+  (found["since-exact"] || (found.severity !== "info" && lasted(found) >= 60)) &&
+  h("time", { class: "quiet", datetime: found.since, title: clock(found.since) }, `for ${found["since-exact"] ? "" : "at least "}${duration(lasted(found))}`);
+
+// Return the advice without a final command, because commands are shown on their own.
+const purpose = (found) => (found.command && found.do.endsWith(found.command) ? found.do.slice(0, -found.command.length).trimEnd() : found.do);
+
+// Return the findings together with their causes.
+export function with_causes(list) {
+  const wanted = new Set(list.flatMap((f) => [f.id, f.cause]));
+  return all_findings().filter((f) => wanted.has(f.id));
+}
+
+// Group findings as `gd2 health` does: causes with the same code and advice, and what follows from them.
+export function entries_of(list) {
+  const by_id = new Map(list.map((f) => [f.id, f]));
+  const cause_of = (f) => by_id.get(f.cause) ?? f;
+  return [...Map.groupBy(list, (f) => `${cause_of(f).code} ${purpose(cause_of(f))}`)].map(([key, group]) =>
+    ({ key, severity: group[0].severity, causes: group.filter((f) => cause_of(f) === f), consequences: group.filter((f) => cause_of(f) !== f) }));
+}
+
+const others = (group) => group.length > IN_A_GROUP && h("p", {}, link(group[0].code, `and ${group.length - IN_A_GROUP} more`));
+
+const results = (list) =>
+  list.length > 0 && h("div", { class: "results" }, h("span", { class: "quiet" }, "As a result"),
+    [...Map.groupBy(list, (f) => f.code).values()].map((group) =>
+      [group.slice(0, IN_A_GROUP).map((f) => h("p", {}, badge(f), " ", described(f))), others(group)]));
 
 export const findings = (list) =>
-  h("ul", { class: "findings" }, [...Map.groupBy(list, (f) => f.code)].map(([code, group]) =>
-    h("li", { class: "finding", "data-key": code },
-      badge(group[0]), h("span", { class: "quiet" }, ` ${group.length > 1 ? count(group.length, word(group[0])) : word(group[0])}`),
-      group.slice(0, IN_A_GROUP).map(instance),
-      group.length > IN_A_GROUP && h("p", {}, link(code, `and ${group.length - IN_A_GROUP} more`)),
-      h("p", { class: "advice" }, prose(group[0].do)))));
+  h("ul", { class: "findings" }, entries_of(list).map(({ key, causes, consequences }) => {
+    const shown = causes.slice(0, IN_A_GROUP);
+    return h("li", { class: "finding", "data-key": key },
+      badge(causes[0]), h("span", { class: "quiet" }, ` ${causes.length > 1 ? count(causes.length, word(causes[0])) : word(causes[0])}`),
+      shown.map((f) => h("div", { class: "instance" }, h("p", {}, described(f)), age(f))),
+      others(causes),
+      results(consequences),
+      h("p", { class: "advice" }, prose(purpose(causes[0]))),
+      [...new Set(shown.map((f) => f.command))].filter(Boolean).map(remedy));
+  }));
 
 export const open = (code) => { wanted = code; page = 1; };
 

@@ -3,7 +3,7 @@
 import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
 import { count, part_of, size } from "./format.js";
-import { findings, overall } from "./health.js";
+import { entries_of, findings, overall } from "./health.js";
 import * as jobs from "./jobs.js";
 import { all_findings, live } from "./live.js";
 import { here, may } from "./me.js";
@@ -35,15 +35,17 @@ const tile = (label, value, more, href, kind = "") =>
 
 export function show() {
   const { muted, peers, volumes, started } = live.health;
-  const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (f.severity === "info" ? "notes" : "wrong"));
-  const offline = found("PEER_OFFLINE"), down = found("VOLUME_OFFLINE"), unknown = found("VOLUME_UNKNOWN");
-  const others = [[down, "unavailable"], [unknown, "unknown"], [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));
+  const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").flatMap((f) => [f.id, f.cause]));
+  const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (causes.has(f.id) || causes.has(f.cause) ? "wrong" : "notes"));
+  const states = Object.groupBy(Object.values(live.health["volume-states"]).filter((v) => v.state !== "serving"), (v) => v.state);
+  const offline = found("PEER_OFFLINE"), down = states.unavailable?.length ?? 0, impaired = Object.values(states).flat().length;
+  const others = [...Object.entries(states).map(([state, list]) => [list.length, state]), [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));
   const running = jobs.running();
   return [
     verdict(wrong, down),
     h("section", { class: "tiles", "aria-label": "At a glance" },
       tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
-      tile("Volumes serving", volumes ? part_of(started - down - unknown, volumes) : "0", others.join(", ") || (volumes ? "all started" : "none yet"), "#/volumes", down ? "bad" : unknown ? "warn" : ""),
+      tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
       capacity?.size.capacity > 0 && tile("Space on all disks", `${size(capacity.size.free)} free`, space(capacity.size), "#/peers"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
@@ -59,7 +61,7 @@ export function show() {
 
 function verdict(wrong, down) {
   const kind = overall();
-  const numbers = [...Map.groupBy(wrong, (f) => f.severity)].map(([severity, list]) => count(list.length, severity));
+  const numbers = [...Map.groupBy(entries_of(wrong), (e) => e.severity)].map(([severity, list]) => count(list.flatMap((e) => e.causes).length, severity));
   const muted = live.health.muted.length ? [`${count(live.health.muted.length, "finding")} muted`] : [];
   const title = { "": "Health is unknown", ok: "All is well", warn: "The pool needs attention" }[kind]
     ?? (down ? `Clients can't use ${count(down, "volume")}` : found("NO_QUORUM") ? "No quorum: configuration changes are refused" : "Problems affect clients or configuration changes");

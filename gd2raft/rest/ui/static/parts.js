@@ -50,7 +50,7 @@ export const action = (text, wish, kind = "") => h("button", { type: "button", c
 
 export const loading = () => h("p", { class: "empty" }, "Loading …");
 
-export const prose = (text) => `${sentence(text).replace(/\.$/, "")}.`.split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
+export const prose = (text) => sentence(text).replace(/(?<![.:])$/, ".").split("`").map((piece, i) => (i % 2 ? h("code", {}, piece) : piece));
 
 // A command with a button that copies it.
 export const command = (text) => h("div", { class: "command" }, h("code", {}, wrapped(text)), copy(text));

@@ -46,7 +46,7 @@ export function show() {
       figure("Version", member?.version ?? "–", `${peer["peer-addresses"].join(", ")}, ${zone}`),
       figure("Space", capacity?.size.capacity ? `${size(capacity.size.free)} free` : "–", capacity?.size.capacity ? space(capacity.size) : capacity?.error || "no bricks or devices"),
       figure("Maintenance", MAINTENANCE[maintenance?.state] ?? "–", maintenance?.pending[0]?.what)),
-    mine.length > 0 && card("What to do", findings(mine)),
+    mine.length > 0 && card("What to do", findings(all_findings().filter((f) => mine.some((own) => own === f || own.id === f.cause)))),
     card("Disks", capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
     card("Bricks", volumes === undefined ? loading() : brick_table(peer, volumes ?? [], mine, capacity)),
   ];
@@ -69,7 +69,7 @@ function brick_table(peer, volumes, found) {
   };
   const rows = volumes.flatMap((v) => v.subvols.flatMap((s) => s.bricks).filter((b) => b["peer-id"] === peer.id).map((b) => ({
     key: b.id,
-    cells: [[h("strong", {}, wrapped(b.path)), b.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")], state(v, b), volume_link(v.name)],
+    cells: [[h("strong", {}, wrapped(b.path)), b.type === "Arbiter" && h("span", { class: "quiet" }, " arbiter")], state(v, b), volume_link(v.name)],
   })));
   return table(["Brick", "State", "Volume"], rows, `No brick of the pool's ${count(volumes.length, "volume")} is on this peer.`, "brief");
 }

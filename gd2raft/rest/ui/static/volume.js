@@ -91,7 +91,7 @@ function brick_table(volume, bricks, heals) {
   const rows = bricks.map((b) => ({
     key: b.info.id,
     cells: [
-      [h("strong", {}, b.info.host), wrapped(`:${b.info.path}`), b.info.type === "arbiter" && h("span", { class: "quiet" }, " arbiter")],
+      [h("strong", {}, b.info.host), wrapped(`:${b.info.path}`), b.info.type === "Arbiter" && h("span", { class: "quiet" }, " arbiter")],
       hanging.has(b.info["peer-id"] + b.info.path) ? status("bad", "hangs") : b.online ? status("ok", "online") : volume.state !== "Started" ? status("", "stopped") : b.known ? status("bad", "offline") : status("warn", "unknown"),
       ...(several ? [String(sets.get(b.info.id))] : []),
       space(b.size),

@@ -4,7 +4,8 @@ import { all, get, part } from "./api.js";
 import { create } from "./create.js";
 import { h } from "./dom.js";
 import { by_name, count } from "./format.js";
-import { all_findings, load_page } from "./live.js";
+import { with_causes } from "./health.js";
+import { all_findings, live, load_page } from "./live.js";
 import { may } from "./me.js";
 import { loading, pager, space, status, table, volume_link } from "./parts.js";
 
@@ -27,32 +28,20 @@ const rows = (go) => pager(by_trouble(volumes.filter((v) => v.name.toLowerCase()
 
 // Return the volumes with the unhealthy ones first.
 export function by_trouble(list) {
-  const trouble = all_findings().filter((f) => f.severity !== "info");
-  const ranks = new Map(list.map((v) => [v, { bad: 0, warn: 1 }[state_of(v, trouble)[0]] ?? 2]));
+  const ranks = new Map(list.map((v) => [v, { bad: 0, warn: 1 }[state_of(v)[0]] ?? 2]));
   return list.toSorted((a, b) => ranks.get(a) - ranks.get(b));
 }
 
-// Return the volume's findings, including those about peers that keep clients from its bricks.
-export function findings_of(volume, findings = all_findings()) {
-  const peers = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b["peer-id"])));
-  return findings.filter((f) => f.about.volume === volume.name
-    || (f.code === "PEER_OFFLINE" && peers.has(f.about["peer-id"]))
-    || (f.code === "TLS_UNUSABLE" && f.what.includes(`volume ${volume.name} `)));
-}
+// Return the volume's findings, including those about peers and services that affect it.
+export const findings_of = (volume) => with_causes(all_findings().filter((f) => f.volumes.includes(volume.name)));
 
-// Warnings that leave all of a volume's bricks and copies intact.
-const INTACT = { BRICK_FULL: "nearly full", CERTIFICATE_ENDS: "certificate expiring", JOB_FAILING: "job failing", QUOTA_EXCEEDED: "over quota" };
-const BESIDE = /^(SNAPSHOT|GEOREP)_/; // These concern copies of the volume, not the volume itself.
-
-// Return the volume's state as [colour, label].
-export function state_of(volume, findings) {
+// Return the state that the daemon has computed, as [colour, label].
+export function state_of(volume) {
   if (volume.state !== "Started") return ["", volume.state === "Created" ? "not started" : "stopped"];
-  const mine = findings_of(volume, findings).filter((f) => f.severity !== "info" && !BESIDE.test(f.code));
-  if (mine.some((f) => f.severity === "error")) return ["bad", "unavailable"];
-  if (mine.some((f) => f.code === "VOLUME_UNKNOWN")) return ["warn", "unknown"];
-  if (mine.some((f) => f.code === "SPLIT_BRAIN")) return ["warn", "split-brain"];
-  if (mine.some((f) => !(f.code in INTACT))) return ["warn", "degraded"];
-  return mine.length ? ["warn", INTACT[mine[0].code]] : ["ok", "serving"];
+  const states = live.health["volume-states"];
+  const { state = "serving", remark = "" } = Object.hasOwn(states, volume.name) ? states[volume.name] : {};
+  const label = remark || state;
+  return [{ serving: "ok", unavailable: "bad", damaged: "bad" }[label] ?? "warn", label];
 }
 
 export const shape = (v) => {

@@ -1,0 +1,200 @@
+"""The health of bricks and services, from the conditions that their peers store."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Advice,
+    Code,
+    Events,
+    Expected,
+    Finding,
+    Serving,
+    Severity,
+    brick_name,
+)
+from gd2raft.core.monitoring import older_peers, redundancy
+from gd2raft.core.monitoring.conditions import Condition, Reason
+from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.monitoring.reachability import find_brick
+from gd2raft.core.storage import disk_copies
+from gd2raft.core.volumes.brick_survey import started_volumes
+from gd2raft.core.volumes.volume_services import SELF_HEAL
+
+DISK_FAILED = Code(
+    "DISK_FAILED",
+    Severity.WARNING,
+    "The disk of a brick returns input/output errors, or its file system has shut down. The "
+    "brick's peer checks when the brick exits, and otherwise every 20 seconds.",
+    "Move the brick to a working disk with `gd2 volume replace-brick`. The finding shows the "
+    "command. If `dmesg` shows that only the file system is damaged, you can instead unmount, "
+    "repair and mount it.",
+    "ssh {peer} dmesg",
+)
+BRICK_OFFLINE = Code(
+    "BRICK_OFFLINE",
+    Severity.WARNING,
+    "A brick of a started volume is not running. The finding shows how the process exited and "
+    "the first errors in its log. A brick that crashed is restarted automatically. A brick "
+    "that an administrator stopped stays offline until `gd2 volume start VOLUME force`.",
+    "Fix the error that the finding shows. The brick's log on its peer has the details. The "
+    "daemon keeps restarting the brick, and `gd2 volume start VOLUME force` retries at once.",
+    "gd2 volume start {volume} force",
+    expected=Expected.WITHOUT_BRICKS,
+    events=Events("BRICK_DISCONNECTED", "BRICK_CONNECTED"),
+    followed=True,
+    state=Serving.DEGRADED,
+    caused_by=("BRICK_STALE", "DISK_FAILED", "SERVER_QUORUM_LOST", "BRICK_NOT_MOUNTED"),
+)
+BRICK_HANGS = Code(
+    "BRICK_HANGS",
+    Severity.WARNING,
+    "A brick process exists but has missed three of its own health checks. The process is "
+    "suspended or its file system is frozen. Clients wait for the brick or continue without "
+    "it. Detection takes about two minutes, "
+    "and is off if `storage.health-check-interval` is 0.",
+    "Find the brick's pid with `gd2 volume status VOLUME`. If the process is in state T, resume "
+    "it with `kill -CONT PID`. In state D it is waiting for its disk, so check `dmesg`, or run "
+    "`fsfreeze -u` if the file system was frozen. Otherwise run `kill -9 PID`, and the brick is "
+    "restarted. With multiplexing, that also interrupts every brick with the same pid.",
+    "ssh {peer} ps -eLo pid,stat,wchan:30,comm | grep ' [DT]'",
+    events=Events("BRICK_HANGS", "BRICK_WORKS"),
+    state=Serving.DEGRADED,
+)
+BRICK_FULL = Code(
+    "BRICK_FULL",
+    Severity.WARNING,
+    "A brick's disk is at least 90 % full.",
+    "Delete files through a mount of the volume, or enlarge the brick's file system. You can also "
+    "add bricks with `gd2 volume add-brick` and then run `gd2 volume rebalance VOLUME start`.",
+    "gd2 volume status {volume} detail",
+    events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
+    followed=True,
+    remark="nearly full",
+)
+SERVICE_OFFLINE = Code(
+    "SERVICE_OFFLINE",
+    Severity.WARNING,
+    "A service that a volume needs is not running. Without the self-heal daemon (glustershd), "
+    "nothing is healed. Without quotad, quota limits are not enforced.",
+    "Read the service's log on that peer. `gd2 volume start VOLUME force` starts the service.",
+    "gd2 volume status",
+    expected=Expected.WITHOUT_BRICKS,
+    events=Events("SVC_DISCONNECTED", "SVC_CONNECTED"),
+    followed=True,
+    remark="not self-healing",
+)
+HEAL_PENDING = Code(
+    "HEAL_PENDING",
+    Severity.INFO,
+    "Files are waiting for self-heal. A copy or fragment missed changes while its brick was "
+    "offline.",
+    "Once all bricks are running, the self-heal daemon heals everything except split-brains "
+    "automatically. If it is disabled, run `gd2 volume heal VOLUME enable`. "
+    "`gd2 volume heal VOLUME info` shows what is left.",
+    "gd2 volume heal {volume} info summary",
+    events=Events("HEAL_PENDING", "HEAL_DONE"),
+    state=Serving.DEGRADED,
+    caused_by=("VOLUME_DEGRADED", "VOLUME_OFFLINE", "VOLUME_UNKNOWN"),
+)
+_PREDICATES = {
+    BRICK_FULL.name: " is nearly full",
+    BRICK_HANGS.name: " hangs",
+    HEAL_PENDING.name: " has files that need healing",
+}
+"""The conditions that concern one brick, each with the text that follows the brick's name."""
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    for (code, peer_id, name), condition in facts.conditions.items():
+        if code == SERVICE_OFFLINE.name:
+            yield _of_service(view, peer_id, condition)
+        elif code in _PREDICATES:
+            found = find_brick(view, volume := condition.volume, condition.brick)
+            brick = brick_name(view, found) if found else f"{view.host(peer_id)}:{name}"
+            what = f"volume {volume}: brick {brick}{_PREDICATES[code]}{_because(condition.why)}"
+            yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
+    for started in facts.started if facts.down else ():
+        for offline in (brick for brick in started.bricks() if brick.id in facts.down):
+            yield from _of_offline_brick(view, facts, started, offline)
+
+
+def _because(why: str) -> str:
+    return f": {why}" if why else ""
+
+
+def _of_offline_brick(
+    view: model.View, facts: Facts, volume: model.Volume, brick: model.Brick
+) -> Iterator[Finding]:
+    name = brick_name(view, brick)
+    place = (name, brick.peer_id, volume.name)
+    why = "it is being reset" if brick.reset else facts.down[brick.id]
+    advice = _advice(view, facts, volume, brick)
+    disk = facts.conditions.get((DISK_FAILED.name, brick.peer_id, brick.path))
+    if disk is not None and not brick.reset:
+        advice = Advice(redundancy.replace_disk(view, volume, brick))
+        what = f"volume {volume.name}: the disk of brick {name} has failed: {disk.why}"
+        yield Finding(DISK_FAILED.name, what, About.BRICK, *place, disk.since, *advice)
+    what = f"volume {volume.name}: brick {name} is offline{_because(why)}"
+    yield Finding(BRICK_OFFLINE.name, what, About.BRICK, *place, 0.0, *advice)
+
+
+def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.Brick) -> Advice:
+    """Return the advice for the known cause of an offline brick, or none if it is unknown."""
+    name, peer = brick_name(view, brick), view.peer(brick.peer_id)
+    if (stale := redundancy.advice_for_stale(view, volume, brick)).do:
+        return stale
+    if brick.reset:
+        commit = ("volume", "reset-brick", volume.name, name, "commit")
+        return Advice.to_run("When its disk is ready, run", *commit)
+    if peer is not None and peer.bricks_suspended:
+        leave = ("peer", "maintenance", peer.name, "exit", "--wait")
+        return Advice.to_run("When the work on its peer is done, end the maintenance", *leave)
+    stored = facts.conditions.get((BRICK_OFFLINE.name, brick.peer_id, brick.path))
+    reason = (stored and stored.reason) or older_peers.offline_reason(facts.down[brick.id])
+    if reason == Reason.STOPPED:
+        return Advice.to_run("Start the brick again", "volume", "start", volume.name, "force")
+    return _advice_without_disk(volume, name) if reason == Reason.NO_DISK else Advice()
+
+
+def _advice_without_disk(volume: model.Volume, name: str) -> Advice:
+    mount = "Mount the brick's disk, and the brick starts automatically."
+    if volume.kind == "distribute":
+        remove = shlex.join(("gd2", "volume", "remove-brick", volume.name, name, "force"))
+        return Advice(f"{mount} If the disk and its files are lost for good, run `{remove}`.")
+    reset = shlex.join(("gd2", "volume", "reset-brick", volume.name, name))
+    return Advice(
+        f"{mount} If the disk was replaced with an empty one, run `{reset} start` and then "
+        f"`{reset} commit force`."
+    )
+
+
+def _of_service(view: model.View, peer_id: str, condition: Condition) -> Finding:
+    """Report a service, or a process that serves a snapshot's copy of a brick."""
+    key = condition.name
+    what = f"{key} on peer {view.host(peer_id)} is offline{_because(condition.why)}"
+    found = Finding(SERVICE_OFFLINE.name, what, About.SERVICE, key, peer_id, since=condition.since)
+    copies = disk_copies.of_peer(view, peer_id) if key.startswith("/") else []
+    if copy := next((each for each in copies if each.path == key), None):
+        do, run = Advice.to_run(
+            "The volume itself is not affected. Read the brick's log on that peer, and start it",
+            *("snapshot", "activate", copy.owner.rpartition(" ")[2], "force"),
+        )
+        return found._replace(what=f"{copy.owner}: brick {what}", do=do, run=run)
+    # The key of a volume's own service ends with the volume's name. Others serve all volumes.
+    own = view.volume(key.partition("/")[2]) if "/" in key else None
+    if (volume := own or next(iter(started_volumes(view, [peer_id])), None)) is None:
+        return found
+    stopped = (condition.reason or older_peers.offline_reason(condition.why)) == Reason.STOPPED
+    do, run = Advice.to_run(
+        "Start the service again"
+        if stopped
+        else "Fix the error in the service's log, and start it",
+        *("volume", "start", volume.name, "force"),
+    )
+    heals = key == SELF_HEAL.key_for(volume)
+    return found._replace(do=do, run=run, volumes=(volume.name,) if heals else ())

@@ -1,0 +1,140 @@
+"""The notices that peers send, and the codes for the problems of a peer's own machine.
+
+Those problems are detected in gluster/machine_notices.py and daemon/monitoring/machine.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Serving, Severity, catalog
+from gd2raft.core.monitoring.conditions import MACHINE
+from gd2raft.core.monitoring.observations import Facts, Notice, peer_name
+from gd2raft.core.pool import server_quorum
+from gd2raft.core.security import volume_tls
+from gd2raft.core.volumes.brick_survey import started_volumes
+from gd2raft.core.volumes.option_values import truth
+
+_RESTART_PROCESS = (
+    "To restart one, run `kill PID` and then `gd2 volume start VOLUME force`. Killing a shared "
+    "process stops every brick or service that it serves, so check `gd2 peer ok-to-stop PEER` "
+    "first, and start each of their volumes. Wait until `gd2 volume heal VOLUME info` is empty "
+    "before the next process."
+)
+
+TLS_UNUSABLE = Code(
+    "TLS_UNUSABLE",
+    Severity.ERROR,
+    "Clients cannot use a volume because its TLS setup is incomplete. There are three causes. "
+    "A started volume has `client.ssl` or `server.ssl` on, but the certificate files on one of "
+    "its peers are missing or unusable. Or only one of the two options is on. Or a peer has "
+    "`secure-access` enabled without certificate files.",
+    "Install the certificate files on every peer and client, or point ssl.own-cert, "
+    "ssl.private-key and ssl.ca-list at them. Then stop and start the volume.",
+    "ssh {peer} ls -lL /etc/ssl /usr/lib/ssl",
+    always_counts=True,
+    state=Serving.UNAVAILABLE,
+)
+OPTIONS_UNUSABLE = Code(
+    "OPTIONS_UNUSABLE",
+    Severity.WARNING,
+    "A started volume has options that make clients fail. They may have been taken over from "
+    "glusterd or set before an upgrade. Other causes are an auth.reject that lists a peer, and "
+    "a cache that is larger than a peer's memory.",
+    "Change the named option with `gd2 volume set`, or reset it with "
+    "`gd2 volume reset VOLUME OPTION`.",
+    "gd2 volume info",
+)
+SOCKET_LOST = Code(
+    "SOCKET_LOST",
+    Severity.WARNING,
+    "The run directory was emptied while a brick or service was running. Clients keep working, "
+    "but the profile, top, client status and heal commands cannot reach that process.",
+    f"Restart each process on that peer. {_RESTART_PROCESS}",
+    "gd2 volume status",
+)
+FOLDER_UNWRITABLE = Code(
+    "FOLDER_UNWRITABLE",
+    Severity.WARNING,
+    "A directory that a peer needs is not writable. Its log, run or state directory or /tmp is "
+    "on a full or read-only disk, or a brick is on a read-only disk. The daemon continues as "
+    "far as it can. Log lines are lost, and no brick can start without the run directory.",
+    "Free space on that disk, or remount it read-write. The peer then resumes automatically.",
+    "ssh {peer} df -h",
+)
+TASK_FAILING = Code(
+    "TASK_FAILING",
+    Severity.WARNING,
+    "A background task of a peer's daemon raised an unexpected error. The daemon restarts the "
+    "task with growing pauses, and its work is delayed until it succeeds. The finding clears "
+    "when the task succeeds or has run for five minutes without an error.",
+    "Search the daemon's log on that peer for `background task`. The entry has a traceback. "
+    "If the cause is not a problem of that machine, report the traceback as a bug.",
+)
+SERVER_QUORUM_LOST = Code(
+    "SERVER_QUORUM_LOST",
+    Severity.WARNING,
+    "A peer reaches too few other peers, and has stopped its bricks of the volumes that have "
+    "`cluster.server-quorum-type server`.",
+    "Bring the offline peers back, or repair the network. The bricks then start automatically. "
+    "To run without those peers, run `gd2 volume set VOLUME cluster.server-quorum-type none`.",
+    "gd2 peer list",
+)
+HTTPS_CERTIFICATE = Code(
+    "HTTPS_CERTIFICATE",
+    Severity.WARNING,
+    "A peer's own certificate for HTTPS (cert-file and key-file) is missing, unusable, expired "
+    "or about to expire. The warning begins three weeks before the expiry, or in the last "
+    "quarter of the certificate's lifetime if that is shorter.",
+    "Install a valid certificate and its key in the files that the finding names. The daemon "
+    "does not renew this certificate, but it loads changed files without a restart.",
+)
+HOOK_UNUSABLE = Code(
+    "HOOK_UNUSABLE",
+    Severity.INFO,
+    "A [hook script](../operate/hooks.md) on a peer is skipped or is likely to fail. It is not "
+    "executable, was saved on Windows, or needs an interpreter that is missing.",
+    "Run the suggested command on that peer. To disable the script instead, give it a name "
+    "that does not start with S.",
+)
+PROCESS_OUTDATED = Code(
+    "PROCESS_OUTDATED",
+    Severity.INFO,
+    "GlusterFS was upgraded on a peer, but bricks or services there still run the old version.",
+    f"Restart gd2raft on that peer, and then each process. {_RESTART_PROCESS}",
+    "gd2 volume status",
+)
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    """Yield the notices that peers sent, and the stored notices of the peers that were not asked."""
+    seen = facts.seen
+    sent = {(notice.code, notice.peer_id) for notice in seen.notices}
+    stored = (
+        Notice(code, peer_id, condition.why)
+        for (code, peer_id, name), condition in facts.conditions.items()
+        if name == MACHINE and peer_id not in seen.asked and (code, peer_id) not in sent
+    )
+    for code, peer_id, what in (*seen.notices, *stored):
+        if code not in catalog():
+            continue  # The code comes from a newer daemon.
+        if not peer_id:
+            yield Finding(code, what, About.POOL)
+            continue
+        volumes = tuple(volume.name for volume in _affected(view, code, peer_id))
+        yield Finding(code, what, About.PEER, peer_name(view, peer_id), peer_id, volumes=volumes)
+
+
+def _affected(view: model.View, code: str, peer_id: str) -> Iterable[model.Volume]:
+    """Return the peer's volumes that a notice with this code concerns."""
+    concerns = {TLS_UNUSABLE.name: _needs_own_tls, SERVER_QUORUM_LOST.name: server_quorum.asks}
+    if code not in concerns:
+        return ()
+    return filter(concerns[code], started_volumes(view, [peer_id]))
+
+
+def _needs_own_tls(volume: model.Volume) -> bool:
+    """Return whether the volume depends on TLS that the administrator has set up."""
+    on = {bool(truth(volume_tls.running(volume).get(name, ""))) for name in volume_tls.OPTIONS}
+    return any(on) and not (volume.tls and all(on))

@@ -1,0 +1,196 @@
+"""The health of the pool's store and of its peers.
+
+The codes without a check here arrive as notices from gd2raft/peers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Code,
+    Events,
+    Expected,
+    Finding,
+    Severity,
+)
+from gd2raft.core.glusterd import takeover
+from gd2raft.core.monitoring.observations import Facts, Seen, peer_name
+
+HISTORY_DIVERGED = Code(
+    "HISTORY_DIVERGED",
+    Severity.ERROR,
+    "Two peers each have configuration changes that the other lacks. One of them accepted "
+    "changes after it was restored from a backup, or while the pool was recovered without it. "
+    "Both refuse further changes. A peer without which the pool was recovered also stops its "
+    "bricks. See [recovery](../operate/recovery.md#choose-between-two-histories).",
+    "Choose the side to keep, and name one of its peers in `gd2 cluster recover keep NAME`. The "
+    "command lists what the other side gives up, and asks before it changes anything.",
+    "gd2 cluster recover show",
+    on_request=True,
+)
+NO_QUORUM = Code(
+    "NO_QUORUM",
+    Severity.ERROR,
+    "No majority of the voters is reachable. Configuration changes are refused, but the "
+    "configuration can still be read.",
+    "Start gd2raft on more voters until a majority is online. With `store = etcd`, start more "
+    "etcd members instead. If the voters cannot come back soon, run "
+    "`gd2 cluster recover begin` on a surviving peer (see docs/operate/recovery.md).",
+    "gd2 cluster status",
+)
+DISK_FULL = Code(
+    "DISK_FULL",
+    Severity.ERROR,
+    "The disk that holds the pool's state is full or read-only on a peer. That peer cannot "
+    "lead or acknowledge changes, and its bricks do not follow changes. It does not serve "
+    "volfiles of volumes that have changed since, so running mounts switch to another peer "
+    "and new mounts must name another peer. The check covers the queried peer and the voters, "
+    "and waits at most one second for them.",
+    "Free space on the disk of that peer's state directory (localstatedir), or remount it "
+    "read-write. The peer then resumes automatically. If the disk needs repair, stop the "
+    "daemon first.",
+    "ssh {peer} df -h",
+    on_request=True,
+)
+ETCD_FULL = Code(
+    "ETCD_FULL",
+    Severity.ERROR,
+    "The etcd database that stores the pool is full. Configuration changes are refused, but "
+    "the configuration can still be read.",
+    "Compact and defragment etcd, or raise its --quota-backend-bytes. Then run "
+    "`etcdctl alarm disarm`. To prevent this, start etcd with --auto-compaction-retention=1h.",
+    "gd2 cluster status",
+    on_request=True,
+)
+NO_LEADER = Code(
+    "NO_LEADER",
+    Severity.WARNING,
+    "The pool currently has no leader. An election takes a few seconds.",
+    "Wait a few seconds. If there is still no leader, check `gd2 cluster status` and the "
+    "daemons' logs.",
+    "gd2 cluster status",
+)
+PEER_OFFLINE = Code(
+    "PEER_OFFLINE",
+    Severity.WARNING,
+    "A peer's daemon is offline. Its bricks may still be running, but their status is unknown.",
+    "Start gd2raft on that peer, or find out why it is unreachable.",
+    "ssh {peer} systemctl restart gd2raft",
+    expected=Expected.IN_MAINTENANCE,
+    events=Events("PEER_DISCONNECT", "PEER_CONNECT"),
+    caused_by=("PEER_STRANGER", "NO_QUORUM", "HISTORY_DIVERGED"),
+)
+PEER_STRANGER = Code(
+    "PEER_STRANGER",
+    Severity.WARNING,
+    "A daemon from another pool answers at the address of an offline peer. Usually this is the "
+    "same machine with a wiped disk, which now forms a healthy pool of one. The finding names "
+    "the command that gives it the lost peer's place and bricks ([replace a "
+    "peer](../operate/replace.md#a-peer)). If its join secret differs, it needs the pool's "
+    "secret first. This code is also reported if the peer itself answers with a key that the "
+    "pool does not know. The leader checks every 5 seconds and logs the problem once.",
+    "Check that this is the right machine and find out what happened to the old one. Then "
+    "follow the instructions in the finding (see docs/operate/replace.md).",
+    "gd2 peer status offline",
+    on_request=True,
+)
+LOG_LOST = Code(
+    "LOG_LOST",
+    Severity.WARNING,
+    "A voter has lost log entries that it had acknowledged. Either an old copy of its state "
+    "directory was restored, or its disk loses data after fsync. The leader has brought the "
+    "voter up to date, but changes could have been lost if the leader had failed first. The "
+    "leader also logs the problem. Only the leader that received the acknowledgements can "
+    "detect this, so a later leader updates an old copy without a warning.",
+    "No change was lost. If peer PEER was not restored from a backup, its disk loses data and "
+    "must be replaced. Then restart its daemon to clear this finding. Its bricks keep running.",
+    "ssh {peer} systemctl restart gd2raft",
+    on_request=True,
+)
+SINGLE_COPY = Code(
+    "SINGLE_COPY",
+    Severity.WARNING,
+    "In a pool of two, the learner is offline or does not store changes. Changes continue, but "
+    "only the voter has them, so they are lost if the voter is lost before the learner catches "
+    "up. See [two servers](../operate/two-servers.md).",
+    "Bring that peer back, or check the disk of its state directory. It catches up on its own.",
+    "gd2 cluster status",
+    on_request=True,
+    expected=Expected.IN_MAINTENANCE,
+    caused_by=("PEER_OFFLINE", "DISK_FULL"),
+)
+ETCD_NOT_COMPACTED = Code(
+    "ETCD_NOT_COMPACTED",
+    Severity.WARNING,
+    "The etcd that stores the pool keeps more than 250,000 old revisions. Without compaction "
+    "its database fills up, and configuration changes are then refused. gd2raft does not "
+    "compact etcd, because other programs may need its history.",
+    "Restart etcd's members one at a time with --auto-compaction-retention=1h, or with a "
+    "shorter time if that option is already set.",
+    "gd2 cluster status",
+    on_request=True,
+    caused_by=("ETCD_FULL",),
+)
+PEER_DETACHED = Code(
+    "PEER_DETACHED",
+    Severity.INFO,
+    "This peer was detached while it was offline. It has stopped its bricks and now forms an "
+    "empty pool of its own. Its brick directories still hold their old files.",
+    "To use this machine again, run `gd2 peer probe` with its address on a peer of the pool. "
+    "The finding clears when it joins a pool or gets a volume.",
+    on_request=True,
+)
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    seen = facts.seen
+    for peer_id in sorted(seen.disks_full):
+        name = peer_name(view, peer_id)
+        what = f"the disk that holds the pool's state is read-only or full on peer {name}"
+        yield Finding(DISK_FULL.name, what, About.PEER, name, peer_id)
+    yield from _of_leadership(seen)
+    yield from _of_peers(view, seen)
+
+
+def _of_leadership(seen: Seen) -> Iterator[Finding]:
+    if any(notice.code == HISTORY_DIVERGED.name for notice in seen.notices):
+        return  # That finding explains why nobody leads, and the advice below would not help.
+    if not seen.quorum:
+        what = (
+            f"most of the {seen.voters} voters can't be reached"
+            if seen.voters
+            else "the pool's store can't be reached, or has no quorum"
+        )
+        yield Finding(NO_QUORUM.name, what, About.POOL, since=seen.quorum_lost_at)
+    elif not seen.leader:
+        yield Finding(NO_LEADER.name, "no leader is known for the pool", About.POOL)
+
+
+def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
+    perhaps = (
+        " is offline"
+        if seen.quorum
+        else " is not visible; it may still be running, but that cannot be checked without a quorum"
+    )
+    going = takeover.of(view.reader) or takeover.Takeover()
+    for peer in view.peers():
+        if peer.id in seen.online:
+            continue
+        volumes = tuple(view.bricks_of(peer.id).volumes)
+        if peer.id in going.glusterds:
+            what = f"peer {peer.name} runs glusterd: a takeover is under way"
+            do = (
+                "Run `gd2 takeover undo` on the remaining peers."
+                if going.back
+                else "Run `gd2 takeover run` on this peer. It prints the command to run on the "
+                "peer that still runs glusterd."
+            )
+            yield Finding(
+                PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, do=do, volumes=volumes
+            )
+        else:
+            what = f"peer {peer.name} ({peer.id}){perhaps}"
+            yield Finding(PEER_OFFLINE.name, what, About.PEER, peer.name, peer.id, volumes=volumes)

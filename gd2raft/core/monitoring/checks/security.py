@@ -1,0 +1,123 @@
+"""The health checks for certificates, keys and unencrypted traffic."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Code,
+    Events,
+    Finding,
+    Severity,
+)
+from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.security import exposure, volume_authority, volume_tls
+from gd2raft.core.security.rest_options import plain_http
+
+CERTIFICATE_ENDS = Code(
+    "CERTIFICATE_ENDS",
+    Severity.WARNING,
+    "The TLS certificate of a volume's bricks on a peer expires within three weeks.",
+    "Replace the certificate (ssl.own-cert) with a new one, then stop and start the volume.",
+    "gd2 volume get {volume} ssl.own-cert",
+    events=Events("CERTIFICATE_ENDS", "CERTIFICATE_RENEWED"),
+    remark="certificate expiring",
+)
+TLS_PENDING = Code(
+    "TLS_PENDING",
+    Severity.WARNING,
+    "`client.ssl` or `server.ssl` was changed on a started volume, but the volume still runs "
+    "with the old setting.",
+    "Set both options to the same value. To turn TLS on, first install certificates on all of "
+    "the volume's peers and clients. Then stop and start the volume. A volume with redundancy "
+    "can switch with `gd2 volume tls VOLUME on` or `off` instead.",
+    "gd2 volume tls {volume} status",
+    remark="TLS change pending",
+)
+VOLUME_KEYS_KNOWN = Code(
+    "VOLUME_KEYS_KNOWN",
+    Severity.INFO,
+    "A detached peer knows the internal password of a volume that uses `auth.allow` or "
+    "squashing. The password is rotated automatically. Rotation waits for offline peers with "
+    "bricks, for a rebalance, and for mounts on peers that need the old password.",
+    "Run `gd2 volume rekey VOLUME` to rotate the password now or to see what prevents it. The "
+    "volume stays available.",
+    "gd2 volume rekey {volume}",
+)
+CLIENT_KEYS_OLD = Code(
+    "CLIENT_KEYS_OLD",
+    Severity.INFO,
+    "Clients trust a certificate authority whose key was known to a detached peer, or the "
+    "authority is being replaced.",
+    "Run `gd2 client rekey start`. Install new files from `gd2 client certificate NAME` on "
+    "each client, then run `gd2 client rekey commit`. Mounts keep working.",
+    "gd2 client rekey start",
+)
+KEYS_RESTORED = Code(
+    "KEYS_RESTORED",
+    Severity.INFO,
+    "Users or clients have keys that were restored from an export. Any key that was revoked "
+    "after the export was made is valid again.",
+    "Run `gd2 user remove` or `gd2 user renew` for each user. For clients, run "
+    "`gd2 client rekey start`, install new files from `gd2 client certificate NAME` on each "
+    "one, then run `gd2 client rekey commit`.",
+    "gd2 user list",
+)
+PASSWORD_IN_CLEAR = Code(
+    "PASSWORD_IN_CLEAR",
+    Severity.INFO,
+    "A volume without TLS sends its internal password unencrypted. Peers use the password to "
+    "bypass squashing or `auth.allow`, and anyone who can read the network traffic can do the "
+    "same.",
+    "Enable TLS for the volume with `gd2 volume tls VOLUME on`.",
+    "gd2 volume tls {volume} status",
+)
+PLAIN_HTTP = Code(
+    "PLAIN_HTTP",
+    Severity.INFO,
+    "The API also accepts plain HTTP for older clients. Anyone on the network can read that "
+    "traffic.",
+    "Once all programs use HTTPS, set rest.plain-http to `off`, or to `local` to allow plain "
+    "HTTP only from each peer's own machine.",
+    "gd2 cluster set rest.plain-http local",
+)
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    for (code, peer_id, _), condition in facts.conditions.items():
+        if code == CERTIFICATE_ENDS.name:
+            name, host = condition.volume, view.host(peer_id)
+            what = f"the certificate of volume {name} on peer {host}: {condition.why}"
+            yield Finding(code, what, About.VOLUME, name, peer_id, name, condition.since)
+    yield from _of_keys(view)
+    for volume in facts.started:
+        yield from _of_volume_tls(volume)
+
+
+def _of_keys(view: model.View) -> Iterator[Finding]:
+    for name in exposure.known_passwords(view):
+        what = f"a former peer knows the password of volume {name}"
+        yield Finding(VOLUME_KEYS_KNOWN.name, what, About.VOLUME, name, volume=name)
+    if what := exposure.known_authority(view):
+        renewing = (authority := volume_authority.find(view)) is not None and authority.renewing
+        do = (
+            "Install new files from `gd2 client certificate NAME` on each client, then run "
+            "`gd2 client rekey commit`."
+        )
+        yield Finding(CLIENT_KEYS_OLD.name, what, About.POOL, do=do if renewing else "")
+    if what := exposure.restored(view):
+        yield Finding(KEYS_RESTORED.name, what, About.POOL)
+    if plain_http(view) == "on" and feature_levels.enabled(view, "peer-tls"):  # 0.1.0 has no HTTPS
+        yield Finding(
+            PLAIN_HTTP.name, "the API accepts plain HTTP from the whole network", About.POOL
+        )
+
+
+def _of_volume_tls(volume: model.Volume) -> Iterator[Finding]:
+    if what := exposure.overheard(volume):
+        yield Finding(PASSWORD_IN_CLEAR.name, what, About.VOLUME, volume.name, volume=volume.name)
+    if what := volume_tls.pending(volume):
+        yield Finding(TLS_PENDING.name, what, About.VOLUME, volume.name, volume=volume.name)

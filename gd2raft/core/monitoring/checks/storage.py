@@ -1,0 +1,124 @@
+"""The health of devices. The codes without a check here are notices from gd2raft/devices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Code,
+    Finding,
+    Severity,
+)
+from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.storage import devices
+from gd2raft.core.storage.placement import shown
+from gd2raft.core.wording import counted
+
+DEVICE_FAILED = Code(
+    "DEVICE_FAILED",
+    Severity.WARNING,
+    "A device that is marked `failed` still has bricks. The finding names their volumes and "
+    "the reason why the last attempt to move a brick failed.",
+    "The bricks are moved automatically if other devices have room. `gd2 device info DEVICE` "
+    "shows what prevents the move, and `gd2 device add` adds room. For a distribute volume, "
+    "use add-brick and remove-brick instead.",
+    "gd2 device info {name}",
+)
+DEVICE_OFFLINE = Code(
+    "DEVICE_OFFLINE",
+    Severity.WARNING,
+    "A device that is marked `offline` still has bricks. It keeps them but gets no new ones.",
+    "If the disk is healthy, run `gd2 device set DEVICE online`. To move its bricks to other "
+    "devices, run `gd2 device set DEVICE failed`.",
+    "gd2 device info {name}",
+)
+DEVICE_SHORT = Code(
+    "DEVICE_SHORT",
+    Severity.WARNING,
+    "A device's file system has less space than the device's recorded size. Something else is "
+    'filling it, so bricks can fail with "no space" while their volume still shows free space. '
+    "The device's peer checks once a minute.",
+    "Free space in the file system of the device's directory, or enlarge it. Alternatively, "
+    "run `gd2 device resync DEVICE` to record the actual size.",
+    "gd2 device resync {name}",
+)
+DEVICE_MISSING = Code(
+    "DEVICE_MISSING",
+    Severity.WARNING,
+    "LVM does not find a device's disk under any name, or cannot list the disks at all. The "
+    "device's peer checks once a minute.",
+    "Reconnect the disk. If it is lost, move its bricks with `gd2 device set DEVICE failed`, "
+    "then run `gd2 device remove DEVICE force`.",
+    "ssh {peer} pvs",
+)
+BRICK_NOT_MOUNTED = Code(
+    "BRICK_NOT_MOUNTED",
+    Severity.WARNING,
+    "The file system of a brick on a device, of a clone or of an activated snapshot cannot be "
+    "mounted, or its mount hangs. The peer's other bricks do not wait for it.",
+    "Check the disk with `dmesg`. The daemon keeps trying, and starts the brick when it is "
+    "mounted. If the disk of a device is lost, run `gd2 device set DEVICE failed`. If a "
+    "snapshot's copy is lost, deactivate the snapshot and activate it again, or delete it.",
+    "ssh {peer} dmesg",
+    caused_by=("DEVICE_MISSING",),
+)
+DISK_COPY_LOST = Code(
+    "DISK_COPY_LOST",
+    Severity.WARNING,
+    "A snapshot's copy of a brick is no longer on its disk, or that disk is missing. The "
+    "snapshot has less redundancy, and it lacks files if no other brick has them. The copy's "
+    "peer checks once a minute.",
+    "If the disk is only disconnected, reconnect and mount it. Otherwise take a new snapshot, "
+    "and delete the damaged one with `gd2 snapshot delete SNAPSHOT`.",
+    "gd2 snapshot status",
+)
+THIN_POOL_FULL = Code(
+    "THIN_POOL_FULL",
+    Severity.WARNING,
+    "A brick's LVM thin pool has used 80 % of its metadata, or 80 % of its data while it also "
+    "holds snapshots. `df` does not show this. When the pool is full, the brick's file system "
+    "shuts down. New snapshots and clones are refused.",
+    "Delete snapshots with `gd2 snapshot delete SNAPSHOT`, or your own with `lvremove`. You can "
+    "also enlarge the pool with `lvextend`, or move the brick with replace-brick.",
+    "ssh {peer} lvs",
+)
+SPACE_NOT_FREED = Code(
+    "SPACE_NOT_FREED",
+    Severity.WARNING,
+    "A brick that was deleted or moved still occupies its device. Its disk is missing, its "
+    "file system is in use, or its thin pool holds your own LVM snapshots. This code also "
+    "reports a snapshot's copy that cannot be deleted, and a copy that belongs to no snapshot.",
+    "Remove the cause that the finding names, and the space is freed automatically. If the "
+    "disk is lost, run `gd2 device remove DEVICE force`.",
+    "gd2 device list",
+)
+DEVICE_RENAMED = Code(
+    "DEVICE_RENAMED",
+    Severity.INFO,
+    "A device's disk now has another name in `/dev`. The device keeps the name under which it "
+    "was added, and gd2raft still works on the right disk.",
+    "Use the old name in the `device` commands, and the new name with all other tools. Names "
+    "in `/dev/disk/by-id` do not change, so prefer them for new devices.",
+    "ssh {peer} pvs",
+)
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    """Report devices that are short of space, and offline or failed ones that still have bricks."""
+    for device in devices.all_devices(view):
+        name = f"{view.host(device.peer_id)}:{device.path}"
+        if device.short:
+            less = f"{shown(device.short)} of its {shown(device.size)} are missing"
+            what = f"device {name}: {less}, so its bricks will fill up early"
+            yield Finding(DEVICE_SHORT.name, what, About.DEVICE, name, device.peer_id)
+        if device.state is devices.State.ONLINE:
+            continue
+        staying = [space for space in devices.spaces(view, device.id) if not space.leaving]
+        if staying:
+            volumes = ", ".join(sorted({space.volume for space in staying}))
+            what = f"device {name} still has {counted(len(staying), 'brick')} (volumes: {volumes})"
+            code = DEVICE_FAILED if device.state is devices.State.FAILED else DEVICE_OFFLINE
+            note = f": {device.note}" if device.note else ""
+            yield Finding(code.name, what + note, About.DEVICE, name, device.peer_id)

@@ -1,0 +1,96 @@
+"""Whether clients can use each started volume and read all of its files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import (
+    About,
+    Code,
+    Finding,
+    Serving,
+    Severity,
+)
+from gd2raft.core.monitoring import redundancy
+from gd2raft.core.monitoring.conditions import POOL
+from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.volumes.availability import usable
+from gd2raft.core.wording import counted
+
+VOLUME_OFFLINE = Code(
+    "VOLUME_OFFLINE",
+    Severity.ERROR,
+    "A subvolume has too few bricks online, so clients cannot access its files.",
+    "Bring the volume's offline bricks back online first.",
+    "gd2 volume status {volume}",
+    always_counts=True,
+    state=Serving.UNAVAILABLE,
+    caused_by=("BRICK_OFFLINE",),
+)
+VOLUME_UNKNOWN = Code(
+    "VOLUME_UNKNOWN",
+    Severity.WARNING,
+    "A volume depends on bricks whose peers are offline. If only the daemons are down, clients "
+    "keep working. If the machines are down, files are inaccessible.",
+    "Bring those peers back online first. To see whether clients are affected, try to mount "
+    "the volume.",
+    "gd2 volume status {volume}",
+    always_counts=True,
+    state=Serving.UNKNOWN,
+    caused_by=("PEER_OFFLINE",),
+)
+SPLIT_BRAIN = Code(
+    "SPLIT_BRAIN",
+    Severity.WARNING,
+    "The copies of a file contradict each other. Clients cannot read the file, and self-heal "
+    "cannot repair it. The finding appears when the copies blame each other or GlusterFS reports "
+    "the file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
+    "List the files with the command below, and choose the correct copy of each one. `gd2 volume "
+    "heal VOLUME split-brain latest-mtime FILE` keeps the newer copy, and `gd2 volume heal VOLUME "
+    "split-brain source-brick HOST:/PATH FILE` keeps that brick's copy. The other copy is "
+    "overwritten.",
+    "gd2 volume heal {volume} info split-brain",
+    state=Serving.SPLIT_BRAIN,
+)
+
+
+def find(view: model.View, facts: Facts) -> Iterator[Finding]:
+    yield from _of_split_brains(facts)
+    sources = {condition.brick for condition in facts.with_code("HEAL_PENDING")}
+    for volume in facts.started:
+        if facts.down and not usable(volume, facts.down.keys()):
+            yield _unavailable(volume, facts)
+        else:
+            yield from _of_unknown_bricks(volume, facts)
+        copies = redundancy.copies_of(volume, facts.down.keys(), facts.seen.online, sources)
+        yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
+    for volume in view.volumes():
+        yield from redundancy.stale_bricks(view, volume)
+
+
+def _unavailable(volume: model.Volume, facts: Facts) -> Finding:
+    """Report the volume as offline since the last of its bricks went offline."""
+    lost = (each.since for each in facts.with_code("BRICK_OFFLINE") if each.volume == volume.name)
+    name, what = volume.name, f"volume {volume.name}: some of its files are inaccessible"
+    return Finding(VOLUME_OFFLINE.name, what, About.VOLUME, name, "", name, max(lost, default=0.0))
+
+
+def _of_unknown_bricks(volume: model.Volume, facts: Facts) -> Iterator[Finding]:
+    seen = facts.seen
+    away = {b.id: b.peer_id for b in volume.bricks() if b.peer_id not in seen.online}
+    if away and not usable(volume, facts.down.keys() | away.keys()):
+        went = [facts.conditions.get(("PEER_OFFLINE", POOL, peer_id)) for peer_id in away.values()]
+        since = max(condition.since if condition else seen.quorum_lost_at for condition in went)
+        what = f"volume {volume.name} has {counted(len(away), 'brick')} on offline peers"
+        yield Finding(VOLUME_UNKNOWN.name, what, About.VOLUME, volume.name, "", volume.name, since)
+
+
+def _of_split_brains(facts: Facts) -> Iterator[Finding]:
+    """Yield one finding per volume, because each replica reports the same files."""
+    since: dict[str, float] = {}
+    for found in facts.with_code(SPLIT_BRAIN.name):
+        since[found.volume] = min(found.since, since.get(found.volume, found.since))
+    for volume, at in sorted(since.items()):
+        what = f"volume {volume}: some files are in split-brain and cannot be read"
+        yield Finding(SPLIT_BRAIN.name, what, About.VOLUME, volume, volume=volume, since=at)

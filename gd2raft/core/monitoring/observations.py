@@ -1,0 +1,93 @@
+"""The input of the health checks: what a peer has observed, and the stored conditions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from typing import NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.monitoring.conditions import POOL, Condition, of_peers
+from gd2raft.core.volumes import jobs, suspect_copies
+
+StoredConditions = Mapping[tuple[str, str, str], Condition]
+"""The stored conditions, by code, owner (a peer's id or POOL) and name."""
+
+
+class Notice(NamedTuple):
+    """A problem that a peer reports about its machine, or that the leader reports about a peer.
+
+    A newer daemon may send a `code` that is not in the catalog.
+    """
+
+    code: str
+    peer_id: str
+    what: str
+
+
+class FailingPart(NamedTuple):
+    """A job whose process on one peer keeps exiting without a result and being restarted."""
+
+    job: jobs.Job
+    peer_id: str
+    note: str
+
+
+class Seen(msgspec.Struct, frozen=True, kw_only=True):
+    """What a peer has observed about the pool, in addition to the stored state.
+
+    disks_full: The ids of the peers whose state disk is full.
+    bricks_down: Maps the id of each brick that its peer reports as down to the reason. It covers
+        started volumes only, and says nothing about the bricks of offline peers.
+    asked: The peers that were queried for `notices`. For the others, stored conditions are used.
+    voter_ids: The voters, or nothing if the store is etcd.
+    pending_heals: The number of entries in each brick's heal index, for the bricks that were asked.
+    quorum_lost_at: The time in epoch seconds, or 0 if unknown.
+    """
+
+    quorum: bool
+    leader: str
+    voters: int
+    online: AbstractSet[str]
+    disks_full: AbstractSet[str] = frozenset()
+    notices: Sequence[Notice] = ()
+    bricks_down: Mapping[str, str] = {}
+    failing: Sequence[FailingPart] = ()
+    asked: AbstractSet[str] = frozenset()
+    quorum_lost_at: float = 0.0
+    voter_ids: Sequence[str] = ()
+    pending_heals: Mapping[str, int] = {}
+
+
+class Facts(NamedTuple):
+    """What every check receives. `down` maps the id of each offline brick to the reason."""
+
+    seen: Seen
+    conditions: StoredConditions
+    down: Mapping[str, str]
+    started: Sequence[model.Volume]
+
+    def with_code(self, code: str) -> Iterator[Condition]:
+        return (condition for condition in self.conditions.values() if condition.code == code)
+
+
+def facts_of(view: model.View, seen: Seen) -> Facts:
+    stored = {
+        (condition.code, whose, condition.name): condition
+        for whose, conditions in of_peers(view).items()
+        if whose == POOL or whose in seen.online  # An offline peer's conditions may be stale.
+        for condition in conditions.found
+    }
+    down = {c.brick: "its disk has failed" for c in stored.values() if c.code == "DISK_FAILED"}
+    down |= seen.bricks_down
+    down |= {c.brick: c.why for c in stored.values() if c.code == "BRICK_OFFLINE"}
+    down |= dict.fromkeys(suspect_copies.held_bricks(view), "it holds a stale copy")
+    started = [volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED]
+    return Facts(seen, stored, down, started)
+
+
+def peer_name(view: model.View, peer_id: str) -> str:
+    peer = view.peer(peer_id)
+    return peer.name if peer is not None else peer_id

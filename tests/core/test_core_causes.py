@@ -1,0 +1,183 @@
+"""One fault gives one cause, with advice for that cause and one state for each volume."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+import pytest
+
+from gd2raft.core import kv, model, plan
+from gd2raft.core.findings import About, Finding, Serving, catalog, core_codes
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.causes import VolumeHealth, root_causes, volume_states
+from gd2raft.core.monitoring.conditions import Condition, Conditions
+from gd2raft.core.monitoring.health_checks import Notice, Seen, findings
+from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
+
+pytestmark = pytest.mark.fast
+
+PEERS = ("p1", "p2", "p3")
+PLACEHOLDER = re.compile(r"\b(VOLUME|PEER|BRICK|DEVICE)\b")
+
+
+def volume(name: str, options: dict[str, str]) -> model.Volume:
+    bricks = tuple(model.Brick(id=name + p, peer_id=p, path=f"/{name}", index=0) for p in PEERS)
+    subvol = model.Subvolume(type=model.SubvolumeType.REPLICATE, bricks=bricks, replica_count=3)
+    started = model.VolumeState.STARTED
+    return model.Volume(
+        id=name, name=name, state=started, username="", password="", subvols=(subvol,), options=options
+    )  # fmt: skip
+
+
+def on(peer: str, code: str, name: str = "a", **more: str) -> tuple[str, Condition]:
+    return peer, Condition(code=code, name=f"/{name}", volume=name, brick=name + peer, **more)
+
+
+def look(
+    *problems: tuple[str, Condition],
+    options: dict[str, str] | None = None,
+    records: dict[str, model.Record] | None = None,
+    **seen: object,
+) -> list[Finding]:
+    """Return the findings of three peers with the volumes a and b. `options` are those of a."""
+    stored = {
+        model.volume_key("a"): volume("a", options or {}),
+        model.volume_key("b"): volume("b", {}),
+    }
+    for p in PEERS:
+        name = f"node{p[1]}"
+        stored |= {
+            model.peer_key(p): model.Peer(
+                id=p, name=name, hostname=name, addresses=(), client_addresses=()
+            ),
+            conditions.key_of(p): Conditions(found=tuple(c for peer, c in problems if peer == p)),
+        }
+        for name in "ab":
+            stored[model.brick_key(p, f"/{name}")] = model.BrickClaim(volume=name, brick=name + p)
+    state = kv.KeyValueState()
+    for key, record in (stored | (records or {})).items():
+        change = plan.Change(key, msgspec.to_builtins(record))
+        state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
+    well = Seen(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
+    found = findings(model.View(state), msgspec.structs.replace(well, **seen))
+    return [finding for finding in found if finding.code != "PLAIN_HTTP"]
+
+
+def entries(found: list[Finding]) -> dict[str, list[str]]:
+    """Return the codes of the consequences of each cause."""
+    roots = root_causes(found)
+    return {
+        f"{cause.code} {cause.name}".strip(): [f.code for f in found if roots.get(f) == cause]
+        for cause in found
+        if cause not in roots
+    }
+
+
+def only_cause(found: list[Finding]) -> Finding:
+    (cause,) = set(found) - root_causes(found).keys()
+    return cause
+
+
+HEALS = on("p1", "HEAL_PENDING"), on("p3", "HEAL_PENDING")
+
+
+def test_a_stopped_brick_is_one_cause_and_the_advice_starts_it() -> None:
+    found = look(on("p2", "BRICK_OFFLINE", why="any text", reason="stopped"), *HEALS)
+    assert entries(found) == {
+        "BRICK_OFFLINE node2:/a": ["VOLUME_DEGRADED", "HEAL_PENDING", "HEAL_PENDING"]
+    }
+    assert only_cause(found).advice == "Start the brick again: gd2 volume start a force"
+    assert volume_states(found) == {"a": VolumeHealth(Serving.DEGRADED)}
+
+
+def test_the_cause_is_recognized_in_the_text_of_an_older_daemon() -> None:
+    why = "it was stopped with a signal or gf_attach, and stays offline until `gd2 volume start`"
+    assert only_cause(look(on("p2", "BRICK_OFFLINE", why=why))).advice.startswith("Start the")
+
+
+def test_a_brick_without_its_disk_is_not_told_to_start() -> None:
+    cause = only_cause(look(on("p2", "BRICK_OFFLINE", why="?", reason="no-disk")))
+    assert cause.advice.startswith("Mount") and "reset-brick a node2:/a start" in cause.advice
+    assert not cause.command
+
+
+def test_a_stale_brick_is_the_cause_of_its_absence() -> None:
+    suspects = Suspects(bricks={"ap2": Suspect(volume="a", path="/f", other="ap1")})
+    found = look(records={suspect_copies.key_of("p2"): suspects})
+    assert entries(found) == {"BRICK_STALE node2:/a": ["BRICK_OFFLINE", "VOLUME_DEGRADED"]}
+    assert only_cause(found).command == "gd2 volume reset-brick a node2:/a refill"
+
+
+def test_an_offline_peer_explains_all_of_its_volumes() -> None:
+    found = look(*HEALS, online={"p1", "p3"})
+    assert entries(found) == {
+        "PEER_OFFLINE node2": [*["VOLUME_DEGRADED"] * 2, *["HEAL_PENDING"] * 2]
+    }
+
+
+def test_a_lost_quorum_is_one_entry() -> None:
+    assert list(entries(look(online={"p1"}, quorum=False))) == ["NO_QUORUM"]
+
+
+def test_unrelated_faults_keep_their_own_entries() -> None:
+    failed = on("p2", "DISK_FAILED", why="Input/output error")
+    assert entries(look(failed, on("p2", "BRICK_OFFLINE", "b"), on("p1", "BRICK_FULL"))) == {
+        "DISK_FAILED node2:/a": ["BRICK_OFFLINE", "VOLUME_DEGRADED"],
+        "BRICK_OFFLINE node2:/b": ["VOLUME_DEGRADED"],
+        "BRICK_FULL node1:/a": [],
+    }
+
+
+def test_server_quorum_explains_only_the_bricks_that_depend_on_it() -> None:
+    found = look(
+        *(on("p2", "BRICK_OFFLINE", name) for name in "ab"),
+        options={"cluster.server-quorum-type": "server"},
+        notices=[Notice("SERVER_QUORUM_LOST", "p2", "?")],
+    )
+    assert list(entries(found)) == ["SERVER_QUORUM_LOST node2", "BRICK_OFFLINE node2:/b"]
+
+
+def test_the_advice_for_a_stuck_heal_names_what_holds_it_up() -> None:
+    assert only_cause(look(*HEALS)).command == "gd2 volume heal a"
+    disabled = look(*HEALS, options={"cluster.self-heal-daemon": "off"})
+    assert only_cause(disabled).command == "gd2 volume heal a enable"
+    stopped = "p1", Condition(code="SERVICE_OFFLINE", name="shd/a", reason="stopped")
+    assert only_cause(look(*HEALS, stopped)).command == "gd2 volume start a force"
+
+
+def test_unusable_tls_affects_only_the_volumes_that_use_it() -> None:
+    tls = {"client.ssl": "on", "server.ssl": "on"}
+    found = look(options=tls, notices=[Notice("TLS_UNUSABLE", "p2", "?")])
+    assert volume_states(found) == {"a": VolumeHealth(Serving.UNAVAILABLE)}
+
+
+def test_a_volume_has_its_worst_state_and_otherwise_a_remark() -> None:
+    found = look(
+        on("p1", "BRICK_FULL"), on("p1", "BRICK_FULL", "b"), on("p1", "SPLIT_BRAIN"), *HEALS
+    )
+    assert volume_states(found) == {
+        "a": VolumeHealth(Serving.SPLIT_BRAIN),
+        "b": VolumeHealth(Serving.FULLY, "nearly full"),
+    }
+
+
+def test_advice_has_the_names_that_the_finding_knows() -> None:
+    for code in core_codes():
+        about = About.DEVICE if "DEVICE" in code.do else About.BRICK
+        advice = Finding(code.name, "", about, "node1:/my disk", "p1", "VOLUME2").advice
+        assert not PLACEHOLDER.search(advice), code.name
+    assert "set 'n:/a b' online" in Finding("DEVICE_OFFLINE", "", About.DEVICE, "n:/a b").advice
+
+
+def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> None:
+    assert len({code.name for code in core_codes()}) == len(core_codes())
+
+    def check(name: str, chain: tuple[str, ...]) -> None:
+        assert name not in chain
+        for cause in catalog()[name].caused_by:
+            check(cause, (*chain, name))
+
+    for code in core_codes():
+        check(code.name, ())

@@ -1,0 +1,201 @@
+"""Broken pools become healthy when an administrator types what `gd2 health` advises.
+
+`NOT_FOLLOWED` lists the codes with a command that these tests do not follow to the end.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import signal
+from collections.abc import Callable
+
+import pytest
+from kit import stale_copies as copies
+from kit.backups import back_up, restore, set_option
+from kit.machine import tmpfs
+from kit.peer import Peer
+from kit.pool import MakePool, Pool
+from kit.waiting import until
+
+from gd2raft.core.findings import catalog
+from gd2raft.core.volumes.brick_layout import STAMP
+from gd2raft.daemon.registry import registry
+from gd2raft.gluster.generations import stamp_file
+
+FOLLOWED = """
+    BRICK_FULL BRICK_OFFLINE BRICK_STALE HEAL_PENDING LOG_LOST PEER_MAINTENANCE PEER_OFFLINE
+    PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN VOLUME_DEGRADED VOLUME_OFFLINE
+"""
+NOT_FOLLOWED = "CLIENT_KEYS_OLD DEVICE_SHORT VOLUME_KEYS_KNOWN"
+ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
+
+
+@pytest.mark.fast
+def test_every_code_whose_command_repairs_something_is_accounted_for() -> None:
+    registry()
+    ours = (code for code in catalog().values() if code.command)
+    repairing = {code.name for code in ours if not ONLY_INSPECTS.search(code.command)}
+    assert repairing - {*FOLLOWED.split(), *NOT_FOLLOWED.split()} == set()
+
+
+def entries(peer: Peer) -> dict[str, str]:
+    """Return the problems that `gd2 health` prints, by the code of their cause."""
+    _, *blocks = peer.gd2_done("health").out.strip().split("\n\n")
+    assert not re.search(r"\b(VOLUME|PEER|BRICK|DEVICE)\b", "".join(blocks)), blocks
+    return {re.split("[ :]", block)[0]: block for block in blocks if block[0].isupper()}
+
+
+def only_entry(peer: Peer, cause: str, *words: str) -> str:
+    """Wait until health shows one problem, which has this cause and contains these words."""
+
+    def shown() -> str:
+        found = entries(peer)
+        assert list(found) == [cause] and all(word in found[cause] for word in words), found
+        return found[cause]
+
+    entry = until(shown, f"{cause} is the only problem", 90, every=1.0)
+    print(entry, end="\n\n")
+    return entry
+
+
+def type_commands(pool: Pool, entry: str) -> None:
+    """Run the commands that an entry has on lines of their own."""
+    commands = re.findall(r"^ +((?:gd2|ssh) .*)", entry, re.MULTILINE)
+    assert commands, entry
+    for program, *arguments in map(shlex.split, commands):
+        if program == "gd2":
+            pool[0].gd2_done(*arguments)
+        else:
+            assert arguments[1:] == ["systemctl", "restart", "gd2raft"]
+            (peer,) = (peer for peer in pool.peers if peer.address == arguments[0])
+            peer.restart() if peer.alive else peer.start().ready()
+
+
+def becomes_healthy(peer: Peer) -> None:
+    def healthy() -> bool:
+        assert not entries(peer)
+        return peer.gd2("health", "--check").code == 0
+
+    until(healthy, "the pool is healthy", 120, every=1.0)
+
+
+def a_brick_is_stopped(pool: Pool) -> None:
+    pool[1].kill_process(pool.online("v")[pool[1].brick("v")], signal.SIGTERM)
+    (pool.mounts[0].path / "missed").write_text("new")
+    entry = only_entry(pool[0], "BRICK_OFFLINE", "VOLUME_DEGRADED", "HEAL_PENDING")
+    assert "mounted" not in entry
+    status = pool[0].gd2_done("status").out
+    print(status)
+    assert "Health:  1 problem " in status and re.search(r"^v +degraded", status, re.MULTILINE)
+    type_commands(pool, entry)
+    becomes_healthy(pool[0])
+    assert (pool[1].brick_folder("v") / "missed").read_text() == "new"
+
+
+def self_heal_is_disabled(pool: Pool) -> None:
+    pool[0].gd2_done("volume", "heal", "v", "disable")
+    pool[1].kill_process(pool.online("v")[pool[1].brick("v")], signal.SIGTERM)
+    (pool.mounts[0].path / "missed").write_text("newer")
+    pool.mounts[0].detach()
+    type_commands(pool, only_entry(pool[0], "BRICK_OFFLINE", "HEAL_PENDING"))
+    type_commands(pool, only_entry(pool[0], "VOLUME_DEGRADED", "disabled"))
+    becomes_healthy(pool[0])
+    assert (pool[1].brick_folder("v") / "missed").read_text() == "newer"
+
+
+def a_service_is_stopped(pool: Pool) -> None:
+    (pid,) = pool[2].machine.gluster_processes().keys() - pool[2].brick_pids()
+    pool[2].kill_process(pid, signal.SIGTERM)
+    type_commands(pool, only_entry(pool[0], "SERVICE_OFFLINE"))
+
+
+def a_daemon_is_down(pool: Pool) -> None:
+    pool[2].kill()
+    type_commands(pool, only_entry(pool[0], "PEER_OFFLINE", "VOLUME_DEGRADED"))
+
+
+def a_server_is_restored(pool: Pool) -> None:
+    restored = next(peer for peer in pool.peers[1:] if peer is not pool.leader())
+    root, directory = pool.mount("v").path, restored.brick_folder("v")
+    state, files = back_up(restored), copies.backup_of(directory)
+    before = stamp_file.latest(directory / STAMP)[1].own.number
+    set_option(pool[0], "v", "user.after", "the backup")
+
+    def has_advanced() -> bool:
+        (root / "missed").write_text("after the backup")
+        return stamp_file.latest(directory / STAMP)[1].own.number > before + 1
+
+    until(has_advanced, "the generation rises", every=0.5)
+    restore(restored, state)
+    copies.restore(files, directory)
+    restored.start().ready()
+    until(lambda: {"BRICK_STALE", "LOG_LOST"} <= entries(pool[0]).keys(), "both are reported")
+    type_commands(pool, entries(pool[0])["LOG_LOST"])
+    type_commands(pool, only_entry(pool[0], "BRICK_STALE", "BRICK_OFFLINE", "VOLUME_DEGRADED"))
+    becomes_healthy(pool[0])
+    assert (directory / "missed").read_text() == "after the backup"
+
+
+def notices_are_followed(pool: Pool) -> None:
+    pool[0].gd2_done("peer", "maintenance", pool[1].address, "enter", "--wait")
+    notices = pool[0].gd2_done("health").err
+    assert "PEER_MAINTENANCE" in notices and "PLAIN_HTTP" in notices
+    type_commands(pool, notices)
+    assert not pool[0].gd2_done("health").err
+
+
+@pytest.mark.real
+@pytest.mark.timeout(600)
+def test_health_leads_a_pool_of_three_out_of_each_fault(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v", replica=3)
+    pool.mount("v")
+    faults: tuple[Callable[[Pool], None], ...] = (
+        *(a_brick_is_stopped, self_heal_is_disabled, a_service_is_stopped, a_daemon_is_down),
+        *(a_server_is_restored, notices_are_followed),
+    )
+    for fault in faults:
+        fault(pool)
+        becomes_healthy(pool[0])
+
+
+def a_file_is_in_split_brain(pool: Pool) -> None:
+    peer = pool[0]
+    pool.made("v", peers=[0, 0], replica=2, options={"cluster.self-heal-daemon": "off"})
+    bricks = [peer.brick_folder(name) for name in ("v", "v-1")]
+    for away, text in ((None, "both "), (bricks[1], "earlier"), (bricks[0], "later")):
+        if away:
+            peer.kill_process(pool.online("v")[peer.brick(away.name)], signal.SIGTERM)
+        mount = pool.mount("v")
+        with (mount.path / "file").open("a") as file:
+            file.write(text)
+        mount.detach()
+        if away:
+            type_commands(pool, until(lambda: entries(peer).get("BRICK_OFFLINE"), "it is offline"))
+    entry = only_entry(peer, "SPLIT_BRAIN", "VOLUME_DEGRADED")
+    assert "/file" in peer.gd2_done(*entry.splitlines()[-1].split()[1:]).out
+    (choice,) = re.findall(r"`gd2 ([^`]*latest-mtime) FILE`", entry)
+    peer.gd2_done(*choice.split(), "/file")
+    assert [(brick / "file").read_text() for brick in bricks] == ["both later"] * 2
+
+
+@pytest.mark.real
+@pytest.mark.timeout(600)
+def test_health_leads_one_server_out_of_each_fault(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start()
+    peer = pool[0]
+    a_file_is_in_split_brain(pool)
+    becomes_healthy(peer)
+    with tmpfs(peer.machine, peer.bricks / "small", "size=40m"):
+        peer.gd2_done("volume", "create", "small", peer.brick("small/b"), "force")
+        peer.gd2_done("volume", "start", "small")
+        peer.kill_process(pool.online("small")[peer.brick("small/b")], signal.SIGTERM)
+        type_commands(pool, only_entry(peer, "BRICK_OFFLINE", "VOLUME_OFFLINE"))
+        mount = pool.mount("small")
+        (mount.path / "large").write_bytes(bytes(37 << 20))
+        type_commands(pool, only_entry(peer, "BRICK_FULL", "Delete files"))
+        (mount.path / "large").unlink()
+        becomes_healthy(peer)
+        mount.detach()
+        pool.remove("small")
