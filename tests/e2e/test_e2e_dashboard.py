@@ -54,7 +54,7 @@ def test_a_night_on_duty(make_pool: MakePool) -> None:
     with open_page() as page:
         for part in (
             *(log_in, create, see_the_past, lose_a_brick, start_a_stopped_brick),
-            *(configure, see_a_peer, grow, delete, lose_the_quorum),
+            *(configure, see_a_peer, grow, delete, manage_access, lose_the_quorum),
         ):
             part(page, pool)
         wrong = [line for line in page.browser.get_log("browser") if line["source"] != "network"]
@@ -222,6 +222,10 @@ def see_a_peer(page: Page, pool: Pool) -> None:
     page.find(".tile", gd2raft.__version__)
     page.find(".tile", "in service")
     page.find("[data-key=Disks] td .space", " of ")
+    (directory := pool[1].folder / "device").mkdir()
+    page.click("button", "Add a disk")
+    submit(page, device=str(directory), limit="1 GiB")
+    page.find("[data-key=Disks] td", "loop device")
     scene(page, "peer")
     page.click("[data-key=Bricks] td a", NAME)
 
@@ -255,6 +259,33 @@ def delete(page: Page, pool: Pool) -> None:
     assert "--" not in hint and "REST" not in hint
     scene(page, "refused")
     page.click("dialog button", "Cancel")
+
+
+def manage_access(page: Page, pool: Pool) -> None:
+    def acknowledge_secret() -> None:
+        assert len(page.find("dialog .command code").text) > 20
+        until(lambda: page.run("return document.querySelectorAll('dialog').length == 1"), "one")
+        submit(page)
+
+    page.click("nav a", "Access")
+    page.click("button", "Add a user")
+    page.type("name", "ann\n")
+    acknowledge_secret()
+    page.click("button", "Create a token")
+    page.type("description", MARKUP + "\n")
+    acknowledge_secret()
+    page.find("[data-key='API tokens'] td", MARKUP)
+    scene(page, "access")
+    page.click("button", "Change")
+    page.click("dialog option", "operator")
+    submit(page)
+    assert pool[0].get("/v1/users") == [{"name": "ann", "role": "operator"}]
+    page.click("button", "Revoke")
+    submit(page)
+    page.find(".empty", "no API tokens")
+    page.click("button", "Remove")
+    submit(page, confirm="ann")
+    page.find(".empty", "no users")
 
 
 def lose_the_quorum(page: Page, pool: Pool) -> None:

@@ -1,5 +1,6 @@
 // The frame around the pages: the session, navigation and the pool's overall health.
 
+import * as access from "./access.js";
 import { ask, get } from "./api.js";
 import { h, morph } from "./dom.js";
 import * as events from "./events.js";
@@ -16,13 +17,15 @@ import * as peers from "./peers.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
 
+// Each page has its label, its module, and the role for the whole pool that it needs, if any.
 const PAGES = {
   "": ["Overview", overview],
   volumes: ["Volumes", volumes],
-  peers: ["Peers", peers],
+  peers: ["Peers", peers, "viewer"],
   jobs: ["Jobs", jobs],
   events: ["Events", events],
   health: ["Checks", health],
+  access: ["Access", access, "admin"],
 };
 
 const app = document.getElementById("app");
@@ -58,7 +61,7 @@ function draw() {
     h("a", { class: "skip", href: "#main" , onclick: (e) => { e.preventDefault(); document.querySelector("main").focus(); } }, "Skip to content"),
     h("header", {},
       h("a", { class: "brand", href: "#/" }, h("img", { src: "/ui/icon.svg", alt: "" }), "gd2raft"),
-      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([name]) => name !== "peers" || may("viewer", true)).map(([name, [label]]) =>
+      h("nav", { "aria-label": "Pages" }, Object.entries(PAGES).filter(([, [, , role]]) => !role || may(role, true)).map(([name, [label]]) =>
         h("a", { href: `#/${name}`, "aria-current": name === at && "page" }, label, name === "" && worst && h("i", { class: `dot ${worst}`, "aria-hidden": true })))),
       me.needed && h("button", { type: "button", class: "plain", onclick: log_out }, `Log out ${me.user}`)),
     h("main", { id: "main", tabindex: "-1", class: live.problem && "old", "data-key": title }, content(shown)),

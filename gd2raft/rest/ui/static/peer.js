@@ -2,11 +2,11 @@
 
 import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
-import { count, size } from "./format.js";
+import { bytesOf, count, size } from "./format.js";
 import { findings } from "./health.js";
 import { all_findings } from "./live.js";
 import { may } from "./me.js";
-import { act, action, card, figure, loading, space, status, table, volume_link, wrapped } from "./parts.js";
+import { act, action, card, field, figure, loading, space, status, table, volume_link, wrapped } from "./parts.js";
 
 const ROLES = { leader: "decides every change", voter: "can become the leader", learner: "keeps a copy of the configuration" };
 const MAINTENANCE = { none: "in service", entering: "entering", active: "in maintenance", healing: "healing" };
@@ -47,7 +47,7 @@ export function show() {
       figure("Space", capacity?.size.capacity ? `${size(capacity.size.free)} free` : "–", capacity?.size.capacity ? space(capacity.size) : capacity?.error || "no bricks or devices"),
       figure("Maintenance", MAINTENANCE[maintenance?.state] ?? "–", maintenance?.pending[0]?.what)),
     mine.length > 0 && card("What to do", findings(all_findings().filter((f) => mine.some((own) => own === f || own.id === f.cause)))),
-    card("Disks", capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
+    card(["Disks", may("admin", true) && peer.online && action("Add a disk", add_disk(peer))], capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
     card("Bricks", volumes === undefined ? loading() : brick_table(peer, volumes ?? [], mine, capacity)),
   ];
 }
@@ -59,6 +59,15 @@ const disk_table = (disks) =>
     key: `${d.kind} ${d.path}`,
     cells: [h("strong", {}, wrapped(d.path)), d.kind === "device" ? `${d.type} device` : d.type, space(d.size), size(d.available), String(d.bricks)],
   })), "This peer did not report any disks.");
+
+const add_disk = (peer) => ({
+  title: `Add a disk to ${peer.name}`, verb: "Add", text: "The pool creates bricks on it for volumes that are created by size. A disk must be empty, and becomes an LVM volume group.",
+  fields: [field("Disk or directory", "device", { pattern: "/.+", placeholder: "/dev/sdb" }), field("Space to use, for a directory only", "limit", { required: false, placeholder: "all free space" })],
+  run: ({ device, limit }) => {
+    if (limit && !bytesOf(limit)) throw new Error(`${limit} is not a valid size. Enter a size such as 100 GiB.`);
+    return act(`/v1/devices/${part(peer.id)}`, { device, provisioner: /^\/dev\/(?!shm\/)/.test(device) ? "lvm" : "loop", size: limit ? bytesOf(limit) : 0 });
+  },
+});
 
 function brick_table(peer, volumes, found) {
   const state = (volume, brick) => {

@@ -1,0 +1,67 @@
+// The page on which an administrator manages users and API tokens.
+
+import { all, ask, part } from "./api.js";
+import { h } from "./dom.js";
+import { clock } from "./format.js";
+import { act, action, card, command, dialog, field, loading, status, table, wrapped } from "./parts.js";
+
+const ROLES = { viewer: "can only read", operator: "can also change volumes, but not delete them", admin: "can do everything" };
+const DAY_S = 86_400;
+let now = null;
+
+export async function load() {
+  const [users, tokens, volumes] = await Promise.all(["/v1/users", "/v1/tokens", "/v1/volumes"].map(all));
+  now = { users, tokens, volumes };
+}
+
+export function show() {
+  if (!now) return loading();
+  const users = now.users.map((user) => ({ key: user.name, cells: [h("strong", {}, wrapped(user.name)), user.role, wrapped(user.volume ?? "all"), buttons(user)] }));
+  const tokens = now.tokens.map((token) => ({
+    key: token.id,
+    cells: [h("strong", {}, token.id), wrapped(token.user), token.description || "–", token.expired ? status("warn", "expired") : clock(token.expires),
+      h("div", { class: "actions" }, action("Revoke", revoke(token), "danger"))],
+  }));
+  return [
+    h("h1", {}, "Access"),
+    card(["Users", action("Add a user", add_user())], table(["User", "Role", "Volumes", ""], users, "There are no users. The pool's secret logs in as gd2.")),
+    card(["API tokens", users.length > 0 && action("Create a token", add_token())], table(["Token", "User", "Description", "Expires", ""], tokens, "There are no API tokens. Each token belongs to a user.")),
+  ];
+}
+
+const choice = (label, name, options, chosen) =>
+  h("label", {}, label, h("select", { name }, options.map(([value, text]) => h("option", { value, selected: value === chosen }, text))));
+
+// A user whose volume was deleted stays restricted to it until another volume is chosen.
+const rights = ({ role = "viewer", volume = "" } = {}) => [
+  choice("Role", "role", Object.entries(ROLES).map(([name, what]) => [name, `${name}: ${what}`]), role),
+  choice("Volumes", "volume", [...new Set(["", volume, ...now.volumes.map((v) => v.name)])].map((name) => [name, name ? `Only ${name}` : "All volumes"]), volume),
+];
+
+const reveal = (title, secret) =>
+  dialog({ title, text: "Copy it now. It is not stored and cannot be shown again.", fields: [command(secret)], verb: "Done", run: () => {} });
+const reveal_secret = ({ data }) => reveal(`The secret of ${data.name}`, data.secret);
+
+const add_user = () => ({
+  title: "Add a user", verb: "Add", fields: [field("Name", "name"), rights()],
+  run: (typed) => act("/v1/users", typed).then(reveal_secret),
+});
+
+function buttons(user) {
+  const path = `/v1/users/${part(user.name)}`;
+  return h("div", { class: "actions" },
+    action("Change", { title: `Change ${user.name}`, verb: "Save", fields: rights(user), run: (typed) => act(path, typed) }),
+    action("New secret", { title: `Renew the secret of ${user.name}`, verb: "Renew", danger: true, text: "The old secret and the user's API tokens stop working.", run: () => act(`${path}/renew`).then(reveal_secret) }),
+    action("Remove", { title: `Remove ${user.name}`, verb: "Remove", danger: true, confirm: user.name, text: "The user's secret and API tokens stop working.", run: () => ask("DELETE", path) }, "danger"));
+}
+
+const add_token = () => ({
+  title: "Create an API token", verb: "Create", text: "A program that sends the token has the rights of its user.",
+  fields: [choice("User", "user", now.users.map(({ name }) => [name, name])), field("Description", "description", { required: false }), field("Days until it expires", "days", { type: "number", min: 1, value: "90" })],
+  run: ({ days, ...typed }) => act("/v1/tokens", { ...typed, lifetime: days * DAY_S }).then(({ data }) => reveal(`The token of ${data.user}`, data.token)),
+});
+
+const revoke = (token) => ({
+  title: `Revoke token ${token.id}`, verb: "Revoke", danger: true, text: "Programs that use this token lose access.",
+  run: () => ask("DELETE", `/v1/tokens/${part(token.id)}`),
+});
