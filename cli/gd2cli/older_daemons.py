@@ -1,4 +1,4 @@
-"""Derives from the answers of older daemons what today's daemons send as fields.
+"""Derives the facts that a daemon's answer does not have as fields.
 
 This is the only place in gd2 that may search the text of a daemon's messages. Each function names
 the last release that needs it.
@@ -22,5 +22,5 @@ def volume_state(volume: dict[str, Any], health: dict[str, Any]) -> str:
 
 
 def unauthorized_has_own_hint(message: str, hint: str) -> bool:
-    """Return whether a 401 has a cause other than the secret. Up to 0.8.0, it has no `reason`."""
+    """Return whether a 401 has a cause other than the secret. No release has a field for that."""
     return "clocks" in hint or "--user" in hint or "API token" in message

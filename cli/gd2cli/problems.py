@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from gd2cli import older_daemons
 from gd2cli.wrapping import clean as clean
 from gd2cli.wrapping import wrapped
 
@@ -16,6 +17,8 @@ INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
+FOR_PROGRAMS = ("devices", "kind", "waiting-helps")
+"""Fields that only repeat what the message or the hint says."""
 OLDER_DAEMON = (
     "that daemon is older than this gd2, or lacks the extension package for this command; "
     "restart it if it was upgraded, or use another peer with --endpoints"
@@ -94,7 +97,7 @@ def of_answer(
             exit_code=exit_code(status, "", write),
             trail=trail,
         )
-    message = "; ".join(_text(item.get("message")) or f"HTTP {status}" for item in items)
+    message = "; ".join(_message(item) or f"HTTP {status}" for item in items)
     exit_with = exit_code(status, _field(items, "code"), write)
     hint = OLDER_DAEMON if _field(items, "code") == "no-such-route" else _field(items, "hint")
     problem = Problem(message, exit_code=exit_with, hint=hint, lines=_details(items), trail=trail)
@@ -124,7 +127,7 @@ def _unauthorized(
     )
     told = _field(items, "hint")
     # In these cases the daemon knows the cause, and the pool's secret is not the answer.
-    if "clocks" in told or "--user" in told or "API token" in reason:
+    if older_daemons.unauthorized_has_own_hint(reason, told):
         hint = told
     return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
 
@@ -134,10 +137,14 @@ def _items(body: Any) -> list[Mapping[str, Any]]:
     return [e for e in errors[:20] if isinstance(e, dict)] if isinstance(errors, list) else []
 
 
+def _message(item: Mapping[str, Any]) -> str:
+    """Return an error's message, or its summary if the details get lines of their own."""
+    return _text(_fields(item).get("summary") or item.get("message"))
+
+
 def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
     labels = {"peer": "peer", "peer-id": "peer", "step": "step", "error": "why"}
-    # The message already names the devices.
-    known = {*labels, "hint", "request-id", "code", "all", "devices"}
+    known = {*labels, *FOR_PROGRAMS, "hint", "request-id", "code", "all", "summary", "obstacles"}
     lines = []
     for item in items:
         fields = _fields(item)
@@ -151,6 +158,7 @@ def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
             for name, label in labels.items()
             if (text := _text(fields.get(name))) and not (name == "error" and text in told)
         ]
+        lines += [("obstacle", text) for text in _text(fields.get("obstacles")).splitlines()]
         lines += [("also", text) for text in _others(fields)]
         lines += [
             (name, _text(value)) for name, value in sorted(fields.items()) if name not in known

@@ -39,6 +39,13 @@ class Branch(NamedTuple):
     aliases: dict[str, str] = {}
 
 
+SYNONYMS = {
+    "ls": ("list",),
+    "rm": ("delete", "remove", "detach"),
+    "show": ("info", "status"),
+    "new": ("create", "add"),
+}
+"""Words that are familiar from other programs, with the commands that a user may mean."""
 TREE = {
     "peer": Branch(
         "Add, remove and list the peers of the pool.",
@@ -444,11 +451,19 @@ class LazyGroup(click.Group):
             known += self.others()
         possible = [given] if given in known else [name for name in known if name.startswith(given)]
         if len(possible) != 1:
-            hint = "it could be " + ", ".join(possible) if possible else suggestion(given, known)
+            hint = "it could be " + ", ".join(possible) if possible else self._suggest(ctx, given)
             raise click.UsageError(
                 f"{'ambiguous' if possible else 'unknown'} command {given!r} ({hint})", ctx
             )
         return possible[0], self.get_command(ctx, possible[0]), args[1:]
+
+    def _suggest(self, ctx: click.Context, given: str) -> str:
+        """Return a hint for an unknown command. Aliases are not suggested."""
+        names = self.list_commands(ctx)
+        options = [name for parameter in self.params for name in parameter.opts]
+        meant = [name for name in SYNONYMS.get(given, ()) if name in names]
+        meant += [name for name in options if name == f"--{given}"]
+        return f"did you mean {meant[0]!r}?" if meant else suggestion(given, names)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import runpy
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -39,6 +40,7 @@ def pages() -> dict[str, str]:
     made = {
         "commands.md": commands(),
         "configuration.md": configuration(),
+        "errors.md": errors(),
         "health.md": health(),
         **{f"health/{code.name}.md": health_code(code) for code in codes()},
         "options.md": options(),
@@ -90,6 +92,19 @@ def configuration() -> str:
             "`gd2raft --config FILE` reads a TOML file. Every key is also a flag (`--loglevel DEBUG`),"
             " and a flag overrides the file. An unknown key causes a warning in the log.",
             _table(("key", "meaning", "default"), rows),
+        )
+    )
+
+
+def errors() -> str:
+    found = runpy.run_path(str(HERE / "error_codes.py"))["current"]()
+    return "\n\n".join(
+        (
+            "# Error codes",
+            "An error of the [REST API](../rest.md) has a symbolic code in `fields.code`. Codes are stable, so"
+            " programs should branch on them and not on messages, which may change. One code can have"
+            " several messages. The table shows one of them, with … for names and numbers.",
+            _table(("code", "example"), [(f"`{code}`", text) for code, text in found.items()]),
         )
     )
 

@@ -217,9 +217,10 @@ def check_claims(view: View, brick: Placed) -> None:
                 hint="use another directory",
                 code="brick-in-use",
             )
+        relation = "contains" if len(path) > len(brick.path) else "is inside"
         raise Refused(
-            f"brick {brick.peer.hostname}:{shown(brick.path)} may be containing or be contained "
-            f"by an existing brick, {shown(path)} of volume {held.volume}",
+            f"directory {brick.peer.hostname}:{shown(brick.path)} {relation} the brick "
+            f"{shown(path)} of volume {held.volume}",
             hint="use a directory outside that brick",
             code="brick-in-use",
         )

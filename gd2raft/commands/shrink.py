@@ -135,6 +135,7 @@ def _smaller_sets(volume: Volume, ids: set[str], replica: int) -> tuple[Subvolum
                 f"the arbiter of set {number} would stay without a third brick",
                 hint="remove the arbiter instead, or remove it as well and specify replica 1",
                 code="bad-layout",
+                fields={"kind": "arbiter-stays"},
             )
         kept.append(bricks)
     if replica == 1:

@@ -146,8 +146,7 @@ def shape_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     if count % size:
         word = "replica" if volume.kind == "replicate" else "disperse"
         raise Refused(
-            f"incorrect number of bricks supplied {count} with count {size}: not a multiple of "
-            f"the {word} count",
+            f"volume {volume.name} has {word} {size}, so add bricks in multiples of {size}",
             hint=f"specify {size} bricks for each new set"
             + (
                 ", or raise the replica count with `replica N`"
@@ -209,8 +208,8 @@ def raise_of(volume: Volume, request: VolumeExpand, count: int) -> Shape:
     sets = len(volume.subvols) if volume.kind == "replicate" else len(volume.subvols[0].bricks)
     if count != sets * (wanted - now):
         raise Refused(
-            f"incorrect number of bricks supplied {count}: going from {now} to {wanted} copies "
-            f"requires {sets * (wanted - now)} for {counted(sets, 'set')}",
+            f"going from {now} to {wanted} copies requires {sets * (wanted - now)} for "
+            f"{counted(sets, 'set')}, but the command names {counted(count, 'brick')}",
             hint=f"specify {wanted - now} for each set, in the order in which the volume lists "
             "its replica sets",
             code="bad-layout",

@@ -6,29 +6,26 @@ has none for that case.
 
 from __future__ import annotations
 
-import re
-
 from gd2raft.core.plan import CommandError
+from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli.call import Call
 
 OVERRIDE = "'force' at the end of the command if you want to override this behavior."
 HAS_ARBITER = "Increasing replica count for arbiter volumes is not supported."
 OF_PATH = {
-    r"brick path (?P<path>\S+) is a mount point": "The brick {host}:{path} is a mount point. "
+    "mount-point": "The brick {host}:{path} is a mount point. "
     "Please create a sub-directory under the mount point and use that as the brick directory. "
     f"Or use {OVERRIDE}",
-    r"brick path (?P<path>\S+) is on the root partition": "The brick {host}:{path} is being created "
+    "root-partition": "The brick {host}:{path} is being created "
     "in the root partition. It is recommended that you don't use the system's root partition for "
     f"storage backend. Or use {OVERRIDE}",
-    r"brick path (?P<path>\S+) is not a directory": "The provided path {path} which is already "
-    "present, is not a directory",
-    r"brick path (?P<path>\S+): its parent (?:directory|folder)": "Failed to create brick directory for brick "
+    "not-a-directory": "The provided path {path} which is already present, is not a directory",
+    "no-parent": "Failed to create brick directory for brick "
     "{host}:{path}. Reason : No such file or directory ",
-    r"^brick path (?P<path>\S+) is already part of a volume": "{path} is already part of a volume",
-    r"^parent directory (?P<path>\S+) is already part": "parent directory {path} is already part "
-    "of a volume",
+    "in-use": "{path} is already part of a volume",
+    "parent-in-use": "parent directory {path} is already part of a volume",
 }
-"""Maps a pattern for the error from a brick's peer to glusterd's message."""
+"""Maps the reason why a brick's peer has rejected a path to glusterd's message."""
 
 
 def named(call: Call) -> list[tuple[str, str]]:
@@ -65,10 +62,8 @@ def said_by(call: Call, host: str, words: str) -> str:
 
 def bad_path(call: Call, error: CommandError) -> str:
     host = error.fields.get("peer", "")
-    for pattern, words in OF_PATH.items():
-        if found := re.search(pattern, error.fields.get("error", "")):
-            return said_by(call, host, words.format(host=host, path=found["path"]))
-    return ""
+    kind, path = older_messages.bad_brick_path(error)
+    return said_by(call, host, OF_PATH[kind].format(host=host, path=path)) if kind else ""
 
 
 def still_running(call: Call, _error: CommandError) -> str:
@@ -77,7 +72,7 @@ def still_running(call: Call, _error: CommandError) -> str:
 
 
 def not_emptied(call: Call, error: CommandError) -> str:
-    if " is not empty " not in error.message:
+    if not older_messages.is_not_empty(error):
         return bad_path(call, error)
     words = (
         "Brick not available.It may be containing or be contained by an existing brick."
@@ -175,7 +170,7 @@ def count_to_remove(call: Call, error: CommandError) -> str:
         words = f"need {least}(xN) bricks for reducing replica count of the volume"
         if count % least:
             return f"{words} from {size} to {wanted}"
-        if "would stay" in error.message:
+        if (error.fields.get("kind") or older_messages.layout_kind(error)) == "arbiter-stays":
             return (
                 "Remove arbiter brick(s) only when converting from arbiter to replica 2 subvolume."
             )

@@ -7,12 +7,12 @@ message and hint.
 from __future__ import annotations
 
 import errno
-import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from gd2raft.core.plan import CommandError, Failed
+from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli import brick_words as bricks
 from gd2raft.gluster_cli.advice import with_hint
 from gd2raft.gluster_cli.call import FAILED, Call, Refusal
@@ -38,7 +38,7 @@ Table = Mapping[str, Words | Said]
 
 
 def not_joining(call: Call, error: CommandError) -> str:
-    if not re.search(r"it is in another pool|it has \d+ volume", error.message):
+    if not older_messages.has_pool_or_volumes(error):
         return ""
     host = call.text("hostname")
     return f"{host} is either already part of another cluster or having volumes configured"

@@ -14,9 +14,9 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.monitoring import older_peers
 from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
+from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
@@ -154,7 +154,7 @@ class LocalWatch:
             elif known.name in paths and known.code == "SPLIT_BRAIN":
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
-                percent = known.percent or older_peers.percent_used(known.why)
+                percent = known.percent or older_messages.percent_used(known.why)
                 disks[known.name] = disk._replace(percent=percent)
 
     def _all(

@@ -72,7 +72,7 @@ def check_place(path: str, forbidden: Iterable[Path], claimed: Iterable[str]) ->
             )
     if (other := overlapped(path, (c for c in claimed if c != path))) is not None:
         raise StepFailed(
-            f"brick path {path} may be containing or be contained by an existing brick, {other}",
+            f"brick path {path} is inside or contains the existing brick {other}",
             hint="use a directory outside that brick",
         )
 

@@ -214,3 +214,20 @@ def test_a_response_larger_than_the_limit_is_rejected(gd2, peer, monkeypatch):
     result = gd2("volume", "list", peers=peer)
     assert result.code == 1
     assert "accepts at most 100" in result.err
+
+
+@pytest.mark.parametrize(("line", "meant"), [("volume ls", "list"), ("version", "--version")])
+def test_an_unknown_command_suggests_what_was_meant(gd2, line, meant):
+    result = gd2(*line.split())
+    assert result.code == 2 and f"did you mean '{meant}'?" in result.err
+
+
+def test_each_obstacle_of_a_refusal_has_its_own_line(gd2, peer):
+    fields = {"summary": "not now", "obstacles": "one\ntwo", "waiting-helps": "false"}
+    peer.answers["GET /v1/health"] = (
+        400,
+        {"errors": [{"message": "not now: one; two", "fields": fields}]},
+    )
+    error = gd2("health", peers=peer).err
+    assert error.startswith("gd2: health: not now\n  obstacle: one\n  obstacle: two\n")
+    assert "waiting-helps" not in error

@@ -120,7 +120,7 @@ def test_a_brick_within_a_brick_of_another_volume_is_refused_both_ways(
         pool.volume("a", f"node1:{first}")
         error = refused(pool, name="b", bricks=[f"node1:{second}"], force=force)
         assert (
-            f"node1:{second} may be containing or be contained by an existing brick, {first} of volume a"
+            f"node1:{second} {'is inside' if second.startswith(first) else 'contains'} the brick {first} of volume a"
             in error.message
         )
 

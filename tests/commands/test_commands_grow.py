@@ -91,13 +91,13 @@ def test_a_disperse_volume_grows_by_whole_sets(pool: Pool) -> None:
         (3, 1, 3),
         (3, 1, 3),
     ]
-    with pytest.raises(Refused, match="not a multiple of the disperse count"):
+    with pytest.raises(Refused, match=r"has disperse \d, so add bricks in multiples"):
         pool.plan("volume-expand", volume="v", bricks=bricks(7))
 
 
 def test_a_brick_count_that_is_not_a_multiple_of_the_replica_count_is_refused(pool: Pool) -> None:
     started(pool, *bricks(1, 2), replica=2)
-    with pytest.raises(Refused, match="incorrect number of bricks supplied 1 with count 2"):
+    with pytest.raises(Refused, match="has replica 2, so add bricks in multiples of 2"):
         pool.plan("volume-expand", volume="v", bricks=bricks(3))
 
 
@@ -110,7 +110,7 @@ def test_a_lower_replica_count_is_refused(pool: Pool) -> None:
 def test_repeating_the_current_replica_count_adds_more_sets(pool: Pool) -> None:
     """Ansible's module sends the command in this form."""
     started(pool, *bricks(1, 2, 3), replica=3)
-    with pytest.raises(Refused, match="not a multiple of the replica count"):
+    with pytest.raises(Refused, match=r"has replica \d, so add bricks in multiples"):
         pool.plan("volume-expand", volume="v", bricks=bricks(4), replica=3)
     grown = expand(pool, bricks(4, 5, 6), replica=3)
     assert [len(s.bricks) for s in grown.subvols] == [3, 3]

@@ -170,7 +170,7 @@ def start_a_stopped_brick(page: Page, pool: Pool) -> None:
     pool[1].kill_process(pool.online(NAME)[pool[1].brick("b")], signal.SIGTERM)
     page.find(".finding .command", f"gd2 volume start {NAME} force")
     page.find(".finding .results", "VOLUME_DEGRADED")
-    page.find(".verdict.warn", "1 warning")
+    assert page.find(".verdict.warn p", "1 warning").text == "1 warning"
     page.find(".tile.warn", "1 degraded")
     page.find("td .status.warn", "degraded")
     scene(page, "brick-stopped")

@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).parents[1] / "e2e"))
 from kit.peer import Peer
 from kit.pool import Pool, open_pool
 from kit.waiting import until
-from promises import modules, names, promises
+from promises import error_codes, modules, names, promises
 from releases import git
 
 from gd2raft import __version__
@@ -47,6 +47,7 @@ def main() -> int:
     (target / "commit").write_text(git("rev-parse", "HEAD").stdout.decode())
     (target / "promises.txt").write_text("\n".join(sorted(promises())) + "\n")
     (target / "modules.txt").write_text("\n".join(modules()) + "\n")
+    (target / "errors.txt").write_text("\n".join(error_codes()) + "\n")
     (target / "names.txt").write_text("\n".join(names()) + "\n")
     with (
         tempfile.TemporaryDirectory(prefix="gd2-") as folder,

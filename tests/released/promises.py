@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import runpy
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, cast
@@ -32,6 +33,11 @@ def promises() -> set[str]:
     wire = json.loads((ROOT / "docs" / "wire-schema.json").read_text())
     between_peers = {*messages(wire), *requests(), *steps()}
     return {*rest(described()), *commands(), *daemon(), *imports(guide), *between_peers}
+
+
+def error_codes() -> list[str]:
+    """Return the symbolic codes of the daemon's errors."""
+    return list(runpy.run_path(str(ROOT / "docs/reference/error_codes.py"))["current"]())
 
 
 def described() -> Json:

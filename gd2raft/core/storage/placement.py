@@ -406,8 +406,10 @@ def _refusal(
     message = f"No space: {bricks} can't be placed, only {attempt.placed} of them can{before}"
     if what:
         message = f"No space: {what} can't be placed"
+    elif not count:
+        message = "No space: the pool has no devices"
     return NoSpace(
-        "; ".join([message, *(told or ["there are no devices"]), *more]),
+        "; ".join([message, *(told or ["there are no devices"] * bool(what)), *more]),
         hint=_hint(wanted, attempt, bool(told)),
         fields={"devices": reasons},
     )

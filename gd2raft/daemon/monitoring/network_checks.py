@@ -18,9 +18,9 @@ from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
 from gd2raft.core.monitoring import reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
+from gd2raft.core.pool import older_messages
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.peer_clocks import PeerClocks
-from gd2raft.gluster.machine_notices import READ_ONLY_BRICK
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.reach import CHECK_S, Reach
@@ -114,7 +114,7 @@ class NetworkChecks:
             f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
             "disk is remounted read-write"
             for b in bricks
-            if any(READ_ONLY_BRICK.format(b.path) in notice.what for notice in told[b.peer_id])
+            if any(older_messages.is_read_only_brick(n.what, b.path) for n in told[b.peer_id])
         ]
 
     async def _notices(self, peer_id: str) -> list[methods.Notice]:

@@ -88,7 +88,11 @@ def _refusal(peer: model.Peer, verdict: Verdict, accepted: list[str]) -> Refused
         f"peer {peer.name} cannot be stopped now: {reasons}",
         hint=f"{prospect} {do}",
         code="not-ok-to-stop",
-        fields={"waiting-helps": str(verdict.waiting_helps).lower()},
+        fields={
+            "waiting-helps": str(verdict.waiting_helps).lower(),
+            "summary": f"peer {peer.name} cannot be stopped now",
+            "obstacles": listed([o.what for o in verdict.obstacles], OBSTACLES_NAMED, "\n"),
+        },
     )
 
 

@@ -189,7 +189,9 @@ def _of_voters(
             reason="voters",
             what=f"the pool needs {needed} of its {len(voters)} voters, and {left} would remain"
             + _absent(view, stop, staying),
-            do="Stop the peer when the other voters are back in service.",
+            do="Stop fewer voters at a time."
+            if len({*voters} - stop.peers) < needed
+            else "Stop the peer when the other voters are back in service.",
             waiting_helps=len(_expected(view, stop) & {*voters}) >= needed,
         )
 

@@ -17,10 +17,11 @@ from gd2raft.core.findings import (
     Severity,
     brick_name,
 )
-from gd2raft.core.monitoring import older_peers, redundancy
+from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.conditions import Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.monitoring.reachability import find_brick
+from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.volume_services import SELF_HEAL
@@ -155,7 +156,7 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
         leave = ("peer", "maintenance", peer.name, "exit", "--wait")
         return Advice.to_run("When the work on its peer is done, end the maintenance", *leave)
     stored = facts.conditions.get((BRICK_OFFLINE.name, brick.peer_id, brick.path))
-    reason = (stored and stored.reason) or older_peers.offline_reason(facts.down[brick.id])
+    reason = (stored and stored.reason) or older_messages.offline_reason(facts.down[brick.id])
     if reason == Reason.STOPPED:
         return Advice.to_run("Start the brick again", "volume", "start", volume.name, "force")
     return _advice_without_disk(volume, name) if reason == Reason.NO_DISK else Advice()
@@ -189,7 +190,7 @@ def _of_service(view: model.View, peer_id: str, condition: Condition) -> Finding
     own = view.volume(key.partition("/")[2]) if "/" in key else None
     if (volume := own or next(iter(started_volumes(view, [peer_id])), None)) is None:
         return found
-    stopped = (condition.reason or older_peers.offline_reason(condition.why)) == Reason.STOPPED
+    stopped = (condition.reason or older_messages.offline_reason(condition.why)) == Reason.STOPPED
     do, run = Advice.to_run(
         "Start the service again"
         if stopped

@@ -35,8 +35,8 @@ const tile = (label, value, more, href, kind = "") =>
 
 export function show() {
   const { muted, peers, volumes, started } = live.health;
-  const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").flatMap((f) => [f.id, f.cause]));
-  const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (causes.has(f.id) || causes.has(f.cause) ? "wrong" : "notes"));
+  const causes = new Set(live.health.findings.filter((f) => f.severity !== "info").map((f) => f.cause || f.id));
+  const { wrong = [], notes = [] } = Object.groupBy(live.health.findings, (f) => (causes.has(f.cause || f.id) ? "wrong" : "notes"));
   const states = Object.groupBy(Object.values(live.health["volume-states"]).filter((v) => v.state !== "serving"), (v) => v.state);
   const offline = found("PEER_OFFLINE"), down = states.unavailable?.length ?? 0, impaired = Object.values(states).flat().length;
   const others = [...Object.entries(states).map(([state, list]) => [list.length, state]), [volumes - started, "not started"]].filter(([n]) => n).map((each) => each.join(" "));

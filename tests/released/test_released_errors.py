@@ -1,0 +1,15 @@
+"""Programs branch on the symbolic codes of errors, so no released code may disappear."""
+
+from __future__ import annotations
+
+import pytest
+from promises import error_codes
+from releases import HERE
+
+pytestmark = pytest.mark.fast
+
+
+def test_every_released_error_code_is_still_in_use() -> None:
+    released = {code for file in HERE.glob("*/errors.txt") for code in file.read_text().split()}
+    assert len(released) > 150
+    assert released - set(error_codes()) == set()
