@@ -57,12 +57,13 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
 def pytest_configure(config: pytest.Config) -> None:
     # A context that the developer saved with `gd2 login` must never send a test to a real pool.
     os.environ["GD2_CONTEXT"] = "local"
-    # Many containers set this. Every worker would compile all tests, and every program its imports.
+    # Many containers set this variable. Every worker would then compile all tests, and every
+    # program its imports.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(50_000)
-    # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is one:
-    # all workers together would get as much as a single brick.
+    # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is a
+    # session. All workers together would get only as much as a single brick.
     if hasattr(config, "workerinput"):
         os.setsid()
     # The real glusterd runs this Python program dozens of times at each start: bench/rig/namespaces.py.
@@ -75,7 +76,7 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     hypothesis.settings.load_profile("shared cores")
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:{SYSTEM_PATH}"
-    # from a shell script with `&`: what the tests start would ignore it too
+    # A shell's `&` ignores SIGINT, and children would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     plain = structlog.dev.ConsoleRenderer(
@@ -83,12 +84,12 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     structlog.configure(
         [*structlog.get_config()["processors"][:-1], plain]
-    )  # rich ones, with every variable, hold up an event loop for seconds
+    )  # Rich tracebacks block an event loop for seconds.
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
-    """Ctrl-C doesn't reach the workers' sessions, and they have to end what they have started."""
+    """Pass Ctrl-C on to the workers' sessions, so that they stop what they have started."""
     if exitstatus == pytest.ExitCode.INTERRUPTED and session.config.pluginmanager.has_plugin(
         "dsession"
     ):
@@ -99,7 +100,7 @@ def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
-    """One worker at a time imports a test file: the first compiles it, the others read the cache."""
+    """Let one worker at a time import a test file, so that only the first has to compile it."""
     if not isinstance(collector, pytest.Module):
         return (yield)
     with collector.path.open() as file:
@@ -153,13 +154,13 @@ def order_for_workers(config: pytest.Config, items: list[pytest.Item]) -> None:
 
 
 def _shares_a_fixture(item: pytest.Item) -> bool:
-    """One of ours, which have a `baseid`; not one of pytest's own."""
+    """Return whether the test uses a shared fixture of ours. pytest's own have no `baseid`."""
     fixtures = item._fixtureinfo.name2fixturedefs.values()  # type: ignore[attr-defined]
     return any(found[-1].scope != "function" and found[-1].baseid for found in fixtures)
 
 
 def _deadline_s(group: list[pytest.Item]) -> float:
-    """The longest that one of its tests has of its own, else 0."""
+    """Return the longest timeout that one of its tests sets, or 0."""
     markers = (item.get_closest_marker("timeout") for item in group)
     return max((float(marker.args[0]) for marker in markers if marker and marker.args), default=0.0)
 

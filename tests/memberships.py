@@ -1,5 +1,6 @@
-"""What a peer knows of its pool, for tests of parts that need no more of a daemon: it is said here
-who is online, and whether the state is current.
+"""A fake membership for tests without a daemon.
+
+The test sets which peers are online, and whether the state is current.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from gd2raft.core import model
 
 @dataclass
 class KnownPool:
-    """Implements Membership on any store, or on a state where only that is asked for."""
+    """Implements Membership on any store, or on a bare state if only that is needed."""
 
     peer_id: str
     store: Any

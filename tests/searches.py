@@ -15,7 +15,7 @@ CHARACTERS = st.characters(exclude_categories=["Cs"])
 
 
 def sample_of(examples: int) -> settings:
-    """For @given: so many new examples with GD2_LONG=1, else a fixed quarter, 50 at most."""
+    """Configure @given with that many new examples if GD2_LONG=1, else a fixed quarter (max. 50)."""
     return settings(max_examples=examples if LONG else min(examples // 4, 50), derandomize=not LONG)
 
 

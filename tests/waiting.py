@@ -14,7 +14,7 @@ POLL_S = 0.005
 async def until(
     condition: Callable[[], object], what: str = "the condition", within_s: float = DEADLINE_S
 ) -> None:
-    """AssertionError that says `what` if it has not come true `within_s` seconds from now."""
+    """Wait for the condition. After `within_s` seconds, raise an AssertionError with `what`."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + within_s
     while not (await seen if inspect.iscoroutine(seen := condition()) else seen):

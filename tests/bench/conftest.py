@@ -8,7 +8,7 @@ from bench.rig import ours
 
 @pytest.fixture
 def forked_daemons(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The daemons of bench/rig/ours.py start without their imports: kit/forked.py."""
+    """Start the daemons of bench/rig/ours.py from a fork server (see kit/forked.py)."""
 
     def launch(peer: ours.Peer, command: Command) -> None:
         with (peer.host.folder / ours.LOG).open("ab") as log:

@@ -1,6 +1,4 @@
-"""`bench chaos`: a short run on real daemons keeps every promise, and its checks find what they are
-for.
-"""
+"""`bench chaos`: a short run on real daemons passes, and its checks detect violations."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ RUN_S = 300.0
 
 @pytest.mark.real
 @pytest.mark.timeout(360)
-def test_a_short_run_of_faults_breaks_no_promise(tmp_path: Path) -> None:
+def test_a_short_run_with_faults_violates_no_guarantee(tmp_path: Path) -> None:
     command = [
         sys.executable,
         "-m",
@@ -40,7 +38,7 @@ def test_a_short_run_of_faults_breaks_no_promise(tmp_path: Path) -> None:
         str(tmp_path),
     ]
     done = subprocess.run(command, cwd=report.ROOT, capture_output=True, text=True, timeout=RUN_S)
-    # what was violated comes last: a summary keeps the end
+    # The violations come last, because a summary keeps the end.
     assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-3000:]
     told = json.loads(done.stdout.splitlines()[-1])
     assert told["lost"] == told["violations"] == 0
@@ -61,7 +59,7 @@ def test_a_short_run_of_faults_breaks_no_promise(tmp_path: Path) -> None:
     ],
 )
 @pytest.mark.fast
-def test_what_can_not_be_done_is_said_at_once(
+def test_impossible_arguments_are_refused_immediately(
     arguments: list[str], says: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -114,7 +112,7 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
 
 
 @pytest.mark.fast
-def test_unexpected_answers_are_counted_by_kind_whatever_names_and_request_ids_they_carry() -> None:
+def test_unexpected_replies_are_counted_by_kind_regardless_of_names_and_request_ids() -> None:
     def refusal(status: int, message: str, request: str) -> Answer:
         return Answer(
             status,
@@ -135,7 +133,7 @@ def test_unexpected_answers_are_counted_by_kind_whatever_names_and_request_ids_t
 
 
 @pytest.mark.fast
-def test_a_refused_write_that_somebody_reads_is_a_violation() -> None:
+def test_reading_a_refused_write_is_a_violation() -> None:
     results = Results()
     number = results.invoke("c", "read", "r")
     results.refuse("c.1")
@@ -146,7 +144,7 @@ def test_a_refused_write_that_somebody_reads_is_a_violation() -> None:
 
 
 @pytest.mark.fast
-def test_local_reads_are_held_to_their_labels() -> None:
+def test_local_reads_are_checked_against_their_labels() -> None:
     clock = itertools.count()
 
     def read(peer: str, value: str, revision: int, etag: int, life: int = 1) -> LocalRead:
@@ -170,7 +168,7 @@ def test_local_reads_are_held_to_their_labels() -> None:
 
 
 @pytest.mark.fast
-def test_a_lost_write_is_a_history_without_an_order() -> None:
+def test_a_lost_write_makes_the_history_not_linearizable() -> None:
     results = Results()
     results.done(results.invoke("c", "write", "r", b"c.1"))
     assert verdict.judge_history(results.history()) == []
@@ -179,14 +177,14 @@ def test_a_lost_write_is_a_history_without_an_order() -> None:
 
 
 @pytest.mark.fast
-def test_states_that_differ_are_named_with_their_keys() -> None:
+def test_differing_states_are_reported_with_their_keys() -> None:
     one, other = State("peer1", 9, 4, "aa", {"k": b"1"}), State("peer2", 9, 4, "bb", {"k": b"2"})
     assert verdict.judge_states([one, one]) == []
     assert "keys: ['k']" in verdict.judge_states([one, other])[0]
 
 
 @pytest.mark.fast
-def test_what_a_command_leaves_behind_is_a_violation() -> None:
+def test_leftovers_of_a_command_are_a_violation() -> None:
     volume = model.dump(
         model.Volume(
             id="i", name="v", state=model.VolumeState.CREATED, username="", password="", subvols=()
@@ -214,7 +212,7 @@ def test_what_a_command_leaves_behind_is_a_violation() -> None:
 
 
 @pytest.mark.fast
-def test_a_lost_and_a_refused_append_are_told_apart() -> None:
+def test_a_lost_append_is_distinguished_from_a_refused_one() -> None:
     class Told(appends.Appender):
         def __init__(self, fates: dict[str, appends.Fate]) -> None:
             self.fates = fates

@@ -1,6 +1,4 @@
-"""What `bench chaos` breaks is really broken, and whole again afterwards: links, in each direction,
-and disks.
-"""
+"""The faults of `bench chaos` really break links and disks, and are repaired afterwards."""
 
 from __future__ import annotations
 
@@ -36,7 +34,7 @@ def network(rig: Rig) -> Iterator[Network]:
 
 
 def arrive(sender: Host, receiver: Host, count: int = 1) -> list[tuple[int, float]]:
-    """Datagrams that arrive, in order of arrival: (number, seconds after the first was sent)."""
+    """Return the datagrams in order of arrival, as (number, seconds since the first was sent)."""
     with (
         sender.new_socket(kind=socket.SOCK_DGRAM) as out,
         receiver.new_socket(kind=socket.SOCK_DGRAM) as into,
@@ -56,7 +54,7 @@ def arrive(sender: Host, receiver: Host, count: int = 1) -> list[tuple[int, floa
 
 
 @pytest.mark.real
-def test_a_cut_holds_in_its_direction_only_until_every_fault_that_cut_it_is_over(
+def test_a_cut_blocks_one_direction_until_every_fault_that_caused_it_has_ended(
     rig: Rig, network: Network
 ) -> None:
     one, two = rig.hosts
@@ -90,7 +88,7 @@ def test_slow_links_delay_and_reorder(rig: Rig, network: Network) -> None:
 
 
 @pytest.mark.real
-def test_everything_can_be_mended_at_once(rig: Rig, network: Network) -> None:
+def test_all_faults_can_be_repaired_at_once(rig: Rig, network: Network) -> None:
     network.cut([(0, 1)])
     network.lose([(1, 0)], 99)
     network.slow([(0, 1)], (0.0, 0.1))
@@ -117,7 +115,7 @@ os.pwrite(fd, b"S", 0); os.pwrite(fd, b"more", 4); print(attempt(lambda: os.fsyn
 
 
 @pytest.mark.real
-def test_a_broken_disk_fails_and_forgets_what_was_not_synced(tmp_path: Path) -> None:
+def test_a_broken_disk_fails_and_loses_unsynced_data(tmp_path: Path) -> None:
     state = tmp_path / "state"
     state.mkdir()
     env = {
@@ -153,7 +151,7 @@ def test_a_broken_disk_fails_and_forgets_what_was_not_synced(tmp_path: Path) -> 
 
 
 @pytest.mark.fast
-def test_one_seed_throws_the_same_faults() -> None:
+def test_the_same_seed_injects_the_same_faults() -> None:
     def thrown(seed: int) -> list[tuple[str, float]]:
         dice = random.Random(seed)
         return [
@@ -165,7 +163,7 @@ def test_one_seed_throws_the_same_faults() -> None:
 
 
 @pytest.mark.fast
-def test_faults_that_need_five_peers_are_not_thrown_for_three() -> None:
+def test_faults_that_need_five_peers_are_not_injected_into_three() -> None:
     assert {"detach and join", "other number of voters"} == {f.name for f in faults.FAULTS} - {
         f.name for f in faults.possible(3)
     }

@@ -1,6 +1,4 @@
-"""Rounds of `bench commands`: they alternate, warm up, and fail when a side only says that it did
-the work.
-"""
+"""Rounds of `bench commands` alternate, warm up, and fail when a side only pretends to work."""
 
 from __future__ import annotations
 
@@ -15,13 +13,13 @@ pytestmark = pytest.mark.fast
 
 
 class Hosts(list[Host]):
-    """No hosts, but a count of what would run on them."""
+    """Fake hosts that count the processes that would run on them."""
 
     running = 0
 
 
 class PretendSide:
-    """Keeps its promises unless told to lie about one of them."""
+    """A side that does its work, except for the one command that it is set to fake."""
 
     def __init__(self, label: str, journal: list[str], lie: str = "") -> None:
         self.label = label
@@ -64,7 +62,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rounds, "count", lambda hosts, program: hosts.running)
 
 
-def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() -> None:
+def test_sides_take_turns_going_first_and_the_first_round_is_discarded() -> None:
     journal: list[str] = []
     samples = run.measure(
         [PretendSide("a", journal), PretendSide("b", journal)], 2, lambda line: None
@@ -87,6 +85,6 @@ def test_sides_take_turns_in_going_first_and_the_first_round_does_not_count() ->
         ("stop", r"a: bench0: no brick runs: not within 0\.05 s"),
     ],
 )
-def test_a_side_that_only_says_so_fails_the_benchmark(lie: str, complaint: str) -> None:
+def test_a_side_that_only_pretends_to_work_fails_the_benchmark(lie: str, complaint: str) -> None:
     with pytest.raises(NotDone, match=complaint):
         rounds.Round(PretendSide("a", [], lie), Samples(), 0, []).run()

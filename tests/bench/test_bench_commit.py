@@ -1,6 +1,4 @@
-"""`bench commit`: its client of etcd's protocol, and that a side which only says that it committed
-fails the benchmark.
-"""
+"""`bench commit`: its etcd client, and the check that a side has really committed."""
 
 from __future__ import annotations
 
@@ -20,9 +18,7 @@ T = 20.0
 
 
 class FakeEtcd(asyncio.Protocol):
-    """Answers each stream when it ended: a message and trailers, only trailers (an error), or not
-    at all and closes.
-    """
+    """Answers each finished stream with a message, with an error, or by closing the connection."""
 
     def __init__(self, how: str, window: int = 0) -> None:
         self.how = how
@@ -108,9 +104,7 @@ def test_trailers_without_a_message_and_a_lost_connection_are_errors(how: str) -
 
 
 class Pretender:
-    """Servers that exist in name only; the revision grows by `honest` for every commit that was
-    acknowledged.
-    """
+    """Fake servers whose revision grows by `honest` for every acknowledged commit."""
 
     side = label = "ours"
 

@@ -1,4 +1,4 @@
-"""The benchmarks that take minutes come to their end, with figures that can be true."""
+"""The long benchmarks run to completion and report plausible figures."""
 
 import json
 import subprocess
@@ -23,18 +23,18 @@ def figures(*words):
     return json.loads(done.stdout.splitlines()[-1])
 
 
-def test_a_join_sends_the_newcomer_more_in_a_larger_pool_and_the_others_as_much():
+def test_in_a_larger_pool_a_join_sends_more_only_to_the_new_peer():
     small, large = figures("growth", "--sizes", "10,1000")["by_peers"].values()
     assert large["join_kib"] > 2 * small["join_kib"]
     assert large["join_learner_kib"] < 2 * small["join_learner_kib"]
 
 
-def test_the_parts_of_a_commit_take_longer_than_its_floor():
+def test_the_parts_of_a_commit_take_longer_than_its_lower_bound():
     found = figures("commit-path")
     assert len(found["parts_us"]) > 3 and found["over_floor"] > 1
 
 
-def test_the_footprint_is_that_of_three_programs():
+def test_the_footprint_covers_three_programs():
     found = figures("footprint")
     assert [name.split()[0] for name in found["sides"]] == ["gd2raft", "glusterd", "etcd"]
     assert min(*found["memory at rest (RSS), MiB"], *found["installed, MiB"]) > 1

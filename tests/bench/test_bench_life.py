@@ -1,6 +1,4 @@
-"""`bench life`: a short life on real daemons and bricks loses no file, and its checks find what
-they are for.
-"""
+"""`bench life`: a short run on real bricks loses no file, and its checks detect losses."""
 
 from __future__ import annotations
 
@@ -22,8 +20,8 @@ FILES = 30
 @pytest.mark.real
 @pytest.mark.timeout(460)
 @pytest.mark.usefixtures("forked_daemons")
-@long_only  # each phase with kills is in tests/e2e
-def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(
+@long_only  # tests/e2e covers each phase with kills.
+def test_a_volume_survives_every_phase_under_kill_9_without_losing_a_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     words = f"--files {FILES} --every 4 --writes 0.5 --seed 11 --json --folder {tmp_path}"
@@ -40,7 +38,7 @@ def test_a_volume_lives_through_everything_under_kill_9_and_no_file_is_lost(
     "arguments", [["--files", "0"], ["--files", "many"], ["--every", "0"], ["--seed", "x"]]
 )
 @pytest.mark.fast
-def test_what_can_not_be_done_is_said_at_once(
+def test_impossible_arguments_are_refused_immediately(
     arguments: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -57,7 +55,7 @@ def written(root: Path, count: int = 20, name: str = "w") -> Ledger:
 
 
 @pytest.mark.fast
-def test_files_are_decided_by_their_seed(tmp_path: Path) -> None:
+def test_files_are_determined_by_their_seed(tmp_path: Path) -> None:
     ledger = written(tmp_path / "one")
     assert ledger.sums == written(tmp_path / "two").sums and len(ledger.sums) == 20
     assert ledger.sums != written(tmp_path / "three", name="x").sums
@@ -65,7 +63,7 @@ def test_files_are_decided_by_their_seed(tmp_path: Path) -> None:
 
 
 @pytest.mark.fast
-def test_a_changed_a_missing_and_a_strange_file_are_found(tmp_path: Path) -> None:
+def test_changed_missing_and_unexpected_files_are_found(tmp_path: Path) -> None:
     ledger = written(tmp_path)
     wrong, missing = list(ledger.sums)[:2]
     (tmp_path / wrong).write_bytes(b"other")
@@ -86,7 +84,7 @@ def test_a_file_that_could_not_be_written_is_an_error_and_not_acknowledged(tmp_p
 
 
 @pytest.mark.fast
-def test_a_pointer_of_distribute_is_not_data(tmp_path: Path) -> None:
+def test_a_dht_link_file_is_not_data(tmp_path: Path) -> None:
     (tmp_path / ".glusterfs").mkdir()
     (tmp_path / ".glusterfs" / "x").write_bytes(b"x")
     (tmp_path / "pointer").touch()

@@ -1,6 +1,6 @@
-"""The rig of network namespaces: what its users rely on.
+"""The rig of network namespaces.
 
-Needs root, not GlusterFS; marked real because of that.
+These tests are marked real because they need root. They do not need GlusterFS.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def test_a_host_reaches_another_by_name_and_address(rig: Rig) -> None:
     assert server.wait(DEADLINE_S) == 0
 
 
-def test_we_reach_a_port_inside_without_being_inside(rig: Rig) -> None:
+def test_a_port_inside_the_rig_is_reachable_from_outside(rig: Rig) -> None:
     server = rig.hosts[0].popen([sys.executable, "-c", SERVER, rig.hosts[0].address])
     wait_for("the server listens", lambda: 8000 in rig.hosts[0].listening(), DEADLINE_S)
     before = Path("/proc/thread-self/ns/net").readlink()
@@ -58,20 +58,20 @@ def test_an_unplugged_host_is_cut_off_until_it_is_plugged_in_again(rig: Rig) -> 
     assert "ConnectionRefusedError" not in first.run(knock, check=False).stderr
     rig.plug(second)
     wait_for(
-        "the way is open",
+        "the host is reachable",
         lambda: "ConnectionRefusedError" in first.run(knock, check=False).stderr,
         DEADLINE_S,
     )
 
 
-def test_a_signal_reaches_the_process_and_its_status_comes_back(rig: Rig) -> None:
+def test_a_signal_reaches_the_process_and_its_exit_status_is_returned(rig: Rig) -> None:
     sleeper = rig.hosts[0].popen(["sleep", "1000"])
     assert Path(f"/proc/{sleeper.inner_pid}/comm").read_text().strip() in ("sleep", "nsenter")
     sleeper.terminate()
     assert sleeper.wait(DEADLINE_S) == -signal.SIGTERM
 
 
-def test_a_stopped_process_goes_on_after_cont(rig: Rig) -> None:
+def test_a_stopped_process_continues_after_sigcont(rig: Rig) -> None:
     sleeper = rig.hosts[0].popen(["sleep", "1000"])
     wait_for(
         "sleep runs",
@@ -79,14 +79,14 @@ def test_a_stopped_process_goes_on_after_cont(rig: Rig) -> None:
         DEADLINE_S,
     )
     sleeper.send_signal(signal.SIGSTOP)
-    wait_for("it is stopped", lambda: _state(sleeper) == "T", DEADLINE_S)
+    wait_for("the process is stopped", lambda: _state(sleeper) == "T", DEADLINE_S)
     sleeper.send_signal(signal.SIGCONT)
-    wait_for("it goes on", lambda: _state(sleeper) == "S", DEADLINE_S)
+    wait_for("the process continues", lambda: _state(sleeper) == "S", DEADLINE_S)
     sleeper.kill()
     assert sleeper.wait(DEADLINE_S) == -signal.SIGKILL
 
 
-def test_a_stopped_process_that_is_killed_tells_of_its_end(rig: Rig) -> None:
+def test_a_stopped_process_that_is_killed_reports_its_exit(rig: Rig) -> None:
     sleeper = rig.hosts[0].popen(["sleep", "1000"])
     sleeper.send_signal(signal.SIGSTOP)
     sleeper.kill()
@@ -107,8 +107,8 @@ def test_a_host_that_moved_is_reached_at_its_new_address_only(rig: Rig) -> None:
     second.move_to(old)
 
 
-def test_what_lies_below_a_link_to_a_mount_of_the_host_is_seen_from_outside(rig: Rig) -> None:
-    name = f"told-{uuid.uuid4()}"  # one that nobody else's run has left in this machine's own /run
+def test_files_behind_a_link_to_a_hosts_mount_are_visible_from_outside(rig: Rig) -> None:
+    name = f"told-{uuid.uuid4()}"  # No other run can have left this name in the real /run.
     rig.hosts[0].run(["sh", "-c", f"echo here > /var/run/{name}"])
     assert rig.hosts[0].path(f"/var/run/{name}").read_text() == "here\n"
     assert not Path(f"/run/{name}").exists()
@@ -118,27 +118,31 @@ def _state(process: Process) -> str:
     return Path(f"/proc/{process.inner_pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
 
 
-def test_a_daemon_left_behind_by_a_command_neither_holds_us_nor_becomes_a_zombie(rig: Rig) -> None:
+def test_a_daemon_left_by_a_command_neither_blocks_the_caller_nor_becomes_a_zombie(
+    rig: Rig,
+) -> None:
     host = rig.hosts[0]
     host.run(["bash", "-c", "(sleep 0.3; exit 3) & (sleep 1000) &"], timeout_s=DEADLINE_S)
     wait_for(
-        "the long one runs", lambda: ["sleep", "1000"] in host.processes().values(), DEADLINE_S
+        "the long process runs", lambda: ["sleep", "1000"] in host.processes().values(), DEADLINE_S
     )
     states = ["ps", "-e", "-o", "stat="]
     wait_for(
-        "the short one ended", lambda: ["sleep", "0.3"] not in host.processes().values(), DEADLINE_S
+        "the short process has exited",
+        lambda: ["sleep", "0.3"] not in host.processes().values(),
+        DEADLINE_S,
     )
     wait_for("no zombie is left", lambda: "Z" not in host.run(states).stdout, DEADLINE_S)
 
 
-def test_a_failing_command_says_who_what_and_why(rig: Rig) -> None:
+def test_a_failing_command_reports_the_host_the_command_and_the_cause(rig: Rig) -> None:
     with pytest.raises(RigError, match=r"peer1: ls /nowhere: exit 2: .*No such file"):
         rig.hosts[0].run(["ls", "/nowhere"])
     with pytest.raises(RigError, match=r"peer1: sleep 1000: not done within 0\.2 s"):
         rig.hosts[0].run(["sleep", "1000"], timeout_s=0.2)
 
 
-def test_run_is_private_and_the_folder_is_shared(rig: Rig) -> None:
+def test_run_is_private_and_the_rig_directory_is_shared(rig: Rig) -> None:
     first, second = rig.hosts
     mine = f"/run/mine-{uuid.uuid4()}"
     first.run(["bash", "-c", f"echo a > {mine}; echo b > {first.folder}/ours"])
@@ -148,7 +152,9 @@ def test_run_is_private_and_the_folder_is_shared(rig: Rig) -> None:
     assert not Path(mine).exists()
 
 
-def test_two_rigs_at_once_have_the_same_addresses_and_do_not_meet(rig: Rig, tmp_path: Path) -> None:
+def test_two_concurrent_rigs_have_the_same_addresses_and_are_isolated(
+    rig: Rig, tmp_path: Path
+) -> None:
     with Rig(1, folder=tmp_path) as other:
         assert other.hosts[0].address == rig.hosts[0].address
         rig.hosts[0].popen([sys.executable, "-c", SERVER, rig.hosts[0].address])
@@ -159,7 +165,7 @@ def test_two_rigs_at_once_have_the_same_addresses_and_do_not_meet(rig: Rig, tmp_
         rig.hosts[0].connect(8000).close()
 
 
-def test_everything_inside_ends_with_the_rig(tmp_path: Path) -> None:
+def test_all_processes_exit_with_the_rig(tmp_path: Path) -> None:
     with Rig(1, folder=tmp_path) as rig:
         rig.hosts[0].run(["bash", "-c", "setsid sleep 1000 &"])
         outside = _outside_pids(rig)
@@ -168,7 +174,7 @@ def test_everything_inside_ends_with_the_rig(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_everything_inside_ends_even_when_the_owner_is_killed(tmp_path: Path) -> None:
+def test_all_processes_exit_even_when_the_owner_is_killed(tmp_path: Path) -> None:
     script = (
         "import sys, time\nfrom bench.rig.namespaces import Rig\n"
         f"with Rig(1, folder={str(tmp_path)!r}) as rig:\n"
@@ -184,10 +190,10 @@ def test_everything_inside_ends_even_when_the_owner_is_killed(tmp_path: Path) ->
         first = int(owner.stdout.readline())
         assert Path(f"/proc/{first}").exists()
         owner.kill()
-    wait_for("process 1 ended", lambda: not Path(f"/proc/{first}").exists(), DEADLINE_S)
+    wait_for("process 1 has exited", lambda: not Path(f"/proc/{first}").exists(), DEADLINE_S)
 
 
-def test_a_rig_that_can_not_be_built_leaves_nothing_behind(
+def test_a_rig_that_cannot_be_built_leaves_nothing_behind(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def broken(self: Rig) -> None:
@@ -211,7 +217,7 @@ def test_sizes_and_addresses_have_limits() -> None:
 
 
 def _outside_pids(rig: Rig) -> list[int]:
-    """Pids, as we see them, of everything in the rig's pid namespaces."""
+    """Return the pids, as the test sees them, of all processes in the rig's pid namespaces."""
     spaces = {Path(f"/proc/{host.pid}/ns/pid").readlink() for host in rig.hosts}
     found = []
     for entry in Path("/proc").iterdir():
@@ -224,7 +230,7 @@ def _outside_pids(rig: Rig) -> list[int]:
     return found
 
 
-def test_packets_that_carry_something_are_counted_and_bare_ones_are_not(tmp_path: Path) -> None:
+def test_only_packets_with_a_payload_are_counted(tmp_path: Path) -> None:
     with Rig(2, folder=tmp_path) as own:
         first, second = own.hosts
         for host in own.hosts:

@@ -1,6 +1,4 @@
-"""`bench openapi` before it runs anything: schemathesis is no package of ours, so it is not run
-here.
-"""
+"""The parts of `bench openapi` that work without schemathesis, which is not a dependency."""
 
 from __future__ import annotations
 
@@ -21,7 +19,7 @@ pytestmark = pytest.mark.fast
         ["--schemathesis", "/bin/true", "--only", "v2"],
     ],
 )
-def test_what_can_not_be_done_is_said_at_once(
+def test_impossible_arguments_are_refused_immediately(
     arguments: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -31,7 +29,7 @@ def test_what_can_not_be_done_is_said_at_once(
     )
 
 
-def test_findings_and_breakdowns_are_counted_and_silence_is_no_success() -> None:
+def test_findings_and_crashes_are_counted_and_empty_output_is_a_failure() -> None:
     assert run.counts(
         "  Tested: 44\n  2148 generated, 17 found 17 unique failures, 49 skipped", 1
     ) == (44, 2148, 17)
@@ -46,7 +44,7 @@ def test_findings_and_breakdowns_are_counted_and_silence_is_no_success() -> None
         run.counts("Failed to load specification", 2)
 
 
-def test_names_of_what_is_there_are_given_as_examples_in_paths_alone() -> None:
+def test_names_of_existing_objects_are_given_as_examples_only_in_paths() -> None:
     def parameters(volume: dict[str, object]) -> bytes:
         there = [
             {"name": "volume", "in": "path", "schema": volume},

@@ -1,6 +1,4 @@
-"""`bench commands --all`: both languages say the same thing, and a job is over only when every part
-of it is.
-"""
+"""`bench commands --all`: both sides get equivalent commands, and jobs are awaited in full."""
 
 from __future__ import annotations
 
@@ -72,7 +70,7 @@ BRICKS = ["10.77.0.1:/b/x", "10.77.0.2:/b/x"]
         ),
     ],
 )
-def test_an_order_says_the_same_in_both_languages(
+def test_a_command_means_the_same_on_both_sides(
     order: Order, words: str, entries: dict[str, str], request_: ours.Json
 ) -> None:
     assert order.words == words
@@ -81,7 +79,7 @@ def test_an_order_says_the_same_in_both_languages(
 
 
 @pytest.mark.fast
-def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark() -> None:
+def test_a_job_ends_with_its_last_part_and_a_failed_job_fails_the_benchmark() -> None:
     assert completed({"status-1": "3", "status-2": "3"}) and completed({"status": "completed"})
     assert not completed({"status-1": "3", "status-2": "1"}) and not completed(
         {"status": "in progress"}
@@ -98,7 +96,7 @@ def test_a_job_is_over_when_every_part_is_and_a_failed_one_fails_the_benchmark()
     bool(why_not() or ours.why_not()), reason="needs root and this package installed"
 )
 @long_only
-def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
+def test_gd2raft_completes_a_round_of_every_command(tmp_path: Path) -> None:
     samples = Samples()
     with ours.Gd2raft(rounds.PEERS, tmp_path) as side:
         resting = [set(host.processes()) for host in side.hosts]
@@ -111,7 +109,7 @@ def test_a_round_of_every_command_is_done_by_ours(tmp_path: Path) -> None:
 @pytest.mark.real
 @pytest.mark.timeout(400)
 @pytest.mark.skipif(bool(why_not() or theirs.why_not()), reason="needs root and glusterd")
-def test_questions_to_the_real_glusterd_are_answered(tmp_path: Path) -> None:
+def test_the_real_glusterd_answers_the_queries(tmp_path: Path) -> None:
     with theirs.RealGlusterd(1, tmp_path) as side:
         brick = side.hosts[0].folder / "bricks" / "v"
         words = f"volume create v {side.hosts[0].address}:{brick} force"

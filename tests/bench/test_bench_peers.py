@@ -1,6 +1,4 @@
-"""The bench of many peers, with few: real daemons forked from one process, and what it finds is
-true.
-"""
+"""The benchmark of many peers, run with a few real daemons that are forked from one process."""
 
 from __future__ import annotations
 
@@ -32,7 +30,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 @pytest.mark.fast
-def test_the_board_knows_when_each_peer_had_each_revision(tmp_path: Path) -> None:
+def test_the_board_records_when_each_peer_reached_each_revision(tmp_path: Path) -> None:
     board = Board.make(tmp_path / "board", 3)
     board.reached(1, 5, 10.0)
     Board(tmp_path / "board").reached(1, 7, 11.0)
@@ -47,7 +45,7 @@ def test_the_board_knows_when_each_peer_had_each_revision(tmp_path: Path) -> Non
 
 
 @pytest.mark.fast
-def test_who_feeds_others_is_known_by_the_connections_that_they_have_opened() -> None:
+def test_relays_are_identified_by_the_connections_that_their_followers_opened() -> None:
     with socket.create_server(("127.0.0.9", 0)) as server:
         port = server.getsockname()[1]
         assert kernel.accepted(port) == {}
@@ -60,7 +58,7 @@ def test_who_feeds_others_is_known_by_the_connections_that_they_have_opened() ->
 
 @pytest.mark.fast
 def test_a_connection_that_the_kernel_lists_twice_counts_once() -> None:
-    """It does so while others open and close."""
+    """The kernel does this while other connections open and close."""
     row = "0900007F:1F90 0100007F:A0F2 01"
     table = [
         "  sl  local_address rem_address   st",
@@ -72,7 +70,7 @@ def test_a_connection_that_the_kernel_lists_twice_counts_once() -> None:
 
 
 @pytest.mark.fast
-def test_only_and_skip_are_both_heeded() -> None:
+def test_only_and_skip_both_apply() -> None:
     names = ["form", "rest", "volumes"]
     assert arguments.chosen(names, None, None) == names
     assert arguments.chosen(names, None, "volumes") == ["form", "rest"]
@@ -82,7 +80,7 @@ def test_only_and_skip_are_both_heeded() -> None:
 
 
 @pytest.mark.fast
-def test_how_far_it_is_is_a_bar_on_a_terminal_and_lines_elsewhere() -> None:
+def test_progress_is_a_bar_on_a_terminal_and_lines_elsewhere() -> None:
     program = "from bench.common.findings import Findings\nfor name in Findings().one_by_one(['form', 'fast']): pass"
     lines = subprocess.run(
         [sys.executable, "-c", program], cwd=ROOT, stderr=subprocess.PIPE, text=True, timeout=60
@@ -100,7 +98,7 @@ def test_how_far_it_is_is_a_bar_on_a_terminal_and_lines_elsewhere() -> None:
     try:
         while data := os.read(ours, 65536):
             shown += data
-    except OSError:  # the terminal's other end is closed: it has ended
+    except OSError:  # The program has exited and closed the terminal.
         pass
     os.close(ours)
     assert process.wait(60) == 0
@@ -121,7 +119,7 @@ def test_more_peers_than_the_machine_can_hold_are_refused_before_anything_is_sta
 
 @pytest.mark.fast
 @long_only
-def test_no_small_hole_is_left_in_the_memory_of_a_process_that_settles() -> None:
+def test_settling_a_process_leaves_no_small_holes_in_its_memory() -> None:
     program = """
 from bench.crowd import holes
 kept = [bytes(100) for _ in range(20000)]
@@ -134,14 +132,14 @@ print(before, sum(size * free for size, free in holes.free_blocks().items()))
         [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=60
     )
     before, after = map(int, done.stdout.split())
-    # what is left is in pools that were begun just now
+    # The remaining holes are in pools that were just started.
     assert before > 1_000_000 and after < before / 10, done.stderr
 
 
 @pytest.mark.real
 @long_only
-def test_references_to_what_was_there_before_a_fork_are_not_counted() -> None:
-    """So a child doesn't write to it. Needs a Python that `./dev bench peers` would take."""
+def test_objects_from_before_a_fork_are_not_reference_counted() -> None:
+    """This keeps a child from writing to them. It needs a Python that `bench peers` accepts."""
     loader = importlib.machinery.SourceFileLoader("dev", str(ROOT / "dev"))
     dev = importlib.util.module_from_spec(importlib.util.spec_from_loader("dev", loader))  # type: ignore[arg-type]
     loader.exec_module(dev)
@@ -175,7 +173,7 @@ print(counts == [*map(sys.getrefcount, before)], sys.getrefcount(after) - count,
 
 
 @pytest.mark.fast
-def test_a_limit_of_the_kernel_is_set_back_when_the_last_benchmark_that_needs_it_has_ended(
+def test_a_kernel_limit_is_restored_when_the_last_benchmark_that_needs_it_exits(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limit = tmp_path / "limit"
@@ -196,7 +194,7 @@ def test_a_limit_of_the_kernel_is_set_back_when_the_last_benchmark_that_needs_it
 
 @pytest.fixture
 def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A manual of the test's own, with a whole run of 30 peers and a partial run of 2,000."""
+    """Create a manual with a full run of 30 peers and a partial run of 2,000."""
     monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "RESULTS", tmp_path)
     peers_report.result_path("peers", 30).write_text("{}")
@@ -224,7 +222,7 @@ def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, sk
         (["--skip", "storm", "--write-docs"], "whole runs"),
     ],
 )
-def test_words_that_would_measure_nothing_or_lose_results_are_refused(
+def test_arguments_that_would_measure_nothing_or_lose_results_are_refused(
     words: list[str], why: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit):
@@ -233,7 +231,7 @@ def test_words_that_would_measure_nothing_or_lose_results_are_refused(
 
 
 @pytest.mark.fast
-def test_two_crowds_at_once_have_different_addresses_and_a_crowd_too_many_is_refused(
+def test_concurrent_crowds_have_different_addresses_and_their_number_is_limited(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(crowd, "NETWORKS", ("127.31", "127.32"))
@@ -247,7 +245,7 @@ def test_two_crowds_at_once_have_different_addresses_and_a_crowd_too_many_is_ref
 
 
 @pytest.mark.fast
-def test_a_curve_has_the_terms_that_the_points_show_and_no_others() -> None:
+def test_a_fitted_curve_has_only_the_terms_that_the_points_support() -> None:
     sizes = (3, 8, 16, 32, 48)
     square, line, flat = (
         fit([(n, value(n)) for n in sizes])
@@ -274,7 +272,7 @@ def test_more_glusterds_than_the_machine_can_hold_are_refused_before_anything_is
 
 @pytest.mark.fast
 @long_only
-def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_so(
+def test_the_report_lists_glusterd_after_gd2raft_and_labels_extrapolated_figures(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(report, "DOCS", tmp_path)
@@ -315,7 +313,7 @@ def test_the_report_has_the_opponent_below_ours_with_what_is_extrapolated_named_
 @pytest.mark.real
 @pytest.mark.timeout(120)
 @long_only
-def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(tmp_path: Path) -> None:
+def test_a_run_stopped_by_a_signal_reports_its_results_and_cleans_up(tmp_path: Path) -> None:
     words = ["peers", "--peers", "3", "--only", "rest", "--json", "--folder", str(tmp_path)]
     process = subprocess.Popen(
         [sys.executable, "-m", "bench", *words],
@@ -341,8 +339,8 @@ def test_a_run_ended_by_a_signal_tells_what_it_has_found_and_cleans_up(tmp_path:
 
 @pytest.mark.real
 @long_only
-def test_a_run_ended_before_its_daemons_can_be_forked_leaves_nothing_either(tmp_path: Path) -> None:
-    """The next one had the same addresses, and waited for them in vain."""
+def test_a_run_stopped_before_its_daemons_are_forked_leaves_nothing_behind(tmp_path: Path) -> None:
+    """Leftovers would block the next run, which uses the same addresses."""
     command = [
         sys.executable,
         "-m",
@@ -369,7 +367,7 @@ def test_a_run_ended_before_its_daemons_can_be_forked_leaves_nothing_either(tmp_
     assert not Path(f"/dev/shm/gd2raft-bench-{process.pid}").exists()
 
 
-def test_names_of_experiments_that_there_are_not_are_refused(
+def test_unknown_experiment_names_are_refused(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     with pytest.raises(SystemExit):
@@ -521,9 +519,9 @@ def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None
 
 
 def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:
-    """`python -m bench` with fewer rounds and shorter pauses than a measurement needs.
+    """Return a `python -m bench` command with fewer rounds and shorter pauses.
 
-    `scripts`: hook scripts in place of the machine's, which cost more than the commands.
+    `scripts` replaces the machine's hook scripts, which cost more than the commands.
     """
     altered = f"import runpy, bench.{module} as m; vars(m).update({constants})"
     if scripts:
@@ -532,7 +530,7 @@ def bench_with(module: str, scripts: Path | None = None, **constants: float) -> 
 
 
 def iter_until(lines: Iterable[str], word: str) -> Iterator[str]:
-    """Lines up to one with the word in it, or the end."""
+    """Read lines up to the first that contains the word, or to the end."""
     for line in lines:
         yield line
         if word in line:
@@ -540,10 +538,10 @@ def iter_until(lines: Iterable[str], word: str) -> Iterator[str]:
 
 
 def left_of(folder: Path) -> list[Path]:
-    """Processes with the folder in their command line."""
+    """List the processes that have the directory in their command line."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
-        with contextlib.suppress(OSError):  # it has ended meanwhile
+        with contextlib.suppress(OSError):  # The process may have exited meanwhile.
             if str(folder).encode() in path.read_bytes():
                 found.append(path)
     return found

@@ -1,6 +1,6 @@
-"""The client of glusterd's command-line protocol, against bytes: a reply, garbage, silence.
+"""The client of glusterd's CLI protocol, tested with replies, garbage and silence.
 
-And captured bytes of `gluster` 10.3.
+Some of the bytes were captured from `gluster` 10.3.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ def test_a_dict_is_packed_as_gluster_packs_it() -> None:
 
 
 @pytest.mark.parametrize("cut", range(1, 30))
-def test_a_dict_cut_short_is_refused(cut: int) -> None:
+def test_a_truncated_dict_is_refused(cut: int) -> None:
     whole = pack_dict({"flags": "2", "volname": "v1"})
     with pytest.raises(GlusterdBroken):
         unpack_dict(whole[:cut])
 
 
-def test_a_dict_of_a_billion_entries_is_refused_without_trying() -> None:
+def test_a_dict_of_a_billion_entries_is_refused_without_being_parsed() -> None:
     with pytest.raises(GlusterdBroken, match="dict of 1073741824 entries"):
         unpack_dict(struct.pack(">I", 2**30))
 
@@ -61,9 +61,7 @@ def cli_reply(code: int, number: int, text: bytes, entries: dict[str, str]) -> b
 
 @pytest.fixture
 def served(tmp_path: Path) -> Iterator[Callable[[Answer], Glusterd]]:
-    """Call it with a function (the first call as bytes) -> bytes to answer; then the connection is
-    closed.
-    """
+    """Serve one connection with a function that maps the first call's bytes to the reply."""
     opened: list[socket.socket] = []
     threads: list[threading.Thread] = []
 
@@ -89,7 +87,7 @@ def served(tmp_path: Path) -> Iterator[Callable[[Answer], Glusterd]]:
         sock.close()
 
 
-def test_the_answer_is_found_behind_a_callback_and_a_refusal_carries_its_reason(
+def test_the_reply_is_found_after_a_callback_and_a_refusal_carries_its_reason(
     served: Callable[[Answer], Glusterd],
 ) -> None:
     fetchspec = bytes.fromhex("800000280000000100000000000000020324cc420000000100000001") + bytes(
@@ -108,7 +106,7 @@ def test_the_answer_is_found_behind_a_callback_and_a_refusal_carries_its_reason(
     assert refused.value.code == 30806
 
 
-def test_info_is_told_without_the_prefix(served: Callable[[Answer], Glusterd]) -> None:
+def test_info_is_returned_without_the_prefix(served: Callable[[Answer], Glusterd]) -> None:
     with served(
         lambda call: reply(call, cli_reply(0, 0, b"", {"count": "1", "volume0.status": "1"}))
     ) as glusterd:
@@ -129,13 +127,13 @@ def test_info_is_told_without_the_prefix(served: Callable[[Answer], Glusterd]) -
         lambda call: reply(call, cli_reply(0, 0, b"", {"a": "b"}))[:-8],
     ],
 )
-def test_an_answer_that_is_none_is_broken_not_a_crash(
+def test_a_malformed_reply_raises_broken_instead_of_crashing(
     served: Callable[[Answer], Glusterd], answer: Answer
 ) -> None:
     with served(answer) as glusterd, pytest.raises(GlusterdBroken):
         glusterd.info("v1")
 
 
-def test_nobody_listening_is_said_with_the_path(tmp_path: Path) -> None:
+def test_a_socket_without_a_listener_is_reported_with_its_path(tmp_path: Path) -> None:
     with pytest.raises(GlusterdBroken, match=r"nosuch: .*No such file"):
         Glusterd(tmp_path / "nosuch")

@@ -31,7 +31,7 @@ def measured(factor: float = 0.25) -> Comparison:
     return Comparison(samples, ["ours", "theirs"], OPERATIONS, {"create": 0.5, "start": 0.2})
 
 
-def test_a_percentile_is_a_value_that_was_seen() -> None:
+def test_a_percentile_is_one_of_the_measured_values() -> None:
     assert percentile([5.0], 99) == 5.0
     assert percentile([float(n) for n in range(1, 101)], 99) == 99.0
     assert percentile([1.0, 2.0, 3.0], 50) == 2.0
@@ -48,7 +48,7 @@ def test_the_table_compares_medians_and_says_which_goal_is_missed() -> None:
     assert markdown(measured().table()).splitlines()[1].count("---") == len(rows["create"])
 
 
-def test_what_was_not_measured_can_not_be_shown() -> None:
+def test_a_figure_that_was_not_measured_cannot_be_shown() -> None:
     with pytest.raises(KeyError, match="no sample of create by ours"):
         Comparison(Samples(), ["ours"], ["create"]).table()
 
@@ -89,7 +89,7 @@ def test_the_file_system_is_that_of_the_nearest_mount() -> None:
     assert file_system(Path("/proc/self")) == "proc"
 
 
-def test_wrong_words_are_refused_with_the_way_out(capsys: pytest.CaptureFixture[str]) -> None:
+def test_wrong_arguments_are_refused_with_a_hint(capsys: pytest.CaptureFixture[str]) -> None:
     assert entry.main([]) == 2
     assert entry.main(["nosuch"]) == 2
     assert "there are: commands" in capsys.readouterr().err

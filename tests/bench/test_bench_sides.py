@@ -1,6 +1,4 @@
-"""Both sides of the benchmark against the real thing where it is there: a real glusterd, and a
-stand-in that checks our REST client.
-"""
+"""The benchmark's clients, tested against a real glusterd and a stand-in for REST."""
 
 from __future__ import annotations
 
@@ -18,7 +16,8 @@ from bench.rig.theirs import RealGlusterd
 pytestmark = pytest.mark.real
 SECRET = "11223344" * 8
 
-# Answers as the contract of REST /v1 asks: token checked, one connection kept, errors with a body.
+# Follows the contract of REST /v1: it checks the token, keeps the connection open and sends errors
+# with a body.
 STAND_IN = f"""
 import hashlib, http.server, json, jwt, sys
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -65,7 +64,7 @@ def test_our_client_signs_each_request_and_keeps_its_connection(tmp_path: Path) 
         peer.close()
 
 
-def test_a_real_glusterd_does_what_our_client_of_its_protocol_asks(tmp_path: Path) -> None:
+def test_a_real_glusterd_executes_the_requests_of_our_protocol_client(tmp_path: Path) -> None:
     with RealGlusterd(1, tmp_path) as side:
         host = side.hosts[0]
         side.create(

@@ -1,4 +1,4 @@
-"""`bench sim`: it runs real seeds, and one that fails is named with the command that replays it."""
+"""`bench sim` runs real seeds, and reports a failing seed with the command that replays it."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from tests.store import planted, sim
 from tests.store.found_bugs import FOUND
 
 
-def test_a_run_counts_what_happened_in_it() -> None:
+def test_a_run_counts_its_events() -> None:
     life = bench_sim.live(1)
     assert life.problem == "" and min(life.writes, life.reads, life.entries, life.leaders) > 0
 
 
 @pytest.mark.fast
-def test_a_failing_seed_is_shown_with_how_to_replay_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failing_seed_is_shown_with_its_replay_command(monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(seed: int, **_: Any) -> None:
         raise AssertionError(f"seed {seed}: a write was lost")
 
@@ -41,14 +41,12 @@ def test_a_failing_seed_is_shown_with_how_to_replay_it(monkeypatch: pytest.Monke
 
 
 @pytest.mark.fast
-def test_every_planted_bug_is_looked_for_by_the_bench_and_by_the_suite_but_for_the_rare_ones() -> (
-    None
-):
+def test_the_bench_searches_for_every_planted_bug_and_the_suite_for_all_but_the_rare_ones() -> None:
     assert set(bench_sim.PLANTED) == set(FOUND) == set(planted.BUGS) - planted.RARE
 
 
 @pytest.mark.fast
-def test_a_stopped_run_goes_on_where_it_was_and_only_on_the_same_commit(
+def test_a_stopped_run_resumes_only_on_the_same_commit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file, lives = tmp_path / "lives", [bench_sim.Life(seed, "", 1, 2, 3, 4) for seed in (7, 8, 30)]

@@ -1,7 +1,7 @@
-"""`bench space`: its comparison of records and disks finds what it is for. A run with daemons is no
-test here: it takes too long on a busy machine.
+"""`bench space` detects differences between the records and the disks.
 
-What it does in large, tests/e2e/test_e2e_devices.py does in small.
+A run with daemons takes too long here. tests/e2e/test_e2e_devices.py does the same on a small
+scale.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Json = dict[str, Any]
     "arguments",
     [["--volumes", "0"], ["--gib", "4"], ["--every", "0"], ["--seed", "x"], ["--clients", "9"]],
 )
-def test_what_can_not_be_done_is_said_at_once(
+def test_impossible_arguments_are_refused_immediately(
     arguments: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -33,7 +33,7 @@ def test_what_can_not_be_done_is_said_at_once(
 
 
 @pytest.mark.fast
-def test_wishes_have_all_shapes_and_sizes_to_the_byte() -> None:
+def test_volume_requests_cover_all_shapes_and_have_sizes_to_the_byte() -> None:
     wishes = [volumes.wish("7", number) for number in range(200)]
     assert {wish.shape for wish in wishes} == {name for name, _, _ in volumes.SHAPES}
     assert len({wish.size for wish in wishes}) == 200 and all(wish.size >= GIB for wish in wishes)
@@ -52,7 +52,7 @@ def brick(identity: str, size: int = GIB, volume: str = "v") -> Json:
 
 
 def pool() -> tuple[list[Json], list[Json], dict[str, dict[str, Disk]]]:
-    """Devices, volumes and disks of a pool of two peers in which all is well."""
+    """Return the devices, volumes and disks of a consistent pool of two peers."""
     devices = [
         {
             "id": host,

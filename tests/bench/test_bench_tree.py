@@ -1,6 +1,4 @@
-"""The simulated tree of many peers: it is the daemon's own tree, and a lost relay leaves nobody
-behind.
-"""
+"""The simulated tree of many peers uses the daemon's code, and recovers from a lost relay."""
 
 from __future__ import annotations
 
@@ -30,5 +28,5 @@ def test_a_change_reaches_every_peer_by_one_message_each_and_a_killed_relays_fol
     )
 
 
-def test_the_same_seed_gives_the_same_lives() -> None:
+def test_the_same_seed_gives_the_same_run() -> None:
     assert tree.Tree(50, "site", 3).run() == tree.Tree(50, "site", 3).run()

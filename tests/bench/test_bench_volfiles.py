@@ -1,5 +1,6 @@
-"""`bench volfiles`: cases are their seeds, differences are found and readable, and a few real cases
-agree with glusterd.
+"""`bench volfiles`: cases follow from their seeds, and differences are found and readable.
+
+A few real cases are compared with glusterd.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ VOLFILE = "volume a\n    type storage/posix\n    option x 1\nend-volume\nvolume 
 
 
 @pytest.mark.fast
-def test_a_case_is_decided_by_its_seed() -> None:
+def test_a_case_is_determined_by_its_seed() -> None:
     seen = Seen("Created", "distribute", ("10.77.0.1:/run/b/VOL_1", "10.77.0.2:/run/b/VOL_2"))
     first, again, other = (
         [case.next(seen) for _ in range(4)]
@@ -39,7 +40,7 @@ def test_a_case_is_decided_by_its_seed() -> None:
 
 
 @pytest.mark.fast
-def test_a_changed_option_a_missing_block_and_a_missing_file_are_told() -> None:
+def test_a_changed_option_a_missing_block_and_a_missing_file_are_reported() -> None:
     assert list(file_differences(VOLFILE, VOLFILE)) == []
     assert list(file_differences(VOLFILE, VOLFILE.replace("x 1", "x 2"))) == [
         "a (storage/posix): x = '2', glusterd '1'"
@@ -52,7 +53,7 @@ def test_a_changed_option_a_missing_block_and_a_missing_file_are_told() -> None:
 
 
 @pytest.mark.fast
-def test_only_what_is_listed_may_differ() -> None:
+def test_only_listed_differences_are_accepted() -> None:
     yes, no = (
         Outcome(True, ""),
         Outcome(False, '{"message":"option a.b: it is wrong","code":"bad-option"}'),
@@ -78,7 +79,7 @@ def test_only_what_is_listed_may_differ() -> None:
 
 
 @pytest.mark.fast
-def test_a_wrong_value_may_differ_only_where_glusterd_has_no_xlator_to_ask() -> None:
+def test_an_invalid_value_may_differ_only_where_no_xlator_validates_it_in_glusterd() -> None:
     command, yes = ("set", "v", "performance.nl-cache-timeout", "7x"), Outcome(True, "")
     no = Outcome(
         False,
@@ -92,9 +93,7 @@ def test_a_wrong_value_may_differ_only_where_glusterd_has_no_xlator_to_ask() -> 
 
 
 @pytest.mark.fast
-def test_glusterd_asks_the_xlators_of_bricks_and_clients_not_those_of_daemons_that_an_earlier_volume_may_have_left() -> (
-    None
-):
+def test_glusterd_validates_with_brick_and_client_xlators_but_not_with_leftover_daemons() -> None:
     files = {"v.h.b.vol": VOLFILE, "v.tcp-fuse.vol": VOLFILE.replace("posix", "client")}
     left = {
         "quotad.vol": VOLFILE.replace("posix", "quota"),
@@ -104,7 +103,7 @@ def test_glusterd_asks_the_xlators_of_bricks_and_clients_not_those_of_daemons_th
 
 
 @pytest.mark.fast
-def test_rdma_has_a_line_of_its_own_among_the_wrong_values() -> None:
+def test_rdma_has_its_own_entry_among_the_invalid_values() -> None:
     no = Outcome(
         False,
         '{"message":"option config.transport: \'tcp,rdma\' is not valid, allowed are tcp","code":"bad-option"}',
@@ -115,7 +114,7 @@ def test_rdma_has_a_line_of_its_own_among_the_wrong_values() -> None:
 
 @pytest.mark.fast
 @pytest.mark.parametrize("name", ["features.limit-usage", "limit-usage"])
-def test_what_glusterd_keeps_where_it_shows_it_nowhere_ends_a_life_whichever_option_ours_refused_first(
+def test_hidden_state_in_glusterd_ends_a_case_whichever_option_gd2raft_refused_first(
     name: str,
 ) -> None:
     no = Outcome(
@@ -132,7 +131,7 @@ def test_what_glusterd_keeps_where_it_shows_it_nowhere_ends_a_life_whichever_opt
 
 
 @pytest.mark.fast
-def test_a_forced_removal_beside_a_pending_one_may_differ_and_no_other_removal() -> None:
+def test_a_forced_removal_may_differ_only_beside_a_pending_removal() -> None:
     yes, no = Outcome(True, ""), Outcome(False, '{"code":"remove-brick-pending"}')
     assert intended(("remove-brick", "v", "h:/b", "force"), yes, no, Before()) is not None
     assert intended(("remove-brick", "v", "h:/b", "start"), yes, no, Before()) is None
@@ -148,7 +147,7 @@ def test_a_forced_removal_beside_a_pending_one_may_differ_and_no_other_removal()
 
 
 @pytest.mark.fast
-def test_a_start_may_fail_in_glusterd_alone_only_with_memory_accounting() -> None:
+def test_only_memory_accounting_may_make_a_start_fail_in_glusterd_alone() -> None:
     yes, no = (
         Outcome(True, ""),
         Outcome(False, "volume start: v: failed: Commit failed on localhost."),
@@ -165,7 +164,7 @@ def test_a_start_may_fail_in_glusterd_alone_only_with_memory_accounting() -> Non
 
 
 @pytest.mark.fast
-def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_glusterd_failed_at_its_commit_what_ours_refused() -> (
+def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_a_failed_glusterd_commit() -> (
     None
 ):
     yes, no, late = (

@@ -1,7 +1,7 @@
-"""The `sitecustomize` of the tests' machines: a source text is compiled once for all of them.
+"""The `sitecustomize` of the test machines, which compiles each source once for all of them.
 
-pip, dpkg's scripts and every task of Ansible compile the same files again and again, which was most
-of what these tests cost. The same byte code is run and written as without this.
+pip, dpkg's scripts and every Ansible task compile the same files repeatedly, which would be most of
+the cost of these tests. The byte code is the same as without this cache.
 """
 
 import _imp

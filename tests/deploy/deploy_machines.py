@@ -1,10 +1,8 @@
-"""Machines that Ansible can be let loose on: hosts of a rig, each with a root file system of its
-own and an sshd.
+"""Disposable machines for Ansible: hosts of a rig, each with its own root and an sshd.
 
-A root is an overlay of this machine's, writable and private, in the memory of the host: what is
-installed here is installed there, what is written there stays there. There is no systemd in it, and
-no way to the outside. The last host is the controller, too: from there, with this machine's own
-root, `play` runs ansible-playbook.
+Each root is a private, writable overlay of this machine's root, kept in memory. It has the programs
+that are installed here, but no systemd and no outside network. The last host is also the
+controller, on which `play` runs ansible-playbook with this machine's own root.
 """
 
 from __future__ import annotations
@@ -20,8 +18,9 @@ ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "docs" / "deploy"
 PREPARE_S, PLAY_S = 60.0, 400.0
 
-# Arguments: the host's folder, whose files it has at first, and the checkout. /tmp and all the
-# rest is the overlay's; bricks are on a file system that has trusted.* attributes.
+# The arguments are the host's directory, the root that it starts from, and the checkout. /tmp and
+# everything else belongs to the overlay. Bricks are on a file system that supports trusted.*
+# attributes.
 _ROOT_SCRIPT = """
 set -e
 folder=$1 base=$2 checkout=$3
@@ -68,9 +67,9 @@ def make_root(host: Host, system: Path = Path("/")) -> None:
 
 
 class Machines:
-    """`hosts`: of the rig, all with sshd.
+    """`hosts` are the rig's hosts, each with an sshd.
 
-    `files`: of the controller: inventory, configuration, key.
+    `files` holds the controller's inventory, configuration and key.
     """
 
     def __init__(self, rig: Rig) -> None:
@@ -95,7 +94,7 @@ class Machines:
             self.listen(host)
 
     def listen(self, host: Host) -> None:
-        """Start its sshd: at first, and when everything in it has been killed."""
+        """Start the host's sshd, initially or after all its processes were killed."""
         host.popen(
             [
                 "chroot",
@@ -110,9 +109,9 @@ class Machines:
         )
 
     def _settings(self) -> str:
-        """Quick: few round trips, one process for each host.
+        """Configure Ansible for few round trips and one process for each host.
 
-        Strict: a variable that is not defined, or a deprecated word, fails.
+        Undefined variables and deprecated keywords are errors.
         """
         ssh = f"-o ControlMaster=auto -o ControlPersist=600 -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no -i {self.files}/key"
         return (
@@ -124,7 +123,7 @@ class Machines:
         )
 
     def play(self, playbook: str, *words: str, code: int = 0) -> str:
-        """Run a playbook on the controller; what it printed."""
+        """Run a playbook on the controller, and return its output."""
         command = [ROOT / ".dev/ansible/bin/ansible-playbook", str(DEPLOY / playbook), *words]
         settings = {
             "ANSIBLE_CONFIG": f"{self.files}/ansible.cfg",
@@ -142,16 +141,15 @@ class Machines:
         return said.stdout
 
     def on(self, host: Host, command: str, check: bool = True) -> str:
-        """Run a line of shell in the host's own root; what it printed, without white space at the
-        end.
-        """
+        """Run a shell command in the host's own root, and return its output without trailing space."""
         return host.run(
             ["chroot", host.folder / "root", "/bin/sh", "-c", command], check=check
         ).stdout.strip()
 
     def written(self, host: Host) -> set[str]:
-        """Every file that the host has of its own, or has lost of this machine's; but for apt's
-        cache, which also a question may make.
+        """List the files that the host has written or deleted.
+
+        apt's cache is left out, because even a query may create it.
         """
         upper = host.folder / "layer" / "upper"
         found = host.run(["find", upper, "!", "-type", "d", "-printf", "/%P\\n"]).stdout.split()

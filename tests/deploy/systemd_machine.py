@@ -1,9 +1,8 @@
-"""A machine on which systemd is process 1: a host of a rig with a root of its own, and in it
-namespaces of processes and control groups.
+"""A machine on which systemd is process 1.
 
-What of systemd would touch the kernel that all share (sysctl, udev, modules, mounts of the kernel's
-file systems) is masked, and /dev is a private one with what GlusterFS needs. There is no way to the
-outside.
+It is a host of a rig with its own root, pid namespace and cgroup namespace. The units that would
+touch the shared kernel (sysctl, udev, modules, kernel file systems) are masked. /dev is private and
+has what GlusterFS needs. There is no outside network.
 """
 
 from __future__ import annotations
@@ -29,8 +28,8 @@ HERE = "/root/here"
 """The folder in which all is typed."""
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty", "ptmx", "fuse", "kmsg")
 
-# Arguments: the host's folder, a new control group, and "1" or "2", the version of its hierarchy.
-# The rest is names of devices.
+# The arguments are the host's directory, a new control group, the version of its hierarchy ("1" or
+# "2"), and the names of devices.
 _BOOT_SCRIPT = r"""
 set -e
 root=$1/root group=$2 version=$3
@@ -86,7 +85,7 @@ class SystemdMachine:
 
     @property
     def pid(self) -> int:
-        """Of systemd, from outside."""
+        """Return the pid of systemd as seen from outside."""
         (child,) = (
             Path(f"/proc/{self._process.inner_pid}/task/{self._process.inner_pid}/children")
             .read_text()
@@ -98,7 +97,7 @@ class SystemdMachine:
         return Path(f"/proc/{self.pid}/root/{inside}")
 
     def type(self, command: str) -> Said:
-        """A command for bash, as root types it there; its exit code and what it printed."""
+        """Run a bash command as root on the machine, and return its exit code and output."""
         enter = [
             "nsenter",
             f"--target={self.pid}",
@@ -133,7 +132,7 @@ class SystemdMachine:
         return said.out.strip()
 
     def without_gsyncd(self) -> None:
-        """glusterd runs geo-replication's Python program dozens of times at each start."""
+        """Stub out gsyncd, which glusterd runs dozens of times at each start."""
         if os.environ.get("GD2_WITHOUT_GSYNCD"):
             self.done("rm -f /usr/lib/*/glusterfs/gsyncd")
 
@@ -160,7 +159,7 @@ _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def why_not() -> str:
-    """Why systemd can't be process 1 of a machine here; "" when it can."""
+    """Return why systemd cannot be process 1 of a machine here, or "" if it can."""
     if not os.access(INIT, os.X_OK):
         return "systemd is not installed (Debian: systemd)"
     base, _ = _hierarchy()
@@ -170,7 +169,7 @@ def why_not() -> str:
 
 
 def _hierarchy() -> tuple[Path | None, str]:
-    """Where systemd's control groups are, and the version."""
+    """Return the location and the version of systemd's control groups."""
     top = Path("/sys/fs/cgroup")
     if (top / "cgroup.controllers").exists():
         return top, "2"
@@ -181,10 +180,10 @@ def _hierarchy() -> tuple[Path | None, str]:
 def systemd_machine(
     disk_bytes: int, system: Path = Path("/"), neighbours: int = 0
 ) -> Iterator[SystemdMachine]:
-    """With an empty disk of that size, /dev/sdb.
+    """Boot a machine with an empty disk of that size as /dev/sdb.
 
-    `system`: the folder with the system that it has, which stays as it is; this machine's by default.
-    `neighbours` is the number of further hosts in its rig, which have no systemd.
+    `system` is the directory with its root, which is not modified. The default is this machine's
+    root. `neighbours` is the number of further hosts in its rig, which have no systemd.
     """
     base, version = _hierarchy()
     assert base is not None

@@ -1,6 +1,4 @@
-"""Alert rules and the Grafana dashboard of docs/deploy: Prometheus' own tool understands them, and
-they name what a daemon tells.
-"""
+"""The alert rules and the Grafana dashboard are valid and use metrics that a daemon exports."""
 
 from __future__ import annotations
 
@@ -59,7 +57,7 @@ def test_the_expressions_of_the_dashboard_are_valid(tmp_path: Path) -> None:
 
 @pytest.mark.system
 @needs_promtool
-def test_without_a_leader_the_dashboard_does_not_say_that_all_is_well(tmp_path: Path) -> None:
+def test_without_a_leader_the_dashboard_does_not_show_a_healthy_pool(tmp_path: Path) -> None:
     told = {"leader": "0", "peers": "3", "peers_online": "3"}
     panels = {p["title"]: p["targets"][0] for p in json.loads(DASHBOARD.read_text())["panels"]}
     targets = [panels[title] for title in ("Errors", "Warnings", "Peers offline")]
@@ -76,7 +74,7 @@ def test_without_a_leader_the_dashboard_does_not_say_that_all_is_well(tmp_path: 
 
 
 @pytest.mark.real
-def test_rules_and_dashboard_name_what_a_daemon_tells_with_a_help_text_each(
+def test_rules_and_dashboard_use_only_exported_metrics_that_have_a_help_text(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
     with open_pool(1, tmp_path_factory.mktemp("p")) as pool:

@@ -69,9 +69,7 @@ def machine(bundle: Path) -> Iterator[SystemdMachine]:
 
 
 def typed(machine: SystemdMachine, after: str, before: str, release: str = NEWER) -> list[str]:
-    """All commands of that part of the page, with that release, each of which must work; what they
-    printed.
-    """
+    """Run all commands in that part of the page with that release, and return their output."""
     steps = [step for block in blocks(PAGE, after, before) for step in block.steps]
     return [
         machine.done(step.command.replace(__version__, release))
@@ -85,8 +83,8 @@ def bricks(machine: SystemdMachine) -> str:
 
 
 @pytest.mark.real
-@pytest.mark.timeout(600)  # two installations, each compiles all packages
-def test_the_page_installs_upgrades_and_removes_word_for_word_and_systemd_does_what_it_says(
+@pytest.mark.timeout(600)  # Each of two installations compiles all packages.
+def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_documented(
     machine: SystemdMachine,
 ) -> None:
     before = written(machine)
@@ -112,7 +110,7 @@ def test_the_page_installs_upgrades_and_removes_word_for_word_and_systemd_does_w
 
 
 def written(machine: SystemdMachine) -> set[str]:
-    """Every file that the machine has of its own, or has lost of this one's."""
+    """List the files that the machine has written or deleted."""
     found = machine.host.run(
         ["find", machine.host.folder / "layer" / "upper", "!", "-type", "d", "-printf", "/%P\\n"]
     )
@@ -120,7 +118,7 @@ def written(machine: SystemdMachine) -> set[str]:
 
 
 def what_systemd_does(machine: SystemdMachine, brick: str) -> None:
-    """The rows of the table in docs/install.md, but those of a boot and of want of memory."""
+    """Check the rows of the table in docs/install.md, except those on boot and lack of memory."""
     machine.done("systemctl stop gd2raft")
     assert bricks(machine) == brick, "the brick runs on"
     assert machine.done("systemctl is-active gd2raft-shutdown") == "active"
@@ -132,10 +130,14 @@ def what_systemd_does(machine: SystemdMachine, brick: str) -> None:
         machine.done(command)
         until(
             lambda: int(machine.done("systemctl show -p NRestarts --value gd2raft")) > before,
-            "it is started again",
+            "the daemon is restarted",
             WAIT_S,
         )
-        until(lambda: machine.type("systemctl is-active gd2raft").code == 0, "it is ready", WAIT_S)
+        until(
+            lambda: machine.type("systemctl is-active gd2raft").code == 0,
+            "the daemon is ready",
+            WAIT_S,
+        )
         assert bricks(machine) == brick
 
     main = "$(systemctl show -p MainPID --value gd2raft)"

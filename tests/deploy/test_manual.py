@@ -1,6 +1,4 @@
-"""Man pages, shell completion, the bundle's list and the Vagrantfile: made from what is there,
-complete, and well formed.
-"""
+"""Man pages, shell completion, the bundle and the Vagrantfile are complete and well formed."""
 
 from __future__ import annotations
 
@@ -40,7 +38,7 @@ def test_every_command_is_in_the_page_of_its_group() -> None:
 
 
 @pytest.mark.fast
-def test_every_key_of_the_daemon_is_in_its_page() -> None:
+def test_every_configuration_key_is_in_the_daemons_page() -> None:
     found = re.findall(r"^\.TP\n\.B (\S+)$", FILES["man/man8/gd2raft.8"], re.M)
     assert [key.replace("\\-", "-") for key in found] == list(HELP)
 
@@ -49,7 +47,7 @@ def test_every_key_of_the_daemon_is_in_its_page() -> None:
 @pytest.mark.skipif(
     shutil.which("groff") is None, reason="groff is not installed (Debian: groff-base)"
 )
-def test_groff_has_nothing_to_warn_of_in_any_page(tmp_path: Path) -> None:
+def test_groff_reports_no_warnings_for_any_page(tmp_path: Path) -> None:
     for path, text in PAGES.items():
         (tmp_path / Path(path).name).write_text(text)
     done = subprocess.run(
@@ -63,7 +61,7 @@ def test_groff_has_nothing_to_warn_of_in_any_page(tmp_path: Path) -> None:
 
 @pytest.mark.fast
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_each_shell_asks_gd2_itself(shell: str) -> None:
+def test_each_shell_gets_its_completions_from_gd2(shell: str) -> None:
     """The three scripts are click's own, so they hold no command that could be outdated."""
     script = next(
         text
@@ -74,7 +72,7 @@ def test_each_shell_asks_gd2_itself(shell: str) -> None:
 
 
 def completed(*words: str) -> list[str]:
-    """What bash offers for the last of `words`, asked as its script asks."""
+    """Return bash's completions for the last of `words`, requested as its script does."""
     asked = {
         **os.environ,
         "_GD2_COMPLETE": "bash_complete",
@@ -104,12 +102,14 @@ def completed(*words: str) -> list[str]:
         (("gd2", "volume", "create", "v1", "--help", "forc"), ["force"]),
     ],
 )
-def test_a_tab_offers_commands_and_their_words(words: tuple[str, ...], offered: list[str]) -> None:
+def test_tab_completes_commands_and_their_arguments(
+    words: tuple[str, ...], offered: list[str]
+) -> None:
     assert completed(*words) == offered
 
 
 @pytest.mark.fast
-def test_the_bundle_has_what_the_daemon_needs_and_no_tools_of_ours() -> None:
+def test_the_bundle_has_the_daemons_dependencies_and_no_development_tools() -> None:
     names = bundle.needed("gd2raft", set())
     assert {"aiohttp", "pysyncobj", "click", "yarl"} <= names
     assert not {"pytest", "ruff", "hatchling", "hypothesis"} & names
@@ -117,7 +117,7 @@ def test_the_bundle_has_what_the_daemon_needs_and_no_tools_of_ours() -> None:
     assert sorted(re.split("==", line)[0] for line in entries) == sorted(names)
 
 
-def test_the_wheel_has_every_file_of_the_packages_and_those_for_the_machine(tmp_path: Path) -> None:
+def test_the_wheel_has_all_package_files_and_the_system_files(tmp_path: Path) -> None:
     with zipfile.ZipFile(bundle.own_wheel(tmp_path / "wheel")) as wheel:
         names = set(wheel.namelist())
     listing = ["git", "ls-files", "gd2raft", "cli/gd2cli", "volgen/gd2volgen"]
@@ -128,7 +128,7 @@ def test_the_wheel_has_every_file_of_the_packages_and_those_for_the_machine(tmp_
 
 
 @pytest.mark.fast
-def test_two_bundles_are_not_made_at_once(tmp_path: Path) -> None:
+def test_two_bundles_are_not_built_concurrently(tmp_path: Path) -> None:
     lock = tmp_path / "new" / "lock"
     with bundle.alone(lock):
         with (

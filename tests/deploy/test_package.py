@@ -58,9 +58,9 @@ def machine(package: Path) -> Iterator[SystemdMachine]:
         pytest.skip(why)
     with systemd_machine(DISK_BYTES) as made:
         shutil.copyfile(package, made.path("/root/here") / package.name)
-        made.done("rm -f /usr/sbin/policy-rc.d")  # in containers it forbids to start services
-        made.done("rm -f /var/lib/man-db/auto-update")  # an index of all pages, three times
-        made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # unpacks each package once more
+        made.done("rm -f /usr/sbin/policy-rc.d")  # In containers, it forbids starting services.
+        made.done("rm -f /var/lib/man-db/auto-update")  # It would index all pages three times.
+        made.done("rm -f /etc/apt/apt.conf.d/70debconf")  # It would unpack each package again.
         made.done("mkfs.xfs -q /dev/sdb && mkdir /bricks && mount /dev/sdb /bricks")
         yield made
 

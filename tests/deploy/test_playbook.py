@@ -34,11 +34,11 @@ from gd2raft import __version__
 
 __all__ = ["bundle", "tools"]  # pytest finds these by name.
 
-SLOW_S = 2400  # some fourteen plays, beside three other tests of the longest
+SLOW_S = 2400  # About fourteen plays, while three other long tests run.
 HEALTHY = f"healthy: {PEERS} peers, 1 volume (1 started)"
 STEADY_S = 60.0
-# A client at work: it writes and reads until the file /tmp/enough is there, and tells how often, or
-# ends with an error.
+# This client writes and reads until /tmp/enough exists. It then prints the number of rounds, unless
+# it has exited with an error.
 _STEADY = """
 n=0
 until [ -e /tmp/enough ]; do
@@ -66,7 +66,7 @@ def daemon(host: Host) -> set[int]:
 
 @contextmanager
 def client_at_work(there: Machines, client: Host) -> Iterator[None]:
-    """Not one call of it on the mount may fail."""
+    """Run a client on the mount, and check that none of its calls fails."""
     log = client.folder / "steady.log"
     log.unlink(missing_ok=True)
     work = client.popen(["chroot", client.folder / "root", "/bin/sh", "-c", _STEADY], log=log)
@@ -110,15 +110,20 @@ def is_formed(there: Machines) -> None:
 def is_left_alone_by_a_second_run_also_without_a_peer_that_is_down(
     there: Machines, another: Path
 ) -> None:
-    """A second run leaves the others alone, and finds of the one that comes back only that its
-    daemon doesn't run. Nobody is upgraded meanwhile, and nothing is removed: mounts neither."""
+    """Check that a second run changes nothing, even while a peer is down.
+
+    When that peer returns, the play only starts its daemon. No peer is upgraded meanwhile, and
+    nothing is removed or unmounted.
+    """
     first, second, client = there.hosts
     there.on(second, "kill -9 -1", check=False)  # as if its power had failed
     less = there.play("site.yml", code=4)
     assert changes(less) == {"peer1": (0, 0), "peer2": (0, 1), "peer3": (0, 0)}, less
     assert there.on(client, "cat /mnt/data/hello") == "hello"
 
-    until(lambda: "PEER_OFFLINE" in there.on(first, "gd2 health"), "the dead peer is missed")
+    until(
+        lambda: "PEER_OFFLINE" in there.on(first, "gd2 health"), "the dead peer is seen as offline"
+    )
     processes = daemon(first), gluster(first), gluster(client)
     refused = there.play("upgrade.yml", "-e", f"gd2raft_bundle={another}", code=2)
     assert (
@@ -181,7 +186,7 @@ def is_rebooted_under_a_client_at_work(there: Machines) -> None:
 
 
 def loses_its_first_peer(there: Machines, before: set[str]) -> None:
-    """Another peer of the group is away meanwhile, so the play has to find one that can be asked."""
+    """Another peer of the group is offline meanwhile, so the play must find one that responds."""
     first, second, client = there.hosts
     wider = json.loads((there.files / "inventory.yml").read_text())
     wider["gd2raft_peers"]["hosts"] = {"peer0": None, **wider["gd2raft_peers"]["hosts"]}
@@ -220,7 +225,7 @@ def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
     there.play(*words)
     for host, own in zip(there.hosts, before, strict=True):
         assert not daemon(host) and not gluster(host)
-        # a client's, and not ours
+        # This belongs to a client, not to gd2raft.
         left = {
             path for path in there.written(host) - own if not path.startswith("/var/log/glusterfs/")
         }
@@ -235,10 +240,10 @@ def is_removed_with_its_state(there: Machines, before: list[set[str]]) -> None:
     assert changes(again) == {"peer1": (0, 0), "peer2": (0, 0), "peer3": (0, 0)}, again
 
 
-def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
+def test_a_pool_is_created_left_unchanged_by_a_rerun_upgraded_and_removed(
     there: Machines, bundle: Path
 ) -> None:
-    """All on one pool: to form it takes most of the time."""
+    """All parts share one pool, because forming it takes most of the time."""
     before = [there.written(host) for host in there.hosts]
     another = newer(bundle, there.files / "newer.tar")
     is_formed(there)
@@ -249,7 +254,7 @@ def test_a_pool_comes_out_of_nothing_is_left_alone_upgraded_and_removed(
     is_removed_with_its_state(there, before)
 
 
-def test_ansible_lint_finds_nothing_by_its_production_profile(tools: None) -> None:
+def test_ansible_lint_passes_with_its_production_profile(tools: None) -> None:
     command = [
         ROOT / "dev",
         "ansible",

@@ -1,4 +1,4 @@
-"""docs/deploy/takeover.yml on two machines that glusterd runs: bricks are the same processes afterwards."""
+"""docs/deploy/takeover.yml takes over two glusterd machines without restarting their bricks."""
 
 from __future__ import annotations
 

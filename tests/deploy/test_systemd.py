@@ -1,6 +1,4 @@
-"""The daemon as a systemd service: what it says on the socket that systemd gives it, and a unit
-that spares bricks and is well formed.
-"""
+"""The daemon as a systemd service: its notifications, and a valid unit that spares bricks."""
 
 from __future__ import annotations
 
@@ -32,7 +30,7 @@ WATCHDOG_S = 3.0
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """Short, because sockets are made below it."""
+    """Create a directory whose path is short enough for sockets."""
     made = Path(tempfile.mkdtemp(prefix="gd2-unit-"))
     yield made
     demo.end_all(made)
@@ -74,7 +72,7 @@ def daemon(folder: Path, address: str) -> subprocess.Popen[bytes]:
 
 
 @pytest.mark.real
-def test_a_service_tells_systemd_that_it_is_ready_alive_and_stopping(
+def test_the_service_notifies_systemd_that_it_is_ready_alive_and_stopping(
     systemd: socket.socket, folder: Path
 ) -> None:
     address = f"127.{demo.free_net(1)}.0.1"
@@ -91,7 +89,7 @@ def test_a_service_tells_systemd_that_it_is_ready_alive_and_stopping(
         pass
     systemd.settimeout(WATCHDOG_S / 2)
     with pytest.raises(TimeoutError):
-        systemd.recv(100)  # who hangs is silent, so that systemd ends it
+        systemd.recv(100)  # A hung daemon stays silent, so that systemd kills it.
     systemd.settimeout(DEADLINE_S)
     process.send_signal(signal.SIGCONT)
     process.terminate()
@@ -122,7 +120,7 @@ def said_now(sock: socket.socket) -> bytes:
 
 
 @pytest.mark.fast
-def test_the_variables_of_systemd_are_not_left_for_bricks_and_hook_scripts() -> None:
+def test_systemd_variables_are_not_passed_to_bricks_and_hook_scripts() -> None:
     environment = {
         "NOTIFY_SOCKET": "@here",
         "WATCHDOG_USEC": "2000000",
@@ -147,7 +145,7 @@ def test_the_variables_of_systemd_are_not_left_for_bricks_and_hook_scripts() -> 
         {"WATCHDOG_USEC": "-1"},
     ],
 )
-def test_a_watchdog_that_is_not_for_this_process_is_none(told: dict[str, str]) -> None:
+def test_a_watchdog_for_another_process_is_ignored(told: dict[str, str]) -> None:
     assert Supervisor.of({"NOTIFY_SOCKET": "/run/notify", **told}, 7).watchdog_s == 0
 
 
@@ -155,12 +153,12 @@ def test_a_watchdog_that_is_not_for_this_process_is_none(told: dict[str, str]) -
 @pytest.mark.parametrize(
     "address", ["", "/nowhere/notify", "@nobody-listens-here", "/" + "x" * 200]
 )
-def test_a_supervisor_that_can_not_be_reached_stops_nothing(address: str) -> None:
+def test_an_unreachable_supervisor_does_not_stop_the_daemon(address: str) -> None:
     assert Supervisor(address, 0).say("READY=1") is False
 
 
 @pytest.mark.fast
-def test_a_full_socket_of_systemd_makes_nobody_wait(folder: Path) -> None:
+def test_a_full_notification_socket_does_not_block(folder: Path) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
         sock.bind(str(folder / "notify"))
         supervisor = Supervisor(str(folder / "notify"), 1.0)
@@ -180,9 +178,7 @@ def unit() -> dict[str, str]:
 
 @pytest.mark.fast
 def test_the_unit_spares_bricks_and_mounts() -> None:
-    """Each of these, left at systemd's default, ends bricks or hides mounts: seen with systemd
-    252's documentation.
-    """
+    """According to the manual of systemd 252, each default would kill bricks or hide mounts."""
     settings = unit()
     assert (settings["Type"], settings["KillMode"], settings["OOMPolicy"]) == (
         "notify",

@@ -1,4 +1,4 @@
-"""Fixtures: pools of real daemons. On failure the logs of all daemons are shown with it."""
+"""Fixtures for pools of real daemons. A failing test shows the logs of all daemons."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from kit.pool import OPEN, MakePool, Pool, open_pool
 def make_pool(
     tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
 ) -> Iterator[MakePool]:
-    """`make_pool(size, setting, spare)`: daemons, not started yet, that end with the test.
+    """Provide `make_pool(size, setting, spare)`, whose daemons are not started yet.
 
-    Their folders go when the test has passed, as those of `tmp_path` do (whose names are too long
-    for sockets): bricks are tens of thousands of folders, and pytest deletes what is left one by
-    one when the last test is over, for minutes.
+    The daemons stop with the test, and their directories are removed when it has passed. Bricks
+    have tens of thousands of directories, which pytest would take minutes to delete at the end. The
+    paths of `tmp_path` are too long for sockets.
     """
     folders: list[Path] = []
     with contextlib.ExitStack() as stack:

@@ -53,7 +53,7 @@ def new_disk(number: int, size: int) -> str:
 
 @pytest.fixture(scope="module")
 def daemon(tmp_path_factory: pytest.TempPathFactory) -> Peer:
-    """It is never stopped, because the guest's power is cut."""
+    """Start the daemon. It is never stopped, because the guest's power is cut."""
     peer = Peer(Loopback("127.18.0.1", tmp_path_factory.mktemp("p")))
     quick = "from gd2raft.devices import manager, pause; manager.RETRY_S, pause.PAUSE_S = 2.0, 40.0"
     peer.altered(f"{WITH_TRAPS}\n{quick}", after_imports=True)

@@ -79,7 +79,9 @@ def power_off(peer: Host) -> None:
     )
 
 
-def test_snapshots_clones_and_restored_volumes_go_over_and_back(cluster: Cluster) -> None:
+def test_snapshots_clones_and_restored_volumes_are_taken_over_and_handed_back(
+    cluster: Cluster,
+) -> None:
     first, second = cluster.peers
 
     def gluster(words: str, at: int = 0) -> str:

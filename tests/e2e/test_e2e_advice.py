@@ -1,4 +1,4 @@
-"""What an error or a warning advises is done as it is written, and leads out."""
+"""The advice in errors and warnings solves the problem when it is followed literally."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ OPTIONS = "/v1/volumes/v/options"
 
 
 def follow(peer: Peer, line: str, **fill: str) -> None:
-    """The command fails, and succeeds after the first one that its error names."""
+    """Check that the command fails, and succeeds after the first command that its error names."""
     refused = peer.gd2(*line.split())
     advice = re.search(r"gd2 (volume [^,;)`\n]*)", refused.err)
     assert refused.code and advice, refused
@@ -28,7 +28,7 @@ def follow(peer: Peer, line: str, **fill: str) -> None:
     peer.gd2_done(*line.split())
 
 
-def test_advice_leads_out(make_pool: MakePool) -> None:
+def test_following_the_advice_solves_the_problem(make_pool: MakePool) -> None:
     pool = make_pool(1, "namespaces").start()
     peer = pool[0]
     bricks = [peer.brick(name) for name in "ab"]
@@ -58,7 +58,7 @@ def test_advice_leads_out(make_pool: MakePool) -> None:
     reaches_all(mount.path, "file", [peer.brick_folder(name) for name in "ab"])
     mount.detach()
     peer.must("POST", "/v1/volumes/v/stop")
-    shutil.rmtree(peer.brick_folder("b"))  # its disk is exchanged
+    shutil.rmtree(peer.brick_folder("b"))  # Its disk is replaced.
     assert "start v force" in peer.call("POST", "/v1/volumes/v/start").message
     assert "reset-brick" in peer.gd2("volume", "start", "v", "force").err
     follow(peer, f"volume reset-brick v {bricks[1]} {bricks[1]} commit force")
@@ -83,14 +83,14 @@ def test_one_copy_becomes_three_in_one_step_once_it_is_unmounted(make_pool: Make
     until(lambda: all(copy.read_text() == "x" for copy in copies), "the new bricks are filled")
     assert (pool.mount("v").path / "d/f").read_text() == "x"
 
-    last = pool[2]  # what ends a brick is not what keeps it from starting
+    last = pool[2]  # The cause of a brick's exit differs from what blocks its start.
     pid = pool.online("v")[last.brick("v")]
     last.brick_folder("v").rename(last.brick_folder("unmounted"))
     last.machine.run(["kill", "-9", str(pid)])
     health_says(pool[0], "BRICK_OFFLINE", "its disk is not mounted")
 
 
-def test_a_copy_of_a_peer_joins_as_it_is_told_and_a_detach_keeps_the_quorum(
+def test_a_cloned_peer_joins_as_advised_and_a_detach_keeps_the_quorum(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
@@ -123,7 +123,9 @@ def test_the_last_peer_of_a_pool_that_another_founded_can_join_again(make_pool: 
     founder, last = pool.peers
     last.gd2_done("peer", "detach", founder.address)
     until(lambda: len(founder.peers()) == 1, "the founder is a pool of one")
-    until(lambda: founder.must("POST", "/v1/peers", {"addresses": [last.address]}), "it joins")
+    until(
+        lambda: founder.must("POST", "/v1/peers", {"addresses": [last.address]}), "the peer joins"
+    )
     pool.whole()
 
 
@@ -140,7 +142,7 @@ LeaderCommands._without_vote = deposed
 """A leader that is asked to detach a peer loses the lead just before it takes that peer's vote."""
 
 
-def test_nobody_is_told_to_ask_the_leader_when_it_changes_during_a_detach(
+def test_a_leader_change_during_a_detach_does_not_redirect_the_user(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
@@ -171,7 +173,7 @@ def test_recovery_is_not_advised_while_the_pool_has_its_quorum(make_pool: MakePo
     assert "in flight" in told and "try again" in told and "recover" not in told
 
 
-def test_secrets_of_a_webhook_are_not_repeated_and_their_way_in_clear_is_told(
+def test_webhook_secrets_are_not_echoed_and_plain_http_gets_a_warning(
     make_pool: MakePool,
 ) -> None:
     peer = make_pool(1, "namespaces").start()[0]

@@ -1,6 +1,4 @@
-"""Who may mount a volume: a client machine tries it from one address after the other, and gets in
-exactly where auth.allow and auth.reject say so.
-"""
+"""A client tries to mount from several addresses, and auth.allow and auth.reject decide."""
 
 from __future__ import annotations
 
@@ -19,7 +17,7 @@ ADDRESSES = ("10.77.7.4", "10.77.7.5", "10.77.7.130", "10.77.8.4")
 
 @pytest.fixture
 def tries(make_pool: MakePool) -> Callable[[dict[str, str]], list[str]]:
-    """Sets options of a volume, and tells from which of the client's addresses it can be used."""
+    """Set volume options, and return the client's addresses from which the volume can be used."""
     pool = make_pool(1, "namespaces", spare=1)
     pool.start()
     pool.made("v")
@@ -36,8 +34,9 @@ def tries(make_pool: MakePool) -> Callable[[dict[str, str]], list[str]]:
 
 
 def writes(pool: Pool, client: Machine, address: str) -> bool:
-    """Whether a file written from this address arrives on the brick. (A client that is refused may
-    be mounted for a moment.)
+    """Return whether a file written from this address arrives on the brick.
+
+    A client that is refused may be mounted for a moment.
     """
     run_well(client, ["ip", "route", "replace", NETWORK, "dev", "eth0", "src", address])
     target = client.folder / "mnt"
@@ -54,7 +53,7 @@ def writes(pool: Pool, client: Machine, address: str) -> bool:
     return True
 
 
-def test_a_client_gets_in_from_the_addresses_that_are_meant(
+def test_a_client_is_admitted_only_from_the_allowed_addresses(
     tries: Callable[[dict[str, str]], list[str]],
 ) -> None:
     everywhere = list(ADDRESSES)
@@ -65,7 +64,7 @@ def test_a_client_gets_in_from_the_addresses_that_are_meant(
     assert tries({"auth.allow": "0.0.0.0/0", "auth.reject": "10.77.7.4/31"}) == everywhere[2:]
 
 
-def test_a_client_gets_in_once_the_list_that_the_brick_started_with_is_reset(
+def test_a_client_is_admitted_once_the_bricks_initial_allow_list_is_reset(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces", spare=1).start()
@@ -75,4 +74,4 @@ def test_a_client_gets_in_once_the_list_that_the_brick_started_with_is_reset(
     pool[0].gd2_done("volume", "start", "v")
     assert not writes(pool, client, client.address)
     pool[0].gd2_done("volume", "reset", "v", "auth.reject")
-    until(lambda: writes(pool, client, client.address), "the client gets in")
+    until(lambda: writes(pool, client, client.address), "the client is admitted")

@@ -1,6 +1,4 @@
-"""Bitrot detection on real bricks: files are signed, a byte that changes below GlusterFS is found
-by a scrub, and the daemons come and go as they should.
-"""
+"""Bitrot detection on real bricks: signing, scrubbing, and starting and stopping its daemons."""
 
 from __future__ import annotations
 

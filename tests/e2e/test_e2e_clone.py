@@ -1,6 +1,4 @@
-"""volume clone on real bricks in files on loop devices, while a client writes: what the clone has
-is what the source had at one moment.
-"""
+"""`volume clone` on loop devices captures the source at one instant while a client writes."""
 
 from __future__ import annotations
 
@@ -30,9 +28,7 @@ SHAPES = {
 
 @pytest.fixture
 def equipped(pool: Pool) -> Pool:
-    """With room for five bricks of 1 GiB on each peer, and nothing left of a test that failed: the
-    pool is all tests' of this file.
-    """
+    """Give each peer of the shared pool room for five 1 GiB bricks, and remove any leftovers."""
     for mount in pool.mounts:
         mount.detach()
     for name in pool[0].volumes():
@@ -41,9 +37,7 @@ def equipped(pool: Pool) -> Pool:
 
 
 class Writer:
-    """Makes one file after the other, each on the disks before the next is begun, until it is told
-    to stop.
-    """
+    """Creates files until it is stopped, and syncs each file before it starts the next."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -89,9 +83,11 @@ class Writer:
 
 
 def is_of_one_moment(folder: Path, at_least: int, at_most: int) -> bool:
-    """All files but the last are whole, and no later one is there without those before it. The last
-    was being made at that moment: as after a power cut it may be empty, or on too few bricks to be
-    read (ENOTCONN, ENOENT)."""
+    """Check that all files but the last are complete, and that none is missing in between.
+
+    The last file was being created at that instant. As after a power cut, it may be empty or on too
+    few bricks to be read (ENOTCONN, ENOENT).
+    """
     names = sorted(os.listdir(folder))
     assert (
         names == [f"{number:06d}" for number in range(len(names))]
@@ -112,8 +108,11 @@ def is_of_one_moment(folder: Path, at_least: int, at_most: int) -> bool:
 
 
 def made_anew(file: Path) -> bool:
-    """The last file, deleted and written again: self-heal leaves one alone of which not all bricks
-    had the creation or the write, and their notes of it don't say who is right."""
+    """Delete the last file and write it again.
+
+    Self-heal skips a file whose creation or write missed some bricks, if their pending marks do not
+    identify a source.
+    """
     try:
         file.unlink(missing_ok=True)
         file.write_bytes(Writer.text(int(file.name)))
@@ -123,8 +122,9 @@ def made_anew(file: Path) -> bool:
 
 
 def healed(peer: Peer, volume: str, but: int = 0) -> bool:
-    """Nothing waits for it, but so much on each brick; asked to look again, as it gives up on what
-    it finds in use.
+    """Return whether no brick has more than the given number of pending heals.
+
+    This triggers another heal, because self-heal skips files that are in use.
     """
     peer.call("POST", f"/v1/volumes/{volume}/heal")
     counts = {
@@ -137,7 +137,7 @@ def healed(peer: Peer, volume: str, but: int = 0) -> bool:
 @pytest.mark.parametrize(
     "shape", ["replicate", "disperse", pytest.param("distribute", marks=long_only)]
 )
-def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
+def test_a_clone_captures_its_source_at_one_instant_while_a_client_writes(
     equipped: Pool, shape: str
 ) -> None:
     """The replicated volume is a distributed one too."""
@@ -163,13 +163,13 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     if shape != "distribute":
         until(
             lambda: healed(asked, "c1", but=2),
-            "nothing waits to be healed but the file that was being made, and its folder",
+            "only the unfinished file and its directory are left to heal",
             HEAL_S,
             every=0.5,
         )
         assert is_of_one_moment(clone.path / "w", before, after)
         last = max((clone.path / "w").iterdir())
-        until(lambda: made_anew(last), "the file that was being made can be made anew", HEAL_S)
+        until(lambda: made_anew(last), "the unfinished file can be recreated", HEAL_S)
         until(lambda: healed(asked, "c1"), "nothing waits to be healed", HEAL_S, every=0.5)
         assert is_of_one_moment(clone.path / "w", before, after)
 
@@ -179,7 +179,7 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     clone.detach()
     asked.must("POST", "/v1/volumes/c1/stop")
     assert asked.call("DELETE", "/v1/volumes/c1").status == 204
-    until(lambda: records_match_disks(pool), "the clone's space has come back")
+    until(lambda: records_match_disks(pool), "the clone's space is freed")
     assert all_there(mount.path, texts) and is_of_one_moment(
         mount.path / "w", writer.made, writer.made
     )
@@ -187,13 +187,13 @@ def test_a_clone_is_what_its_source_was_at_one_moment_while_a_client_writes(
     pool.remove("v1")
     until(
         lambda: not any(images(p) or mounted(p) for p in pool.peers),
-        "all space has come back",
+        "all space is freed",
         HEAL_S,
     )
 
 
-def test_what_a_replica_lacks_is_healed_in_the_clone_too(equipped: Pool) -> None:
-    """What the good copies have noted of it goes by the names of the source's bricks."""
+def test_pending_heals_are_completed_in_the_clone_too(equipped: Pool) -> None:
+    """The pending marks on the good copies use the names of the source's bricks."""
     pool, asked = equipped, equipped[0]
     asked.gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "3")
     options = {"cluster.self-heal-daemon": "off", **NO_SPINNING}
@@ -243,12 +243,12 @@ def test_what_a_replica_lacks_is_healed_in_the_clone_too(equipped: Pool) -> None
         pool.remove(name)
     until(
         lambda: not any(images(p) or mounted(p) for p in pool.peers),
-        "all space has come back",
+        "all space is freed",
         HEAL_S,
     )
 
 
-def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equipped: Pool) -> None:
+def test_a_clone_whose_leader_dies_midway_is_undone_and_writes_continue(equipped: Pool) -> None:
     pool = equipped
     pool[0].gd2_done("volume", "create", "v1", "--size", "1GiB", "--replica", "3")
     pool[0].must("POST", "/v1/volumes/v1/start")
@@ -259,7 +259,7 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
     assert held.process is not None
     with Writer(mount.path / "w").writing() as writer:
         writer.more(5)
-        # its step can't end: the others stand still, and wait
+        # Its step cannot finish, so the other bricks stay paused.
         held.process.send_signal(signal.SIGSTOP)
         asked = threading.Thread(
             target=asker.call, args=("POST", "/v1/volumes/v1/clone", {"name": "c1"}), daemon=True
@@ -285,7 +285,7 @@ def test_a_clone_whose_leader_dies_in_the_middle_is_undone_and_writes_go_on(equi
     pool.remove("v1")
     until(
         lambda: not any(images(p) or mounted(p) for p in pool.peers),
-        "all space has come back",
+        "all space is freed",
         HEAL_S,
     )
 
@@ -298,7 +298,7 @@ registry.cache_clear()
 """
 
 
-def test_a_daemon_from_before_there_were_clones_does_not_join_a_pool_with_one_until_it_is_upgraded(
+def test_a_daemon_without_clone_support_joins_a_pool_with_a_clone_only_after_an_upgrade(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2)

@@ -1,6 +1,4 @@
-"""What commands cost in messages: they concern the peers of their bricks, and nobody else but
-through the log. Counted by real daemons.
-"""
+"""A command sends messages only to the peers of its bricks. The others follow the log."""
 
 from __future__ import annotations
 
@@ -26,14 +24,14 @@ SIZE = 9 if LONG else 5
 
 
 def sent(peer: Peer) -> Counter[str]:
-    """Messages that a daemon has sent since it started, by method."""
+    """Return the number of messages that a daemon has sent since it started, by method."""
     return Counter(
         {method: int(float(count)) for method, count in FRAME.findall(peer.text("/metrics"))}
     )
 
 
 def spoken(pool: Pool, before: list[Counter[str]]) -> dict[int, Counter[str]]:
-    """Number of a peer -> what it said since then for commands."""
+    """Return the messages that each peer has sent for commands since then, by peer number."""
     found = {i: sent(peer) - before[i] for i, peer in enumerate(pool.peers)}
     return {
         i: own
@@ -47,7 +45,7 @@ def large(make_pool: MakePool) -> Pool:
     return make_pool(SIZE).start().form()
 
 
-def test_a_learner_at_rest_shows_every_change_to_a_repeated_scrape(make_pool: MakePool) -> None:
+def test_an_idle_learner_shows_every_change_to_a_repeated_scrape(make_pool: MakePool) -> None:
     pool = make_pool(2).start().form()
     leader, learner = pool.peers
     with contextlib.closing(learner.connection()) as kept:
@@ -62,22 +60,27 @@ def test_a_learner_at_rest_shows_every_change_to_a_repeated_scrape(make_pool: Ma
         until(lambda: value("volumes") == value("bricks_online") == 1, "the brick is counted")
         leases = 'rpc_frames_total{direction="out",method="follow.lease"}'
         before = value(leases)
-        until(lambda: before < value(leases) == sent(learner)["follow.lease"], "counters go on")
+        until(
+            lambda: before < value(leases) == sent(learner)["follow.lease"], "the counters advance"
+        )
         (pid,) = learner.brick_pids()
         leader.kill()
         learner.kill_process(pid)
-        until(lambda: value("restarts") == 1, "the brick's end is counted")
-        until(lambda: (value("quorum"), value("peers_online")) == (0, 1), "the leader is missed")
+        until(lambda: value("restarts") == 1, "the brick's exit is counted")
+        until(
+            lambda: (value("quorum"), value("peers_online")) == (0, 1),
+            "the leader is seen as offline",
+        )
         leader.restart()
         until(lambda: (value("quorum"), value("peers_online")) == (1, 2), "the leader is back")
 
 
-def test_a_learner_that_starts_asks_the_leader_through_its_upstream(make_pool: MakePool) -> None:
+def test_a_starting_learner_reaches_the_leader_through_its_upstream(make_pool: MakePool) -> None:
     pool = make_pool(5).start().form()
     leader, voters = pool.leader(), pool[0].get("/v1/cluster/status")["voters"]
     learners = [peer for peer in pool.peers if peer.id not in voters]
     relays = [peer for peer in pool.peers if peer.id in voters and peer is not leader]
-    until(lambda: len({p.status["applied"] for p in pool.peers}) == 1, "all know who votes")
+    until(lambda: len({p.status["applied"] for p in pool.peers}) == 1, "all peers know the voters")
     for learner in learners:
         # after SIGKILL it lacks its last seconds, and follows the peer that probed it
         learner.kill(signal.SIGTERM)
@@ -107,7 +110,9 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         ("POST", "/v1/volumes/v/stop", None, concerned),
         ("DELETE", "/v1/volumes/v", None, concerned),
     ):
-        until(lambda: len({p.status["applied"] for p in large.peers}) == 1, "everybody is current")
+        until(
+            lambda: len({p.status["applied"] for p in large.peers}) == 1, "all peers are up to date"
+        )
         before = [sent(p) for p in large.peers]
         leader.must(method, path, wanted)
         told = spoken(large, before)

@@ -1,6 +1,4 @@
-"""Volumes of every shape come to be and serve; what can't be one is refused, and leaves nothing
-behind on any peer.
-"""
+"""Volumes of every shape are created and serve data. A refused create leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -73,7 +71,7 @@ def test_a_volume_of_every_shape_is_created_started_mounted_and_deleted(
     )
 
 
-def test_a_thin_arbiter_volume_has_two_bricks_and_a_third_place_that_the_client_knows(
+def test_a_thin_arbiter_volume_has_two_bricks_and_the_client_knows_the_arbiter(
     pool: Pool,
 ) -> None:
     made = pool.made("thin", peers=(0, 1, 2), replica=2, thin_arbiter=1)
@@ -94,11 +92,11 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_a_third_place_that_the_client_
     mount.detach()
 
 
-# what is refused
+# refusals
 
 
 def refused(pool: Pool, answer: Answer, status: int, *words: str) -> None:
-    """The answer says so, and no peer has a trace of it."""
+    """Check that the create is refused with this message, and leaves no trace on any peer."""
     assert answer.status == status, f"{answer.status}: {answer.message}"
     for word in words:
         assert word in answer.message, f"{word!r} is not in: {answer.message}"
@@ -110,9 +108,7 @@ def refused(pool: Pool, answer: Answer, status: int, *words: str) -> None:
 
 @pytest.fixture
 def clean(pool: Pool) -> None:
-    """Bricks of deleted volumes keep their mark: take them away, so that a mark is one of this
-    test.
-    """
+    """Remove the bricks of deleted volumes, so that any volume-id comes from this test."""
     for peer in pool.peers:
         for folder in peer.bricks.iterdir():
             if folder.is_dir():
@@ -122,7 +118,7 @@ def clean(pool: Pool) -> None:
 @pytest.mark.usefixtures("clean")
 @pytest.mark.parametrize("name", ["ünï", "x" * 256, "all"], ids=["letters", "length", "word"])
 def test_a_bad_name_is_refused(pool: Pool, name: str) -> None:
-    """All that is no name: tests/commands/test_commands_create.py."""
+    """tests/commands/test_commands_create.py covers all invalid names."""
     refused(pool, pool.create(name, peers=[0]), 400, "invalid volume name")
 
 
@@ -150,7 +146,7 @@ def test_shapes_that_do_not_fit_are_refused(pool: Pool) -> None:
 
 
 def place(pool: Pool, path: str | Path, **words: object) -> Answer:
-    """A volume with two good bricks and, on the second peer, this one."""
+    """Request a volume with two valid bricks and this brick on the second peer."""
     good = [pool[0].brick("good"), pool[2].brick("good")]
     body = {
         "name": "v",
@@ -161,7 +157,7 @@ def place(pool: Pool, path: str | Path, **words: object) -> Answer:
 
 
 @pytest.mark.usefixtures("clean")
-def test_a_path_that_can_not_be_a_brick_is_refused_even_with_force(
+def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     pool: Pool, tmp_path: Path
 ) -> None:
     peer = pool[1]
@@ -188,7 +184,7 @@ def test_a_brick_on_a_read_only_file_system_is_refused(pool: Pool, tmp_path: Pat
 
 
 @pytest.mark.usefixtures("clean")
-def test_without_force_a_missing_folder_a_root_partition_and_a_mount_point_are_refused(
+def test_without_force_a_missing_directory_a_root_partition_and_a_mount_point_are_refused(
     pool: Pool, tmp_path: Path
 ) -> None:
     with tmpfs(pool[1].machine, tmp_path / "rw", "size=4m") as mounted:
@@ -228,7 +224,7 @@ def test_without_force_a_missing_folder_a_root_partition_and_a_mount_point_are_r
 
 
 @pytest.mark.usefixtures("clean")
-def test_a_brick_of_another_volume_or_inside_of_one_is_refused_and_that_volume_stays_as_it_is(
+def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged(
     pool: Pool,
 ) -> None:
     pool.made("holder", peers=[1], started=False)
@@ -247,7 +243,7 @@ def test_a_brick_of_another_volume_or_inside_of_one_is_refused_and_that_volume_s
 
 
 @pytest.mark.usefixtures("clean")
-def test_one_folder_that_two_peers_see_is_never_two_bricks_even_with_force(pool: Pool) -> None:
+def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(pool: Pool) -> None:
     if USUAL != "loopback":
         pytest.skip("these peers share no file system")
     folder = pool[0].brick_folder("shared")
@@ -280,7 +276,7 @@ def test_initial_options_that_do_not_exist_are_refused(pool: Pool) -> None:
 
 
 @pytest.mark.usefixtures("clean")
-def test_a_volume_that_exists_is_not_created_again_and_a_peer_that_is_none_has_no_bricks(
+def test_a_duplicate_volume_name_and_a_brick_on_an_unknown_peer_are_refused(
     pool: Pool,
 ) -> None:
     body = {"name": "v", "force": True, "bricks": ["127.0.0.1:/b"]}
@@ -307,7 +303,7 @@ def test_a_brick_on_a_peer_that_is_down_is_refused_with_its_name(pool: Pool) -> 
     try:
         until(
             lambda: not {p["id"]: p["online"] for p in pool[0].peers()}[down_id],
-            "it is seen to be down",
+            "the peer is seen as offline",
         )
         answer = pool.create("v", replica=3)
         assert answer.status == 500

@@ -1,6 +1,6 @@
-"""The dashboard in a real browser, on real daemons: what somebody on duty does and sees.
+"""The dashboard in a real browser, on real daemons, as an operator uses it.
 
-With GD2_PICTURES=FOLDER every scene is saved there: wide and on a phone, light and dark.
+GD2_PICTURES=DIRECTORY saves every scene there: wide and on a phone, light and dark.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ HEAL_TOTAL = """
 """
 
 
-def test_a_night_on_duty(make_pool: MakePool) -> None:
+def test_an_operator_follows_an_incident_in_the_dashboard(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
         peer.altered(SHORT_SLOTS, after_imports=True)
@@ -62,7 +62,7 @@ def test_a_night_on_duty(make_pool: MakePool) -> None:
 
 
 def scene(page: Page, name: str) -> None:
-    """Users' text made no elements, and nothing is wider than a phone."""
+    """Check that users' text created no elements, and that the page fits a phone."""
     if folder := os.environ.get("GD2_PICTURES"):
         for file, width in ((f"{name}-phone", PHONE), (name, WIDE)):
             page.picture(Path(folder, f"{file}-dark.png"), width, "dark")
@@ -141,7 +141,7 @@ def see_the_past(page: Page, pool: Pool) -> None:
 
 def lose_a_brick(page: Page, pool: Pool) -> None:
     folder, pids = pool[1].brick_folder("b"), pool.online(NAME)
-    away = folder.rename(folder.with_name("away"))  # so that it can't be started again at once
+    away = folder.rename(folder.with_name("away"))  # This prevents an immediate restart.
     page.run(NOTE_WHEN_RED)
     pool[1].kill_process(pids[pool[1].brick("b")])
     killed_at = time.time()
@@ -155,7 +155,7 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     page.click("dialog button.primary")
     page.find(".note", "Muted until")
     scene(page, "code")
-    until(lambda: pool[0].get(f"/ui/history/{NAME}")["missing"], "the brick's figures are missed")
+    until(lambda: pool[0].get(f"/ui/history/{NAME}")["missing"], "the brick's figures are missing")
     page.browser.back()
     page.find(".note", "No figures from")
     scene(page, "no-figures")

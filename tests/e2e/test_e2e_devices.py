@@ -1,6 +1,4 @@
-"""Volumes by size on real devices: files with XFS on loop devices, with data on them, through
-failures of devices and daemons.
-"""
+"""Volumes created by size on XFS loop devices keep their data when devices and daemons fail."""
 
 from __future__ import annotations
 
@@ -32,12 +30,12 @@ HEAL_S = 60.0
 
 @pytest.fixture
 def equipped(pool: Pool) -> Pool:
-    """With room for three bricks of 1 GiB on each peer."""
+    """Give each peer room for three bricks of 1 GiB."""
     return equip(pool, "3GiB")
 
 
 def all_given_back(pool: Pool) -> bool:
-    """AssertionError that says what is still held: by the records, or by a disk."""
+    """Raise an AssertionError that names any space that the records or a disk still hold."""
     held = {
         host: d["bricks"]
         for host, d in devices(pool[0]).items()
@@ -48,7 +46,7 @@ def all_given_back(pool: Pool) -> bool:
     return True
 
 
-def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_space_comes_back(
+def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_freed(
     equipped: Pool,
 ) -> None:
     pool, asked = equipped, equipped[0]
@@ -78,7 +76,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     lost.kill()
     until(
         lambda: not [lost.kill_process(p) for p in lost.machine.gluster_processes()] and True,
-        "nothing runs there",
+        "nothing runs on the machine",
     )
     for path in mounted(lost):
         until(
@@ -126,7 +124,7 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_its_spa
     leader.kill()
     gone.join(60)
     leader.start().ready()
-    until(lambda: all_given_back(pool), "all space has come back", HEAL_S)
+    until(lambda: all_given_back(pool), "all space is freed", HEAL_S)
     assert pool.settled() == {}
 
 
@@ -136,14 +134,14 @@ def nothing_to_heal(peer: Peer) -> bool:
     return True
 
 
-def test_a_create_by_size_is_undone_everywhere_when_the_leader_is_killed_in_the_middle(
+def test_a_create_by_size_is_undone_everywhere_when_the_leader_is_killed_midway(
     equipped: Pool,
 ) -> None:
     pool = equipped
     leader = pool.leader()
     still, other = [p for p in pool.peers if p is not leader]
     assert still.process is not None
-    still.process.send_signal(signal.SIGSTOP)  # its step can't end, so nothing can be committed
+    still.process.send_signal(signal.SIGSTOP)  # Its step hangs, which blocks the commit.
     body = {"name": "v2", "size": GIB, "replica": 3}
     asked = threading.Thread(target=ignoring, args=(leader, body), daemon=True)
     asked.start()
@@ -157,21 +155,21 @@ def test_a_create_by_size_is_undone_everywhere_when_the_leader_is_killed_in_the_
     leader.start().ready()
     until(lambda: all_given_back(pool), "everything is undone", HEAL_S)
     assert pool.settled() == {}
-    until(lambda: pool[0].get("/v1/transactions") == [], "what was undone is off the list")
+    until(lambda: pool[0].get("/v1/transactions") == [], "the undone bricks are no longer listed")
 
 
 def ignoring(peer: Peer, body: object) -> None:
-    """A request whose answer may get lost."""
+    """Send a request whose response may be lost."""
     try:
         peer.call("POST", "/v1/volumes", body)
     except (OSError, ValueError):
         return
 
 
-def test_a_device_that_can_not_be_set_up_is_refused_with_a_word_what_to_do_and_keeps_nothing(
+def test_a_device_that_cannot_be_set_up_is_refused_with_a_hint_and_left_untouched(
     equipped: Pool,
 ) -> None:
-    """lvm is what is meant when nothing is said, and needs not be installed."""
+    """The default kind is lvm, which may not be installed."""
     asked, peer = equipped[0], equipped[1]
     folder, link = peer.folder / "disk2", peer.folder / "link"
     peer.machine.seen(folder).mkdir(exist_ok=True)

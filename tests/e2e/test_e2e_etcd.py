@@ -1,6 +1,4 @@
-"""Real daemons whose pool is kept in a real etcd: forming, volumes, a killed leader, a lost etcd,
-and that the two stores do not mix.
-"""
+"""Real daemons on a real etcd: forming a pool, volumes, failures, and mixing the two stores."""
 
 from __future__ import annotations
 
@@ -39,7 +37,7 @@ def with_etcd(make_pool: MakePool, tmp_path: Path) -> Iterator[WithEtcd]:
 
 @pytest.fixture
 def on_etcd(with_etcd: WithEtcd) -> WithEtcd:
-    """Started, with its state in that etcd."""
+    """Start the daemons with their state in that etcd."""
 
     def make(size: int, members: int) -> tuple[Pool, EtcdServers]:
         pool, etcd = with_etcd(size, members)
@@ -65,7 +63,7 @@ def probe(pool: Pool, members: Sequence[Peer] = ()) -> None:
         )
 
 
-def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_killed(
+def test_a_pool_in_etcd_forms_creates_volumes_and_survives_a_killed_leader(
     on_etcd: WithEtcd,
 ) -> None:
     pool, etcd = on_etcd(3, 1)
@@ -93,7 +91,7 @@ def test_a_pool_in_etcd_forms_makes_volumes_and_goes_on_when_its_leader_is_kille
     by = pool.peers.index(rest[0])
     until(
         lambda: [p["online"] for p in rest[0].peers() if p["id"] not in names] == [False],
-        "the killed one is missed",
+        "the killed peer is seen as offline",
     )
     pool.made("v2", peers=[pool.peers.index(peer) for peer in rest], by=by)
     assert (mount.path / "file").read_text() == "kept"
@@ -114,14 +112,14 @@ def the_leader_is_detached_and_is_a_pool_of_its_own_again(pool: Pool) -> None:
         until(lambda peer=peer: len(peer.peers()) == 2, f"{peer} sees two")
     until(
         lambda: len(leader.peers()) == 1 and leader.status["leader"] == leader.id,
-        "the detached one is alone, and leads itself",
+        "the detached peer leads its own pool",
     )
     pool.leader(stays)
     stays[0].must("POST", "/v1/peers", {"addresses": [leader.address]})
-    until(lambda: len(leader.peers()) == 3, "it has joined again")
+    until(lambda: len(leader.peers()) == 3, "the peer has joined again")
 
 
-def test_without_etcd_changes_are_refused_reads_go_on_and_it_goes_on_by_itself(
+def test_without_etcd_changes_are_refused_reads_continue_and_recovery_is_automatic(
     on_etcd: WithEtcd,
 ) -> None:
     pool, etcd = on_etcd(2, 3)
@@ -167,7 +165,7 @@ def all_daemons_and_etcd_are_killed_and_come_back_with_everything(
     assert set(pool.settled()) == {"v"} and pool.online("v") == pids
 
 
-def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches_up(
+def test_a_daemon_that_starts_while_etcd_is_down_serves_its_cached_state_and_catches_up(
     on_etcd: WithEtcd,
 ) -> None:
     pool, etcd = on_etcd(2, 1)
@@ -189,7 +187,7 @@ def test_a_daemon_that_starts_while_etcd_is_away_serves_what_it_knew_and_catches
     etcd.start(0)
     until(
         lambda: pool[1].status["quorum"] and pool[1].status["revision"] >= revision,
-        "it has caught up",
+        "the daemon has caught up",
     )
     assert pool.online("v", by=1) == pids
 
@@ -227,7 +225,7 @@ def test_a_pool_is_not_moved_from_one_store_to_the_other(with_etcd: WithEtcd) ->
         assert "cannot be moved" in peer.log_tail()
 
 
-def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
+def test_a_daemon_with_an_unreachable_etcd_reports_it_and_does_not_start(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1)
@@ -260,7 +258,7 @@ def test_a_daemon_whose_etcd_can_not_be_reached_says_so_and_does_not_start(
         ({"store": "etcd", "etcdendpoints": "https://a", "etcdcafile": "/not/there"}, "/not/there"),
     ],
 )
-def test_a_wrong_word_about_etcd_is_one_line_that_says_what_is_possible(
+def test_an_invalid_etcd_setting_gives_one_line_with_the_valid_choices(
     make_pool: MakePool, settings: dict[str, str], words: str
 ) -> None:
     pool = make_pool(1)

@@ -40,7 +40,7 @@ LOCAL = "127.0.0.1"
 
 
 class Receiver:
-    """Takes what glustereventsd's receivers take. `away`: it answers 503."""
+    """A webhook receiver like those of glustereventsd. While `away` is set, it returns 503."""
 
     def __init__(self) -> None:
         self.taken: list[dict[str, Any]] = []
@@ -75,7 +75,7 @@ class Receiver:
         return 200
 
     def names(self) -> list[str]:
-        """Without those of GlusterFS itself, which come when they like."""
+        """List the event names, without GlusterFS's own events, whose timing is unpredictable."""
         return [e["event"] for e in self.taken if not e["event"].startswith(("AFR_", "CLIENT_"))]
 
     def stored_ids(self) -> list[str]:
@@ -117,7 +117,7 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     by.gd2_done("webhook", "add", receiver.url, "secret", SECRET)
     assert receiver.url in by.gd2_done("webhook", "list").out
     three.made("v1", peers=(0, 1, 2), replica=3)
-    until(lambda: "VOLUME_START" in receiver.names(), "the start of the volume is told")
+    until(lambda: "VOLUME_START" in receiver.names(), "the volume's start is reported")
     told = [(b["event"], b["message"]["name"]) for b in receiver.taken if "VOLUME" in b["event"]]
     assert told == [("VOLUME_CREATE", "v1"), ("VOLUME_START", "v1")]
     assert {"id", "name", "data", "origin", "timestamp"} <= receiver.taken[1].keys(), "GlusterD2's"
@@ -125,7 +125,7 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     (pid,) = three[1].brick_pids()
     killed_at = time.time()
     three[1].kill_process(pid)
-    until(lambda: "BRICK_CONNECTED" in receiver.names(), "the brick is back, and that is told")
+    until(lambda: "BRICK_CONNECTED" in receiver.names(), "the brick's return is reported")
     down = next(body for body in receiver.taken if body["event"] == "BRICK_DISCONNECTED")
     assert down["message"]["volume"] == "v1" and "SIGKILL" in down["message"]["error"]
     receiver.wait_for("BRICK_DISCONNECTED", killed_at)
@@ -134,13 +134,15 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     leader = three.leader()
     others = [peer for peer in three.peers if peer is not leader]
     others[0].gd2_done("volume", "set", "v1", "user.a", "1")
-    until(lambda: receiver.refused, "the receiver is asked in vain")
+    until(lambda: receiver.refused, "a delivery fails")
     leader.kill()
-    until(lambda: "PEER_OFFLINE" in codes(others[0]), "the dead leader is missed")
+    until(lambda: "PEER_OFFLINE" in codes(others[0]), "the dead leader is seen as offline")
     others[0].gd2_done("volume", "set", "v1", "user.b", "2")
-    until(lambda: codes(others[1])["PEER_OFFLINE"]["since"], "and since when")
+    until(
+        lambda: codes(others[1])["PEER_OFFLINE"]["since"], "the time of the first failure is shown"
+    )
     receiver.away = False
-    until(lambda: receiver.names().count("VOLUME_SET") == 2, "it gets what it missed")
+    until(lambda: receiver.names().count("VOLUME_SET") == 2, "the receiver gets the missed events")
     leader.restart()
     until(lambda: receiver.names()[-1] == "PEER_CONNECT", "the peer is back")
     ids = receiver.stored_ids()
@@ -149,8 +151,8 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     noted = others[0].get("/v1/events")
     added = next(event["id"] for event in noted if event["name"] == "WEBHOOK_ADD")
     ids = [event["id"] for event in noted if event["id"] > added]
-    until(lambda: receiver.stored_ids()[: len(ids)] == ids, "none is lost")
-    until(lambda: others[0].get("/v1/health")["healthy"], "all is well again")
+    until(lambda: receiver.stored_ids()[: len(ids)] == ids, "no event is lost")
+    until(lambda: others[0].get("/v1/health")["healthy"], "the pool is healthy again")
     by = others[0]
     assert (
         "volume set v1: options user.a=1, by gd2" in by.gd2_done("events", "v1", "since", "2h").out
@@ -167,17 +169,17 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
 
     for peer in others:
         peer.kill()
-    until(lambda: "NO_QUORUM" in codes(leader), "the quorum is missed")
+    until(lambda: "NO_QUORUM" in codes(leader), "the quorum is lost")
     lost_at = time.time()
     receiver.wait_for("PEER_NO_QUORUM", lost_at + LOOK_S + ELECTION_S)
-    until(lambda: time.time() - lost_at > ELECTION_S + 1, "for longer than an election takes")
+    until(lambda: time.time() - lost_at > ELECTION_S + 1, "the loss lasts longer than an election")
     others[0].restart()
     until(
         lambda: (
             [e["name"] for e in leader.get("/v1/events") if "POOL_QUORUM" in e["name"]][-2:]
             == ["POOL_QUORUM_LOST", "POOL_QUORUM_REGAINED"]
         ),
-        "it is told afterwards, whoever leads",
+        "the loss is reported afterwards by any leader",
     )
     lost = [e for e in leader.get("/v1/events") if e["name"] == "POOL_QUORUM_LOST"][-1]
     assert others[1].machine.address in lost["data"]["host"]
@@ -185,7 +187,7 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     assert not leader.gd2_done("--json", "webhook", "list").json
 
 
-def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
+def test_glusterfs_events_are_accepted_only_from_its_processes_and_are_deduplicated(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
@@ -205,7 +207,7 @@ def test_events_of_glusterfs_are_taken_in_from_its_processes_only_and_folded(
     send("127.0.0.99", 1, "of-an-outsider")
     for sender in range(20):
         send(LOCAL, sender, "a")
-    until(lambda: told(), "a brick is believed")
+    until(lambda: told(), "a brick's event is accepted")
     send(LOCAL, 1, "b")
     until(lambda: "<gfid:b>" in told(), "another file is another event")
     assert told() == ["<gfid:a>", "<gfid:b>"]
@@ -240,7 +242,9 @@ def test_heals_and_what_clients_notice_are_reported(
     for name in ("v-1", "v-2"):
         peer.brick_folder(f"{name}.away").rename(peer.brick_folder(name))
     peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
-    said = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "it reconnects")
+    said = until(
+        lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "the brick reconnects"
+    )
     receiver.wait_for(up, datetime.fromisoformat(said[0]["timestamp"]).timestamp())
     index = peer.machine.seen(peer.brick_folder("v") / INDEX)
 
@@ -252,7 +256,7 @@ def test_heals_and_what_clients_notice_are_reported(
     receiver.wait_for("HEAL_DONE", index.stat().st_mtime)
 
 
-def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_graph(
+def test_a_client_cut_off_from_running_bricks_is_reported_but_a_graph_switch_is_not(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces", spare=1).start()
@@ -292,7 +296,7 @@ def test_a_client_that_is_cut_off_from_running_bricks_is_told_but_not_a_new_grap
             until(lambda: "HEAL_PENDING" in names(), "the pending heal is reported")
         assert "EC_MIN_BRICKS_NOT_UP" not in names()
         with cut_off(*ports[:2]):
-            until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is told")
+            until(lambda: "EC_MIN_BRICKS_NOT_UP" in names(), "the outage is reported")
 
 
 def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_without_polling(
@@ -335,7 +339,7 @@ def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_withou
         assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}
 
 
-def test_a_daemons_restart_neither_ends_nor_renews_what_is_wrong(make_pool: MakePool) -> None:
+def test_a_daemon_restart_neither_resolves_nor_repeats_open_findings(make_pool: MakePool) -> None:
     pool = make_pool(1, "namespaces")
     peer = pool[0]
 
@@ -367,8 +371,8 @@ def test_a_daemons_restart_neither_ends_nor_renews_what_is_wrong(make_pool: Make
 
         peer.kill()
         peer.restart()
-        until(lambda: "LEADER_CHANGED" in told(), "it notes events again")
+        until(lambda: "LEADER_CHANGED" in told(), "the daemon records events again")
         assert since() == before
         waiting.unlink()
-        until(lambda: "HEAL_DONE" in told(), "the end of what began before is told")
+        until(lambda: "HEAL_DONE" in told(), "the end of the earlier finding is reported")
         assert not told() & {"BRICK_CONNECTED", "BRICK_NEARLY_FULL", "HEAL_PENDING"}

@@ -1,4 +1,4 @@
-"""The disk of logs, state or run folder fails: what can go on does, and `gd2 health` names it."""
+"""When the log, state or run disk fails, the daemon does what it can and health names the disk."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ pytestmark = pytest.mark.real
 CHANGE = {"options": {"user.a": "b"}}
 
 
-def test_without_space_for_logs_all_goes_on_and_health_names_the_disk(make_pool: MakePool) -> None:
+def test_without_space_for_logs_the_daemon_keeps_working_and_health_names_the_disk(
+    make_pool: MakePool,
+) -> None:
     pool = make_pool(1, "namespaces")
     peer, machine = pool[0], pool[0].machine
     peer.configure(logfile="gd2.log")
@@ -56,7 +58,7 @@ def findings(peer: Peer) -> dict[str, str]:
     }
 
 
-def test_a_lost_run_folder_and_a_state_disk_that_turns_read_only_are_told(
+def test_a_lost_run_directory_and_a_read_only_state_disk_are_reported(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces")
@@ -133,8 +135,8 @@ def test_a_lone_machine_that_boots_with_a_read_only_state_disk_serves_its_volume
 
 
 @pytest.mark.timeout(300)
-def test_a_pool_gets_over_state_disks_that_are_read_only(make_pool: MakePool) -> None:
-    """One pool, in chapters: each leaves the disks writable."""
+def test_a_pool_recovers_from_read_only_state_disks(make_pool: MakePool) -> None:
+    """The parts share one pool, and each leaves the disks writable."""
     pool = make_pool(3, "namespaces", spare=1).start().form()
     a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool)
     pool.mounts[0].detach()
@@ -160,7 +162,9 @@ def a_machine_that_boots_with_a_read_only_state_disk_serves_its_volumes(pool: Po
 
     run_well(machine, ["mount", "-o", "remount,bind,rw", peer.state, peer.state])
     healthy(peer)
-    until(lambda: peer.must("POST", "/v1/volumes/v/options", CHANGE), "it takes changes again")
+    until(
+        lambda: peer.must("POST", "/v1/volumes/v/options", CHANGE), "the peer accepts changes again"
+    )
     assert peer.restart().ready().volumes()["v"]["options"]["user.a"] == "b"
 
 
@@ -185,7 +189,7 @@ def voters_that_cannot_elect_for_their_disks_are_named_for_that_and_not_as_offli
 
 
 def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Pool) -> None:
-    """Such a mount would miss the files on the new brick, and make them a second time."""
+    """Such a mount would miss the files on the new brick, and create them a second time."""
     stuck, client = pool[0], pool.spare[0]
     pool.made("v", peers=[1])
     pool.made("same", peers=[1])
@@ -198,7 +202,7 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
     with mounted(client, f"{stuck.address}:/v") as path:
         until(
             lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")),
-            "it grows",
+            "the volume grows",
             every=0.5,
         )
         until(
@@ -220,5 +224,5 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
     with mounted(client, f"{stuck.address}:/same") as path:
         (path / "file").touch()
     run_well(stuck.machine, ["mount", "-o", "remount,bind,rw", stuck.state, stuck.state])
-    until(lambda: client.run(mount).returncode == 0, "it serves the volume again", every=1)
+    until(lambda: client.run(mount).returncode == 0, "the peer serves the volume again", every=1)
     run_well(client, ["umount", target])

@@ -69,7 +69,7 @@ def unprivileged_session(primary: Site, secondary: Site) -> StockSession:
     return session
 
 
-def test_the_life_of_a_session() -> None:
+def test_a_session_works_through_its_whole_lifecycle() -> None:
     with sites(GD2RAFT, GD2RAFT, peers=[2, 1]) as (primary, secondary):
         source, copy = volumes(primary, secondary)
         session, port = StockSession(primary, secondary, "v", "w"), ("ssh-port", "2222")

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real
 
 
 def done(peer: Peer, *words: object) -> str:
-    """What a command that must succeed prints."""
+    """Run a command that must succeed, and return its output."""
     ran = peer.gluster(*words)
     assert ran.code == 0, f"gluster {' '.join(map(str, words))}: {ran}"
     return ran.out
@@ -36,7 +36,7 @@ def refused(peer: Peer, *words: object) -> Ran:
 
 
 @pytest.mark.first
-def test_a_volume_lives_its_life_by_the_gluster_command(pool: Pool) -> None:
+def test_the_gluster_command_manages_a_volume_through_its_lifecycle(pool: Pool) -> None:
     peer, bricks = pool[0], [peer.brick("gv0") for peer in pool.peers]
     assert peer.gluster("volume", "info") == (0, "", "No volumes present\n")
     assert "success" in done(peer, "volume", "create", "gv0", "replica", 3, *bricks, "force")
@@ -78,7 +78,7 @@ def test_a_volume_lives_its_life_by_the_gluster_command(pool: Pool) -> None:
     assert hint.startswith("Hint: ")
 
 
-def test_healing_and_profiles_are_told(pool: Pool) -> None:
+def test_heal_info_and_profiles_are_reported(pool: Pool) -> None:
     peer = pool[0]
     pool.made("heals", replica=3)
     pool.online("heals")
@@ -105,7 +105,7 @@ def test_healing_and_profiles_are_told(pool: Pool) -> None:
     pool.remove("heals")
 
 
-def test_bricks_come_and_go(pool: Pool) -> None:
+def test_bricks_are_added_and_removed(pool: Pool) -> None:
     peer = pool[0]
     pool.made("grows", peers=[0, 1])
     clients = xml(peer, "volume", "status", "grows", "clients").findall(".//clientCount")
@@ -128,7 +128,7 @@ def test_bricks_come_and_go(pool: Pool) -> None:
     pool.remove("grows")
 
 
-def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
+def test_peers_are_listed_and_unsupported_commands_are_reported(pool: Pool) -> None:
     peer = pool[0]
     rows = [line.split("\t") for line in done(peer, "pool", "list").splitlines()]
     assert [row[1].strip() for row in rows[1:]] == [pool[1].address, pool[2].address, "localhost"]
@@ -147,15 +147,17 @@ def test_peers_are_shown_and_what_isnt_there_is_said(pool: Pool) -> None:
     assert (peer.folder / "state.txt").read_text().startswith(f"[Global]\nMYUUID: {peer.id}\n")
 
 
-def test_a_peer_can_be_used_in_the_moment_after_its_probe(make_pool: MakePool) -> None:
-    """By RPC, since `gluster` takes longer to start than the peer to join. A forked daemon would
-    have its certificate at once."""
+def test_a_peer_can_be_used_immediately_after_its_probe(make_pool: MakePool) -> None:
+    """This uses RPC, because `gluster` takes longer to start than the peer takes to join.
+
+    A forked daemon would have its certificate immediately.
+    """
     first, new = make_pool(2).without_forks().start().peers
     with closing(Glusterd(first.socket)) as here, closing(Glusterd(new.socket)) as there:
         here.probe(new.address)
         here.detach(new.address)
         assert here.peers() == []
-        until(lambda: there.peers() == [], "the leaver is told")
+        until(lambda: there.peers() == [], "the detached peer is notified")
         here.probe(new.address)
         assert [peer["connected"] for peer in here.peers() + there.peers()] == ["1", "1"]
         here.detach(new.address)
@@ -164,7 +166,7 @@ def test_a_peer_can_be_used_in_the_moment_after_its_probe(make_pool: MakePool) -
         assert there.info("v")["brick_count"] == "2"
 
 
-def test_reads_go_over_tcp_and_changes_dont(pool: Pool) -> None:
+def test_reads_are_accepted_over_tcp_and_changes_are_not(pool: Pool) -> None:
     def remote(*words: object) -> Ran:
         ran = pool[0].machine.run(
             ["gluster", f"--remote-host={pool[1].address}", "--mode=script", *map(str, words)]
@@ -179,8 +181,8 @@ def test_reads_go_over_tcp_and_changes_dont(pool: Pool) -> None:
 
 
 @pytest.mark.timeout(1500)  # on a new machine it waits for debootstrap
-def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakePool) -> None:
-    """`gluster` looks in places that are compiled in: the peer has a machine of its own."""
+def test_heals_and_quotas_are_listed_through_the_socket_of_glusterd(make_pool: MakePool) -> None:
+    """The peer has its own machine, because the paths that `gluster` uses are compiled in."""
     peer = make_pool(1, "namespaces")[0]
     peer.machine.install_debian(13)
     peer.socket = Path("/run/glusterd.socket")
@@ -205,7 +207,7 @@ def test_healing_and_quota_are_listed_by_the_socket_of_glusterd(make_pool: MakeP
         ran = peer.gluster("volume", "quota", "v1", "list")
         assert "1.0GB" in ran.out and ran.err == ""
     assert done(peer, "volume", "status", "v1", "quotad") == quotad
-    with ThreadPoolExecutor(2) as users:  # each `gluster` unmounts the same folder
+    with ThreadPoolExecutor(2) as users:  # Each `gluster` unmounts the same directory.
         lists = users.map(lambda _: done(peer, "volume", "quota", "v1", "list", "/"), range(4))
         assert ["1.0GB" in text for text in lists] == [True] * 4
 

@@ -22,7 +22,7 @@ OPTION_OF_10, OPTION_OF_11 = "rebalance.ensure-durability", "cluster.rmdir-optim
 
 
 def op_versions(peer: Peer) -> tuple[int, int]:
-    """The pool's, and the highest possible."""
+    """Return the pool's op-version and the highest possible one."""
     found = {option["key"]: option["value"] for option in peer.get("/v1/cluster/options")}
     return int(found["cluster.op-version"]), int(found["cluster.max-op-version"])
 
@@ -41,7 +41,7 @@ def has_simple_quota(peer: Peer) -> bool:
 
 
 def mounted(client: Machine, server: Peer) -> Path | None:
-    """Where the test sees volume v on that machine; None when the mount failed."""
+    """Mount volume v on that machine. Yield the path that the test sees, or None on failure."""
     target, log = client.folder / "v", client.folder / "v.log"
     target.mkdir(exist_ok=True)
     source = f"{server.address}:/v"
@@ -54,7 +54,7 @@ def debian_12(machine: Machine) -> None:
         machine.install_debian(12)
 
 
-def test_the_life_of_a_volume_on_debian_13(make_pool: MakePool) -> None:
+def test_a_volume_works_through_its_lifecycle_on_debian_13(make_pool: MakePool) -> None:
     pool = make_pool(2, "namespaces")
     first, second = pool.peers
     for peer in pool.peers:
@@ -76,7 +76,10 @@ def test_the_life_of_a_volume_on_debian_13(make_pool: MakePool) -> None:
         "volume", "replace-brick", "v", second.brick("v"), second.brick("new"), "commit", "force"
     )
     healed = second.brick_folder("new")
-    until(lambda: [f.stat().st_size for f in healed.glob("d/*")] == [3000] * 20, "it is healed")
+    until(
+        lambda: [f.stat().st_size for f in healed.glob("d/*")] == [3000] * 20,
+        "the volume is healed",
+    )
     until(
         lambda: (
             first.gluster("volume", "heal", "v", "statistics", "heal-count").out.count("entries: 0")
@@ -93,7 +96,7 @@ def test_the_life_of_a_volume_on_debian_13(make_pool: MakePool) -> None:
     first.gd2_done("volume", "rebalance", "v", "start", "force")
     until(
         lambda: first.gluster("volume", "rebalance", "v", "status").out.count("completed") == 2,
-        "it is balanced",
+        "the volume is rebalanced",
     )
     assert any(first.brick_folder("more").glob("d/*"))
     writer.check()
@@ -101,7 +104,9 @@ def test_the_life_of_a_volume_on_debian_13(make_pool: MakePool) -> None:
     assert not first.brick_pids() and not second.brick_pids()
 
 
-def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: MakePool) -> None:
+def test_a_pool_is_upgraded_from_glusterfs_10_to_11_under_an_old_client(
+    make_pool: MakePool,
+) -> None:
     pool = make_pool(2, "namespaces", spare=1)
     (new, old), (client,) = pool.peers, pool.spare
     new.machine.install_debian(13)
@@ -156,7 +161,10 @@ def test_a_pool_goes_from_glusterfs_10_to_11_under_an_old_client(make_pool: Make
     writer.end()
     writer.check()
     run_well(client, ["umount", client.folder / "v"])
-    until(lambda: switch_on(new, OPTION_OF_11).status == 200, "it is set without that client")
+    until(
+        lambda: switch_on(new, OPTION_OF_11).status == 200,
+        "the op-version is set without that client",
+    )
     assert not mounted(client, new)
     assert "op-version which is not supported" in (client.folder / "v.log").read_text()
     health_says(old, "MOUNT_FAILED", f"client {client.address} was refused")

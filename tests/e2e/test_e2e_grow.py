@@ -1,6 +1,4 @@
-"""Volumes grow and shrink with data on them, a mounted client that writes, and daemons that die
-meanwhile.
-"""
+"""Volumes with data grow and shrink while a client writes and daemons are killed."""
 
 from __future__ import annotations
 
@@ -27,16 +25,18 @@ rebalance.CLIENTS_LEARN_S, rebalance.FAILED_RUNS_MAX, brick_readiness.WAIT_S = 0
 
 @pytest.fixture
 def unmounted(make_pool: MakePool) -> Pool:
-    """One peer whose jobs don't wait for clients, and give up sooner."""
+    """Return a peer whose jobs do not wait for clients and time out sooner."""
     pool = make_pool(1)
     pool[0].altered(NO_WAITS, after_imports=True)
     return pool.start()
 
 
 def left_the_volume(pool: Pool, volume: str, brick: str) -> None:
-    """Commit the remove-brick. GlusterFS's process can leave a file behind that it met while
-    everything was killed (once in some dozen runs): the commit is refused then, and what its hint
-    says must help."""
+    """Commit the remove-brick.
+
+    About once in a few dozen runs, GlusterFS leaves behind a file that it was moving when
+    everything was killed. The commit is then refused, and following its hint must help.
+    """
     path, bricks = f"/v1/volumes/{volume}/remove-brick", {"bricks": [brick]}
 
     def commit() -> Answer:
@@ -136,7 +136,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     assert refused.status == 500 and "forgotten" in refused.message, refused.message
     assert len(pool.online("v")) == 3
     forgotten.unlink()
-    # What kill -9 of a rebalance process leaves of a move: its source, or a link file with a size.
+    # A killed rebalance process leaves the source of a move, or a link file with a size.
     for name, mode in (("source", 0o3644), ("link", 0o1000), ("not-arrived", 0o3644)):
         (mount / name).write_bytes(b"moved")
         (new,) = [p for b in ("v", "v-1") if (p := pool[0].brick_folder(b) / name).exists()]
@@ -152,7 +152,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     assert len(pool.online("v")) == 2
 
 
-def test_with_a_brick_down_nothing_is_emptied_and_a_rebalance_fails_and_says_so(
+def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failure(
     unmounted: Pool,
 ) -> None:
     pool = unmounted
@@ -160,13 +160,13 @@ def test_with_a_brick_down_nothing_is_emptied_and_a_rebalance_fails_and_says_so(
     pids = pool.online("v")
     second = pool[0].brick("v-1")
     folder = pool[0].brick_folder("v-1")
-    folder.rename(folder.with_name("away"))  # so that it doesn't come back by itself
+    folder.rename(folder.with_name("away"))  # This prevents an automatic restart.
     pool[0].kill_process(pids[second])
     until(lambda: not all(b["online"] for b in pool.brick_status("v")), "the brick is down")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [second]})
     assert refused.status == 500 and "is down" in refused.message, refused.message
     assert pool[0].get("/v1/jobs") == []
-    for _ in range(2):  # one that has failed is over: the next can be started
+    for _ in range(2):  # A failed job has ended, so the next one can start.
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")
         failed = until(
             lambda: (j := job_of(pool[0], "v"))["status"] != "in progress" and j,
@@ -177,7 +177,7 @@ def test_with_a_brick_down_nothing_is_emptied_and_a_rebalance_fails_and_says_so(
     folder.with_name("away").rename(folder)
 
 
-def test_gd2_shows_the_whole_way(make_pool: MakePool) -> None:
+def test_gd2_shows_every_stage_of_growing_and_shrinking(make_pool: MakePool) -> None:
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")

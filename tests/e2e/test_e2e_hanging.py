@@ -1,6 +1,4 @@
-"""gd2 and a daemon that takes connections and answers nothing: passed over within seconds for one
-that answers, or said to hang.
-"""
+"""gd2 skips a hung daemon within seconds if another one responds, or reports that it hangs."""
 
 from __future__ import annotations
 

@@ -1,6 +1,4 @@
-"""heketi's clients against real daemons: a topology is loaded, a volume by size is made, mounted,
-grown and deleted, an operation outlives its peer.
-"""
+"""heketi's clients against real daemons: topologies, volumes by size, and a peer that dies."""
 
 from __future__ import annotations
 
@@ -24,7 +22,7 @@ def client(pool: Pool, numbers: tuple[int, ...] = (0, 1, 2)) -> Heketi:
 
 
 def topology(pool: Pool) -> list[dict[str, Any]]:
-    """Of three nodes in zones of their own, each with a folder for files on loop devices."""
+    """Return three nodes in separate zones, each with a directory for loop device files."""
     return [
         {
             "nodes": [
@@ -41,7 +39,7 @@ def topology(pool: Pool) -> list[dict[str, Any]]:
     ]
 
 
-def test_a_topology_is_loaded_and_volumes_live_and_die_through_any_peer(
+def test_a_topology_is_loaded_and_volumes_are_created_and_deleted_through_any_peer(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start()
@@ -114,7 +112,7 @@ def test_a_topology_is_loaded_and_volumes_live_and_die_through_any_peer(
     assert heketi.get("/volumes") == {"volumes": []}
     until(
         lambda: {d: heketi.get(f"/devices/{d}")["storage"]["free"] for d in free} == free,
-        "all space is given back",
+        "all space is freed",
     )
     measured = next(iter(free))
     assert heketi.get(f"/devices/{measured}/resync") is None

@@ -1,8 +1,7 @@
-"""The real heketi-cli against three daemons with folders for files on loop devices.
-docs/design/heketi.md says how it is built.
+"""The real heketi-cli against three daemons with loop devices.
 
-GD2_HEKETI_CLI names the program; else it is looked for in PATH. It is no part of CI: heketi is no
-package any more.
+docs/design/heketi.md explains how to build it. GD2_HEKETI_CLI names the program, which is otherwise
+looked up in PATH. CI does not run this, because heketi is no longer packaged.
 """
 
 from __future__ import annotations
@@ -34,9 +33,9 @@ OPERATION_S = 180.0
 
 
 class Cli:
-    """`cli("volume", "list")` is what heketi-cli prints; a peer is asked in turn.
+    """`cli("volume", "list")` returns the output of heketi-cli. The peers take turns.
 
-    `refused` is what it says when it exits with an error.
+    `refused` returns its error message.
     """
 
     def __init__(self, pool: Pool) -> None:
@@ -76,9 +75,9 @@ def devices_of(pool: Pool, number: int) -> list[str]:
 
 
 def topology_file(pool: Pool, folder: Path) -> str:
-    """As heketi's own topology-sample.json:
+    """Write a file like heketi's topology-sample.json.
 
-    `zone` of each node, devices as objects and, as in old files, as plain names.
+    Each node has a `zone`. Devices appear as objects and, as in old files, as plain names.
     """
     nodes = []
     for number, peer in enumerate(pool.peers):
@@ -97,7 +96,7 @@ def topology_file(pool: Pool, folder: Path) -> str:
     return str(path)
 
 
-def test_heketi_cli_loads_a_topology_and_all_its_words_do_what_they_say(
+def test_heketi_cli_loads_a_topology_and_all_its_commands_work(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(3)
@@ -338,7 +337,7 @@ def users(cli: Cli, pool: Pool) -> None:
 
 
 def goes_away(cli: Cli, pool: Pool, cluster: str, nodes: list[str]) -> None:
-    """Back to an empty cluster: the peer that is asked goes last, and stays as a pool of its own."""
+    """Empty the cluster. The peer that gets the requests goes last, and remains a pool of one."""
     for number in (1, 2, 0):
         cli("node", "disable", nodes[number], peer=0)
         assert "is now removed" in cli("node", "remove", nodes[number], peer=0)

@@ -1,6 +1,4 @@
-"""Hook scripts around commands of real daemons: which run, where, with which words, and that they
-hold nothing up for long.
-"""
+"""Hook scripts on real daemons: which run, on which peers, their arguments and time limits."""
 
 from __future__ import annotations
 
@@ -28,7 +26,7 @@ def nap() -> str:
 
 
 def put(peer: Peer, where: str, text: str = "", name: str = "S50test", mode: int = 0o755) -> Path:
-    """A script of the peer's that notes its place and words, then does `text`."""
+    """Install a script on the peer that records its location and arguments, then runs `text`."""
     path = peer.hooks / "1" / where / name
     path.parent.mkdir(parents=True, exist_ok=True)
     note = f'printf "%s\\n" "{where} {name} $*" >> {peer.folder}/ran'
@@ -43,9 +41,7 @@ def ran(peer: Peer) -> list[str]:
 
 
 def known(peer: Peer, where: str) -> None:
-    """Wait until the pool knows that this peer has such a script: some milliseconds after it was
-    put there.
-    """
+    """Wait until the pool knows of this peer's script, which takes a few milliseconds."""
     until(lambda: f"found=['{where}']" in peer.log_tail(), f"{peer} has seen its script {where}")
     pause(0.3)  # one commit
 
@@ -68,7 +64,7 @@ def three(with_scripts: Pool) -> Pool:
     return with_scripts
 
 
-def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glusterds_words(
+def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glusterds_arguments(
     three: Pool,
 ) -> None:
     by, concerned, bystander = three[2], three.peers[:2], three[2]
@@ -103,12 +99,12 @@ def test_scripts_run_around_every_operation_on_the_peers_of_its_bricks_with_glus
         )
         assert sorted(ran(peer)) == sorted(wanted)
         order = [line.split()[0] for line in ran(peer)]
-        for operation in words:  # the one after may come late, but never before the one before
+        for operation in words:  # The post script may be late, but never precedes the pre script.
             assert order.index(f"{operation}/pre") < order.index(f"{operation}/post")
     assert ran(bystander) == [], "a peer without bricks ran scripts"
 
 
-def test_options_of_the_pool_run_scripts_on_every_peer_after(three: Pool) -> None:
+def test_pool_options_run_post_scripts_on_every_peer(three: Pool) -> None:
     three[1].gd2_done("volume", "set", "all", "cluster.server-quorum-ratio", "60%")
     line = "--volname=all -o cluster.server-quorum-ratio=60%"
     for peer in three.peers:
@@ -121,7 +117,7 @@ def test_options_of_the_pool_run_scripts_on_every_peer_after(three: Pool) -> Non
     )
 
 
-def test_scripts_find_the_volume_as_glusterd_would_have_it_in_its_folder(
+def test_scripts_find_the_volume_files_where_glusterd_would_keep_them(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1)
@@ -150,7 +146,7 @@ def test_scripts_find_the_volume_as_glusterd_would_have_it_in_its_folder(
     assert "password" not in "".join(found.values())
 
 
-def test_a_script_that_is_put_there_while_the_daemons_run_is_run_by_the_next_command(
+def test_a_script_installed_while_the_daemons_run_is_used_by_the_next_command(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2).start().form()
@@ -161,7 +157,7 @@ def test_a_script_that_is_put_there_while_the_daemons_run_is_run_by_the_next_com
     assert ran(pool[1]) == ["stop/pre S50test --volname=v1 --last=yes"], "it ran before the answer"
 
 
-def test_scripts_that_fail_or_cannot_run_change_nothing_about_the_command(
+def test_scripts_that_fail_or_cannot_run_do_not_affect_the_command(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1)
@@ -174,7 +170,7 @@ def test_scripts_that_fail_or_cannot_run_change_nothing_about_the_command(
     assert "outcome='exit 7'" in pool[0].log_tail()
 
 
-def test_a_script_that_hangs_before_a_command_delays_it_for_its_time_and_no_longer(
+def test_a_hanging_pre_script_delays_the_command_only_until_its_timeout(
     make_pool: MakePool, nap: str
 ) -> None:
     pool = make_pool(1)
@@ -190,7 +186,7 @@ def test_a_script_that_hangs_before_a_command_delays_it_for_its_time_and_no_long
     assert nap not in running(), "what hung still runs"
 
 
-def test_a_script_that_hangs_after_a_command_delays_nobody(make_pool: MakePool, nap: str) -> None:
+def test_a_hanging_post_script_delays_nothing(make_pool: MakePool, nap: str) -> None:
     pool = make_pool(1)
     put(pool[0], "start/post", f"exec {nap}")
     pool.start()
@@ -199,15 +195,13 @@ def test_a_script_that_hangs_after_a_command_delays_nobody(make_pool: MakePool, 
     pool[0].must("POST", "/v1/volumes/v1/stop")
     until(lambda: nap in running(), "the script hangs")
     pool[0].kill(signal.SIGTERM)
-    until(lambda: nap not in running(), "it ends with the daemon")
+    until(lambda: nap not in running(), "the script exits with the daemon")
 
 
-def test_a_daemon_killed_while_a_script_runs_leaves_a_command_that_ends(
+def test_a_command_terminates_when_a_daemon_is_killed_during_its_script(
     make_pool: MakePool,
 ) -> None:
-    """The peer of the script dies, and the leader with it: the next leader undoes the command, and
-    the same one works afterwards.
-    """
+    """The script's peer and the leader die. The next leader undoes the command; a retry works."""
     pool = make_pool(3).start().form()
     pool.made("v1")
     leader = pool.leader()
@@ -267,7 +261,7 @@ def test_the_scripts_of_the_debian_package_run_for_our_volumes_without_harm(
 
 
 def outcomes(peer: Peer) -> dict[str, str]:
-    """Script -> how it ended, from the daemon's log."""
+    """Read the outcome of each script from the daemon's log."""
     found = {}
     for line in peer.log.read_text(errors="replace").splitlines():
         if "hook script" in line and "script=" in line and "outcome=" in line:

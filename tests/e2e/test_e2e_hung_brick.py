@@ -14,7 +14,7 @@ from gd2raft.observe.brick_pulse import FILE, OPTION
 pytestmark = pytest.mark.real
 
 
-def test_a_brick_that_hangs_is_not_healthy_until_it_goes_on(make_pool: MakePool) -> None:
+def test_a_hung_brick_is_unhealthy_until_it_resumes(make_pool: MakePool) -> None:
     pool = make_pool(1)
     peer = pool[0]
     peer.altered("import gd2raft.observe.disk_watch as d; d.POLL_S = 1.0", after_imports=True)
@@ -29,9 +29,11 @@ def test_a_brick_that_hangs_is_not_healthy_until_it_goes_on(make_pool: MakePool)
 
     os.kill(pid, signal.SIGSTOP)
     try:
-        assert until(told, "health tells of it") == [f"volume v: brick {peer.brick('v')} hangs"]
+        assert until(told, "health reports the brick") == [
+            f"volume v: brick {peer.brick('v')} hangs"
+        ]
     finally:
         os.kill(pid, signal.SIGCONT)
-    until(lambda: not told(), "it goes on")
+    until(lambda: not told(), "the brick resumes")
     names = [event["name"] for event in peer.get("/v1/events")]
     assert names[-2:] == ["BRICK_HANGS", "BRICK_WORKS"]

@@ -1,6 +1,4 @@
-"""What can be seen of a running volume, and told to its processes, on real bricks: heal, status,
-profile, top, statedump, groups.
-"""
+"""Commands that inspect or control real bricks: heal, status, profile, top, statedump, groups."""
 
 from __future__ import annotations
 
@@ -22,7 +20,7 @@ HEAL_S = 60.0
 
 
 def test_a_volume_is_inspected_and_healed(make_pool: MakePool) -> None:
-    """One pool, in chapters."""
+    """The parts share one pool."""
     pool = make_pool(3).start().form()
     pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     pool.made("v2", peers=(0, 1), replica=2, options=NO_SPINNING)
@@ -141,7 +139,7 @@ def locks_of_a_file_are_given_up(pool: Pool, mount: Mount) -> None:
 
 def bricks_begin_new_logs(pool: Pool) -> None:
     def tells(log: Path) -> bool:
-        # another client: what a brick says of the signal may still be in the old log
+        # Use another client, because a brick may still report the signal in the old log.
         pool[0].gd2_done("volume", "heal", "v1", "info")
         return log.exists() and log.stat().st_size > 0
 
@@ -197,9 +195,9 @@ def entries_wait_while_a_brick_is_away_and_none_when_it_was_healed(
 ) -> None:
     brick = pool[2].brick("v1")
     pool[0].gd2_done("volume", "reset-brick", "v1", brick, "start")
-    until(lambda: not pool.brick_status("v1")[2]["online"], "the brick is away")
+    until(lambda: not pool.brick_status("v1")[2]["online"], "the brick is offline")
     (mount.path / "missed").write_bytes(b"m" * 5000)
-    until(lambda: ("/missed", "heal-pending") in entries_of(pool, "v1")[0], "the entry waits")
+    until(lambda: ("/missed", "heal-pending") in entries_of(pool, "v1")[0], "the heal is pending")
     assert ("/missed", "heal-pending") in entries_of(pool, "v1")[1]
     summary = pool[1].gd2_done("--json", "volume", "heal", "v1", "info", "summary").json
     assert [b["connected"] for b in summary] == [True, True, False]
@@ -209,14 +207,14 @@ def entries_wait_while_a_brick_is_away_and_none_when_it_was_healed(
     pool[0].gd2_done("volume", "reset-brick", "v1", brick, brick, "commit", "force")
     pool.online("v1")
     pool[1].gd2_done("volume", "heal", "v1")
-    until(lambda: counts_of(pool, "v1") == [0, 0, 0], "nothing waits any more", HEAL_S, every=0.5)
+    until(lambda: counts_of(pool, "v1") == [0, 0, 0], "no heal is pending", HEAL_S, every=0.5)
     assert entries_of(pool, "v1") == [set(), set(), set()]
     assert (pool[2].brick_folder("v1") / "missed").read_bytes() == b"m" * 5000
     assert len(pool[0].gd2_done("--json", "volume", "heal", "v1", "full").json["begun"]) >= 1
 
 
 def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
-    """Each copy is written while the other is away, and self-heal is kept from the file."""
+    """Write each copy while the other is offline, and keep self-heal away from the file."""
     heals = [f"cluster.{kind}-self-heal" for kind in ("data", "metadata", "entry")]
     pool[0].gd2_done(
         "volume",
@@ -233,7 +231,7 @@ def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
     bricks = [pool[0].brick("v2"), pool[1].brick("v2")]
     for away, text in ((1, b"a" * 10), (0, b"b" * 20)):
         pool[0].gd2_done("volume", "reset-brick", "v2", bricks[away], "start", "accept-loss")
-        until(lambda away=away: not pool.brick_status("v2")[away]["online"], "one copy is away")
+        until(lambda away=away: not pool.brick_status("v2")[away]["online"], "one copy is offline")
         until(
             lambda text=text: all(file.write_bytes(text) for file in files),
             "the other copy takes the write",

@@ -1,4 +1,4 @@
-"""A machine joins with a token, which is good for one and for a while; and what it keeps when it leaves."""
+"""Joining with a single-use token that expires, and the credentials that a detached peer keeps."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ pytestmark = pytest.mark.real
 
 
 def invited(by: Peer, *host: str) -> list[str]:
-    """The words that are to be typed after `gd2`."""
+    """Return the arguments of the `gd2` command that joins the pool."""
     return by.gd2_done("peer", "invite", *host).out.split()[1:]
 
 
-def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
+def test_a_token_admits_exactly_one_machine(make_pool: MakePool) -> None:
     pool = make_pool(3)
     first, second, third = pool.peers
     for peer in (first, second):
@@ -70,7 +70,8 @@ def test_a_token_brings_one_machine_into_its_pool(make_pool: MakePool) -> None:
     third.configure(joinneedstoken=True)
     third.start().ready()
     until(
-        lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"], "it is missed"
+        lambda: not pool.leader([first, second]).get(f"/v1/peers/{lost}")["online"],
+        "the peer is seen as offline",
     )
     refused = first.gd2("peer", "replace", lost, third.address)
     assert refused.code and "(joinneedstoken" in refused.err
@@ -96,7 +97,7 @@ def heard(
     key: bytes = b"",
     call: tuple[Any, Any] = (methods.PEER_STATE, methods.Empty()),
 ) -> str:
-    """What a peer says to who asks its RPC with the files of a state folder: "yes", or a code."""
+    """Call a peer's RPC with the credentials in a state directory. Return "yes" or a code."""
     was = identity.load(files)
     assert was is not None
     hello = HelloInfo(name or was.peer_id, was.pool_id, feature_level=FEATURE_LEVEL)
@@ -116,7 +117,7 @@ def heard(
     return asyncio.run(ask())
 
 
-def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhile(
+def test_a_detached_machines_credentials_become_invalid_without_failing_any_request(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(3, "loopback").start().form()
@@ -155,14 +156,14 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
         ]
 
     def changed() -> bool:
-        """Meanwhile the file `auth` of each peer opens all of them."""
+        """Throughout the context, each peer's `auth` file is accepted by all peers."""
         now = [(peer.state / "auth").read_text().strip() for peer in (first, second)]
         assert [asked(secret) for secret in now] == [[0, 0], [0, 0]]
         ann_is_told(files / ca)
         return kept not in now and now[0] == now[1]
 
     until(changed, "both peers have a new secret")
-    until(lambda: 0 not in asked(kept), "the old secret is worthless", every=1)
+    until(lambda: 0 not in asked(kept), "the old secret is refused", every=1)
     assert (gone.state / "auth").read_text().strip() != (first.state / "auth").read_text().strip()
 
     assert heard(files, first) == heard(files, first, "a-guest") == "no-member"
@@ -192,7 +193,7 @@ def test_what_a_detached_machine_kept_is_worthless_and_no_request_fails_meanwhil
 
 
 def test_a_peer_that_is_killed_right_after_its_join_comes_back(make_pool: MakePool) -> None:
-    """A learner puts off writing its log: it may start again without any of the pool's state."""
+    """A learner delays writing its log, so it may restart without any of the pool's state."""
     pool = make_pool(2).start().form()
     pool[1].kill()
     (hint,) = pool[1].state.rglob("committed")

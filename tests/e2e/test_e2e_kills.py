@@ -1,5 +1,6 @@
-"""Daemons are killed in the middle of commands: nothing acknowledged is lost, nothing is left half
-made, bricks and mounts go on.
+"""Daemons are killed in the middle of commands.
+
+Nothing acknowledged is lost, nothing is left half done, and bricks and mounts keep running.
 """
 
 from __future__ import annotations
@@ -42,9 +43,9 @@ def chance() -> random.Random:
 
 
 class Asked(threading.Thread):
-    """A request under way.
+    """A request in progress.
 
-    `answer` is None when there was none: it may or may not have been done.
+    `answer` is None if there was no response, in which case the outcome is unknown.
     """
 
     def __init__(self, peer: Peer, method: str, path: str, body: object = None) -> None:
@@ -71,13 +72,11 @@ class Asked(threading.Thread):
 
 
 def strike(pool: Pool, chance: random.Random, victims: Sequence[Peer], asked: Asked) -> None:
-    """Kill after a random time while the command runs, wait for its answer, bring the daemons back,
-    and wait until all is quiet.
-    """
+    """Kill daemons at a random moment of the command, restart them, and wait for an idle pool."""
     pause(chance.random() * STRIKE_WITHIN_S)
     for victim in victims:
         victim.kill()
-    if chance.random() < 0.5:  # half of the time the others have had their time to notice
+    if chance.random() < 0.5:  # Half of the time, the other peers get time to notice.
         pause(1.0)
     for victim in victims:
         victim.start()
@@ -96,9 +95,7 @@ def choose(pool: Pool, chance: random.Random, by: Peer, kind: str) -> list[Peer]
 
 
 def whole_or_nothing(pool: Pool, name: str, state: str) -> dict[str, Any] | None:
-    """The volume is there on all peers, with all its bricks marked as its own; or it is nowhere,
-    and no brick bears a mark.
-    """
+    """Check that the volume and its bricks' volume-ids exist on all peers or on none."""
     volumes = pool.settled(seconds=SETTLE_S)
     marks = [mark_of(p.brick_folder(name)) for p in pool.peers]
     volume = volumes.get(name)
@@ -162,7 +159,7 @@ def test_a_kill_in_the_middle_of_create_start_stop_or_delete_leaves_no_half_made
 
 
 def follows(pool: Pool, name: str, runs: bool) -> None:
-    """The processes become what the state says."""
+    """Wait until the processes match the state."""
     if runs:
         pool.online(name)
     else:
@@ -172,7 +169,7 @@ def follows(pool: Pool, name: str, runs: bool) -> None:
         )
 
 
-def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(pool: Pool) -> None:
+def test_bricks_and_mounts_keep_running_when_all_daemons_are_killed_under_load(pool: Pool) -> None:
     pool.made("v", replica=3)
     before = pool.online("v")
     mount = pool.mount("v", peer=1)
@@ -212,10 +209,10 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(pool: Po
         for peer in pool.peers:
             peer.kill()
         during = len(wrote)
-        until(lambda: len(wrote) > during + 5 or failed, "I/O goes on without any daemon")
+        until(lambda: len(wrote) > during + 5 or failed, "I/O continues without any daemon")
         pool.start()
         again = len(acknowledged)
-        until(lambda: len(acknowledged) > again + 2, "changes go on")
+        until(lambda: len(acknowledged) > again + 2, "changes continue")
     finally:
         stop.set()
         for thread in threads:
@@ -228,7 +225,7 @@ def test_all_daemons_are_killed_during_load_and_bricks_and_mounts_go_on(pool: Po
     assert all(path.read_bytes() == str(path).encode() * 100 for path in wrote)
 
 
-def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(pool: Pool) -> None:
+def test_a_restarted_daemon_reports_what_was_decided_while_it_was_down(pool: Pool) -> None:
     pool.made("v", started=False)
     for number, back in enumerate(pool.peers):
         back.kill()
@@ -237,7 +234,7 @@ def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(pool:
             lambda other=other, number=number: (
                 other.gd2("volume", "set", "v", f"user.n{number}", "new").code == 0
             ),
-            "it is set",
+            "the option is set",
             every=0.3,
         )
         back.start()
@@ -245,7 +242,7 @@ def test_a_daemon_that_comes_back_tells_what_was_decided_while_it_was_away(pool:
             lambda back=back, number=number: answered(
                 back, f"/v1/volumes/v/options/user.n{number}"
             ),
-            "it answers",
+            "the daemon responds",
         )
         assert (answer.status, answer.body.get("value")) == (200, "new"), (
             f"restart {number}: {answer}"
@@ -264,7 +261,7 @@ def test_a_daemon_restarted_alone_answers_reads_serves_mounts_and_stops_no_brick
     pool: Pool,
 ) -> None:
     pool.made("v")
-    # the bricks of others can't be found without their daemons: those know the ports
+    # Other peers' bricks cannot be found, because only their daemons know the ports.
     pool.made("own", peers=[1])
     before = pool.online("v") | pool.online("own")
     pool.settled()
@@ -276,7 +273,7 @@ def test_a_daemon_restarted_alone_answers_reads_serves_mounts_and_stops_no_brick
         "own": "Started",
     }
     assert len(lonely.peers()) == 3
-    until(lambda: lonely.status["quorum"] is False, "it knows that it is alone")
+    until(lambda: lonely.status["quorum"] is False, "the daemon knows that it is alone")
     assert pool.online("own", by=1) == {lonely.brick("own"): before[lonely.brick("own")]}, (
         "it has not adopted its brick"
     )
@@ -294,10 +291,10 @@ def test_a_daemon_restarted_alone_answers_reads_serves_mounts_and_stops_no_brick
     assert (mount.path / "f").read_text() == "served by a daemon alone"
 
 
-def test_a_random_life_with_kills_ends_in_one_state_on_all_peers(
+def test_random_commands_and_kills_end_in_the_same_state_on_all_peers(
     pool: Pool, chance: random.Random
 ) -> None:
-    """A short soak: three people type commands at three peers while somebody kills daemons."""
+    """A short soak test: three users run commands on three peers while daemons are killed."""
     stop = threading.Event()
     broken: list[str] = []
 

@@ -1,4 +1,4 @@
-"""The only source of a pending heal doesn't leave its set, and the refusal's advice leads out."""
+"""The only source of a pending heal cannot leave its set, and the refusal's advice works."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[s
     volume(peer, f"heal {name} disable")
     mount = pool.mount(name)
     until(lambda: (mount.path / "file").write_text("old"), "the volume is writable")
-    until(lambda: (peer.brick_folder(f"{name}-1") / "file").stat().st_size, "the second has it")
+    until(
+        lambda: (peer.brick_folder(f"{name}-1") / "file").stat().st_size,
+        "the second brick has the file",
+    )
     volume(peer, f"reset-brick {name} {bricks[1]} start accept-loss")
     (mount.path / "file").write_text("new")
     mount.detach()
@@ -42,7 +45,7 @@ def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[s
     return bricks
 
 
-def test_the_last_whole_copy_stays_until_it_is_copied_or_given_up(make_pool: MakePool) -> None:
+def test_the_last_complete_copy_stays_until_it_is_copied_or_given_up(make_pool: MakePool) -> None:
     pool = make_pool(1)
     peer = pool[0]
     peer.altered(
@@ -76,7 +79,7 @@ def test_the_last_whole_copy_stays_until_it_is_copied_or_given_up(make_pool: Mak
     volume(peer, f"reset-brick ec {behind} start")
 
 
-def test_a_forced_peer_replace_neither_drops_nor_overrules_the_last_whole_copy(
+def test_a_forced_peer_replace_neither_drops_nor_overwrites_the_last_complete_copy(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2)
@@ -111,7 +114,7 @@ def test_a_forced_peer_replace_neither_drops_nor_overrules_the_last_whole_copy(
         peer.call("POST", "/v1/volumes/v/heal")
         return (behind / "new").read_text() == "new"
 
-    until(healed, "the other copy is as the one that was kept", every=0.5)
+    until(healed, "the other copy matches the one that was kept", every=0.5)
 
 
 @pytest.mark.parametrize("maintenance", [True, False])

@@ -1,4 +1,4 @@
-"""What a detached peer kept opens no brick, while the volumes and their mounts go on."""
+"""A detached peer's credentials open no brick, while volumes and mounts keep running."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def mounted(machine: Machine, text: bytes) -> Iterator[Path]:
 
 
 def mounts(machine: Machine, text: bytes) -> bool:
-    """Whether a new client with this volfile is served."""
+    """Return whether a new client with this volfile is served."""
     with mounted(machine, text) as target:
         return machine.run(["cat", str(target / "mark")]).returncode == 0
 
@@ -50,7 +50,7 @@ def changes(file: Path, before: str) -> str:
     return file.read_text()
 
 
-def test_a_leaver_is_shut_out_while_clients_write(make_pool: MakePool) -> None:
+def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) -> None:
     pool = make_pool(3, "namespaces")
     with client_machine(pool) as client:
         peer, leaver = pool.start().form().peers
@@ -115,7 +115,7 @@ def writes(folder: Path) -> bool:
 
 
 def mounts_of_a_peer(pool: Pool) -> tuple[Path, Path]:
-    """One by its certificate, and one that its password exempts from squashing."""
+    """Mount once with the peer's certificate, and once with the password that avoids squashing."""
     peer, leaver = pool.peers
     peer.must("POST", "/v1/volumes/squashed/options", {"options": {"server.root-squash": "on"}})
     (target := leaver.folder / "as-root").mkdir()
@@ -140,7 +140,11 @@ def a_mount_without_a_daemon_is_told(peer: Peer, client: Machine) -> None:
     with mounted(client, volfile(peer, "plain")):
         health_says(peer, "CLIENT_NO_DAEMON", "volume plain", client.address)
         assert client.address in peer.call("POST", "/v1/volumes/plain/tls", {"tls": "on"}).message
-    until(lambda: "CLIENT_NO_DAEMON" not in health(peer), "the leaver's clients move on", every=1)
+    until(
+        lambda: "CLIENT_NO_DAEMON" not in health(peer),
+        "the detached peer's clients switch servers",
+        every=1,
+    )
 
 
 def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
@@ -167,7 +171,7 @@ def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
 
 
 def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
-    """Where only the password lets it in."""
+    """Check self-heal on a volume that admits it only by the password."""
 
     def connections() -> set[str]:
         bricks = peer.get("/v1/volumes/plain/status/clients")
@@ -185,7 +189,9 @@ def self_heal_gets_the_new_password(peer: Peer, allowed: str) -> None:
     until(lambda: processes() - before and connections() == healing, "self-heal is back")
 
 
-def test_a_daemon_that_was_down_disconnects_the_leaver_when_it_is_back(make_pool: MakePool) -> None:
+def test_a_daemon_that_was_down_disconnects_the_detached_peer_when_it_returns(
+    make_pool: MakePool,
+) -> None:
     pool = make_pool(4, "namespaces").start().form()
     asked, _, away, leaver = pool.peers
     pool.made("v", peers=(2,), started=False)
@@ -231,6 +237,6 @@ def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool:
         assert writes(kept) and writes(own)
         assert len(others) == 2 and others <= connected(), "by the same connections"
         certify(revoked, peer, "app3")
-        until(lambda: writes(lost), "with new files it is back", every=0.5)
+        until(lambda: writes(lost), "the client is back with new certificate files", every=0.5)
         for machine in (staying, revoked):
             run_well(machine, ["umount", machine.folder / "mount"])

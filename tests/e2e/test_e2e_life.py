@@ -1,6 +1,4 @@
-"""The life of a volume by the rules: start and force, a brick that is lost or dies, options, delete
-while a peer is away, mounts.
-"""
+"""A volume's lifecycle: start and force, lost bricks, options, offline peers and mounts."""
 
 from __future__ import annotations
 
@@ -26,7 +24,7 @@ def no_brick_runs(pool: Pool) -> None:
     until(lambda: not any(p.brick_pids() for p in pool.peers), "no brick runs")
 
 
-def test_start_and_stop_are_refused_when_there_is_nothing_to_do_and_force_is_ok_again_and_again(
+def test_redundant_start_and_stop_are_refused_and_force_can_be_repeated(
     pool: Pool,
 ) -> None:
     pool.made("v", peers=(0, 1), started=False)
@@ -53,7 +51,7 @@ def test_start_and_stop_are_refused_when_there_is_nothing_to_do_and_force_is_ok_
     assert pool[0].gd2("volume", "start", "nosuch").code == 4
 
 
-def test_a_lost_brick_folder_is_named_and_the_volume_stays_stopped(pool: Pool) -> None:
+def test_a_lost_brick_directory_is_named_and_the_volume_stays_stopped(pool: Pool) -> None:
     pool.made("v", peers=(0, 1))
     pool[0].must("POST", "/v1/volumes/v/stop")
     no_brick_runs(pool)
@@ -67,30 +65,32 @@ def test_a_lost_brick_folder_is_named_and_the_volume_stays_stopped(pool: Pool) -
     assert not any(p.brick_pids() for p in pool.peers), "other bricks were started"
     assert not lost.exists(), "a lost brick must not be made anew: it would be healed from nothing"
 
-    lost.mkdir()  # the disk isn't mounted: an empty folder is there instead
+    lost.mkdir()  # The disk is not mounted, so there is an empty directory instead.
     start = pool[0].call("POST", "/v1/volumes/v/start")
     assert start.status == 500
     assert "no mark" in start.message
     assert mark_of(lost) is None
 
 
-def test_a_killed_brick_is_seen_to_be_down_and_force_start_brings_it_back(
+def test_a_killed_brick_is_shown_as_down_and_force_start_restarts_it(
     pool: Pool,
 ) -> None:
-    """With its peer's daemon stopped meanwhile, which would bring it back by itself."""
+    """The peer's daemon is stopped meanwhile, because it would restart the brick automatically."""
     pool.made("v", peers=(0, 1))
     before = pool.online("v")
     victim = pool[1]
     pid = before[victim.brick("v")]
     victim.kill_process(pid)
-    until(lambda: pool.online("v")[victim.brick("v")] != pid, "the brick is back by itself")
+    until(
+        lambda: pool.online("v")[victim.brick("v")] != pid, "the brick is restarted automatically"
+    )
     second = pool.online("v")[victim.brick("v")]
 
     victim.kill()
     victim.kill_process(second)
     until(
         lambda: sorted(b["online"] for b in pool.brick_status("v")) == [False, True],
-        "it is seen to be down",
+        "the brick is shown as down",
     )
     down = next(b for b in pool.brick_status("v") if not b["online"])
     assert (down["pid"], down["port"]) == (0, 0)
@@ -119,7 +119,7 @@ def test_status_shows_pids_and_ports_of_running_bricks_on_every_peer(pool: Pool)
     assert pool[0].call("GET", "/v1/volumes/v/status").body["online"] is True
 
 
-def test_an_option_reaches_a_mounted_client_and_reset_takes_it_back(pool: Pool) -> None:
+def test_an_option_reaches_a_mounted_client_and_reset_reverts_it(pool: Pool) -> None:
     pool.made("v", peers=[0])
     pool.online("v")
     mount = pool.mount("v", peer=1)
@@ -142,13 +142,13 @@ def test_an_option_reaches_a_mounted_client_and_reset_takes_it_back(pool: Pool) 
     mount.detach()
 
 
-def test_options_that_are_no_options_are_refused_and_change_nothing(pool: Pool) -> None:
+def test_unknown_options_are_refused_and_change_nothing(pool: Pool) -> None:
     pool.made("v", replica=3, started=False)
     before = pool.settled()["v"]["options"]
     bad = {
         "no.such.option": "on",
         "performance.io-cache": "perhaps",
-        "cluster.server-quorum-ratio": "51%",  # of the whole pool only
+        "cluster.server-quorum-ratio": "51%",  # applies only to the whole pool
         "cluster.min-free-disk": "123%",
         "network.ping-timeout": "soon",
     }
@@ -168,17 +168,15 @@ def is_down(by: Peer, peer_id: str) -> bool:
     return not {p["id"]: p["online"] for p in by.peers()}[peer_id]
 
 
-def test_what_happens_while_a_peer_is_down_reaches_it_when_it_returns(pool: Pool) -> None:
-    """Set, and delete: refused with its name when it has a brick of the volume, done by force;
-    other volumes don't mind.
-    """
+def test_changes_made_while_a_peer_is_down_reach_it_when_it_returns(pool: Pool) -> None:
+    """Set and delete need force if the offline peer has a brick. Other volumes are unaffected."""
     away = pool[2]
     away_id = away.id
     pool.made("with", peers=(0, 2), replica=2)
     pool.made("without", peers=(0, 1), replica=2, started=False)
     pool.online("with")
     away.kill()
-    until(lambda: is_down(pool[0], away_id), "it is seen to be down")
+    until(lambda: is_down(pool[0], away_id), "the peer is seen as offline")
 
     pool[0].must(
         "POST", "/v1/volumes/with/options", {"options": {"performance.write-behind": "off"}}
@@ -198,13 +196,13 @@ def test_what_happens_while_a_peer_is_down_reaches_it_when_it_returns(pool: Pool
     assert away.volumes()["with"]["state"] == "Stopped"
     until(
         lambda: not away.brick_pids(),
-        "the returned peer ends the brick of the volume that was stopped meanwhile",
+        "the returned peer stops the brick of the stopped volume",
     )
 
     pool[0].must("POST", "/v1/volumes/with/start")
     pool.online("with")
     away.kill()
-    until(lambda: is_down(pool[0], away_id), "it is seen to be down")
+    until(lambda: is_down(pool[0], away_id), "the peer is seen as offline")
     pool[0].must("POST", "/v1/volumes/with/stop")
     assert pool[0].call("DELETE", "/v1/volumes/with", {"force": True}).status == 204
     assert pool[1].volumes() == {}
@@ -213,7 +211,7 @@ def test_what_happens_while_a_peer_is_down_reaches_it_when_it_returns(pool: Pool
     assert pool.settled() == {}
     until(
         lambda: not away.brick_pids(),
-        "the returned peer ends the brick of the volume that was deleted meanwhile",
+        "the returned peer stops the brick of the deleted volume",
     )
 
 

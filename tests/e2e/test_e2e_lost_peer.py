@@ -1,6 +1,4 @@
-"""A peer whose state is lost: a fresh daemon takes its place, as the message says, and nothing of
-the data is lost.
-"""
+"""A fresh daemon replaces a peer whose state is lost, as the message advises. No data is lost."""
 
 from __future__ import annotations
 
@@ -19,7 +17,7 @@ pytestmark = pytest.mark.real
 
 
 def damage_log(pool: Pool, peer: Peer) -> str:
-    """Damage the log where it holds what was acknowledged; what the daemon says when it is started."""
+    """Damage acknowledged entries in the log, and return the daemon's error at its next start."""
     for n in range(20):  # the first part of the log is in its snapshot too: damage there is no loss
         pool[0].must("POST", "/v1/volumes/v1/options", {"options": {"user.n": str(n)}})
     pool.settled()
@@ -38,12 +36,12 @@ def begin_anew(pool: Pool, peer: Peer, number: int) -> None:
     peer.start().ready()
     until(
         lambda: not any(all(p["online"] for p in o.peers()) for o in pool.peers if o is not peer),
-        "the others miss the peer that it was",
+        "the others see the old peer as offline",
     )
 
 
 def way_out(told: str, peer: Peer, address: Peer) -> list[str]:
-    """The command that the message names, with what it says for its two words."""
+    """Return the command that the message suggests, with its two placeholders filled in."""
     found = re.search(r"gd2 (peer replace) PEER ADDRESS", told)
     assert found is not None and "move the state directory" in told, told
     return [*shlex.split(found[1]), peer.address, address.address]
@@ -59,7 +57,7 @@ def serves(pool: Pool, root: Path, wanted: dict[str, str]) -> None:
     until(lambda: len(pool[0].status["voters"]) == 3, "three peers vote", 60.0)
 
 
-def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
+def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
@@ -92,7 +90,7 @@ def test_a_peer_with_a_damaged_log_gets_its_place_back_by_what_the_message_says(
     healed(lost.brick_folder("v1"), mount)
 
 
-def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_its_place(
+def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(
     make_pool: MakePool,
     tmp_path: Path,
 ) -> None:
@@ -123,7 +121,7 @@ def test_a_wiped_voter_that_runs_again_is_told_of_as_one_that_waits_to_be_given_
     pool.whole()
     until(
         lambda: others[1].gd2_done("--json", "health").json["healthy"],
-        "nothing is wrong any more",
+        "the pool is healthy again",
         every=0.5,
     )
     a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(pool, tmp_path)
@@ -146,7 +144,7 @@ def a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
 
 
 def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
-    """What health says of who answers there."""
+    """Return health's message about the daemon that responds at that address."""
 
     def found() -> str:
         findings = asked.get("/v1/health")["findings"]

@@ -1,7 +1,6 @@
-"""The main job, start to end, once on loopback addresses and once with every peer in a network of
-its own.
+"""The main scenario, on loopback addresses and with every peer in its own network.
 
-One story per setting, in chapters: each goes on where the one before it left the pool.
+It has several parts, each of which continues with the pool that the previous part left.
 """
 
 from __future__ import annotations
@@ -27,7 +26,9 @@ def digest(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def test_a_pool_serves_a_volume_whatever_dies(setting: str, make_pool: MakePool) -> None:
+def test_a_pool_keeps_serving_a_volume_through_every_kind_of_failure(
+    setting: str, make_pool: MakePool
+) -> None:
     pool = make_pool(3, setting)
     if setting == "namespaces":
         # executed as on a user's machine, and so with another hash seed than the forks
@@ -102,7 +103,7 @@ def all_daemons_are_killed_at_once(pool: Pool, mount: Mount) -> None:
 
 
 def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
-    """The leader is the one: the hardest case. Its side is the minority."""
+    """Cut off the leader, which is the hardest case. Its side is the minority."""
     until(
         lambda: "v1-io-cache" not in mount.xlators(),
         "the client has taken up the option that was set last",
@@ -112,7 +113,7 @@ def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
     others = [p for p in pool.peers if p is not lonely]
     lonely.machine.unplug()
     lonely.cut_off = True
-    until(lambda: not lonely.status["quorum"], "the lonely leader knows that it has no quorum")
+    until(lambda: not lonely.status["quorum"], "the isolated leader knows that it has no quorum")
     refused = lonely.gd2("volume", "set", "v1", "performance.read-ahead", "on")
     assert refused.code == 6, refused.err
     assert lonely.volumes()["v1"]["state"] == "Started", "reads stopped"
@@ -121,7 +122,7 @@ def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
         # bricks again, without this one.
         until(
             lambda: (mount.path / "during").write_bytes(b"majority") == 8,
-            "I/O goes on with the majority",
+            "I/O continues with the majority",
             60,
         )
     pool.leader(others)
@@ -130,7 +131,7 @@ def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
     lonely.cut_off = False
     until(
         lambda: lonely.volumes()["v1"]["options"].get("performance.io-cache") == "on",
-        "the peer has heard what it missed",
+        "the peer has caught up",
     )
     pool.whole()
     volumes = pool.settled()
@@ -139,7 +140,7 @@ def a_peer_is_cut_off_and_comes_back(pool: Pool, mount: Mount) -> None:
     )
     until(
         lambda: (mount.path / "after").write_bytes(b"healed") == 6,
-        "I/O goes on when the network is whole",
+        "I/O continues after the network is restored",
         60,
     )
 

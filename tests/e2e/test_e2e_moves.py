@@ -1,8 +1,7 @@
-"""Peers that get new addresses are found again: by themselves when they return, or because somebody
-says where they are.
+"""Peers with new addresses are found again, automatically or after a command.
 
-A peer is known by its UUID; everybody finds it without a restart, its bricks and the mounted
-clients go on.
+A peer is identified by its UUID. The others find it without a restart, and its bricks and the
+mounted clients keep running.
 """
 
 from __future__ import annotations
@@ -35,14 +34,14 @@ def shared_four(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
 
 @pytest.fixture
 def four(shared_four: Pool) -> Iterator[Pool]:
-    """Peers stay where a test has moved them."""
+    """Provide a shared pool of four. Peers stay where a test has moved them."""
     yield shared_four
     shared_four.restore()
 
 
 @pytest.fixture
 def three(pool: Pool) -> Iterator[Pool]:
-    """As `four`."""
+    """Provide a shared pool of three. Peers stay where a test has moved them."""
     yield pool
     for mount in pool.mounts:
         mount.detach()
@@ -50,7 +49,7 @@ def three(pool: Pool) -> Iterator[Pool]:
 
 
 def unused_address(peer: Peer) -> str:
-    """One that no peer of a shared pool has had."""
+    """Return an address that no peer of a shared pool has had."""
     return other_address(peer, next(HOSTS))
 
 
@@ -59,7 +58,7 @@ def others(pool: Pool, peer: Peer) -> list[Peer]:
 
 
 def follower(pool: Pool) -> Peer:
-    """A voter that doesn't lead, and isn't the first (which the tests ask)."""
+    """Return a voter that is neither the leader nor the first peer, which gets the requests."""
     leader = pool.leader()
     return next(p for p in reversed(pool.peers) if p is not leader)
 
@@ -70,7 +69,7 @@ def edit(by: Peer, peer: str, address: str, **more: object) -> tuple[int, str, s
 
 
 def takes_changes(pool: Pool, volume: str = "v") -> None:
-    """A command that concerns every brick is done."""
+    """Check that a command that involves every brick succeeds."""
     pool.online(volume)
     pool[0].must(
         "POST", f"/v1/volumes/{volume}/options", {"options": {"performance.io-cache": "on"}}
@@ -99,7 +98,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
         assert len(hosts) == 1 and old not in brick_hosts(pool, "v")
         until(
             lambda: mover.address in client_hosts(mount.path),
-            "the mounted client was told the new host",
+            "the mounted client has received the new host",
         )
         assert old not in client_hosts(mount.path)
         writer.more()
@@ -113,7 +112,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
     until(lambda: not_healed(pool, "v") == 0, "nothing is left to be healed", 120.0, every=1)
     takes_changes(pool)
     assert pool[0].gd2("volume", "heal", "v", "info").out.count(f"Brick {mover.address}:") == 1
-    # What names the brick by its new name, or still by its old one, means the moved brick.
+    # Both the new and the old name refer to the moved brick.
     for name in (mover.address, old):
         refused = pool[0].gd2(
             "volume", "reset-brick", "v", f"{name}:{mover.brick_folder('v')}", "start"
@@ -168,7 +167,7 @@ def test_a_learner_moves_and_then_the_leader(four: Pool) -> None:
     takes_changes(pool)
 
 
-def test_two_of_three_voters_move_at_once_and_are_found_though_nobody_can_vote_before(
+def test_two_of_three_voters_move_at_once_and_are_found_without_a_quorum(
     three: Pool,
 ) -> None:
     pool = three
@@ -184,7 +183,7 @@ def test_two_of_three_voters_move_at_once_and_are_found_though_nobody_can_vote_b
     takes_changes(pool)
 
 
-def test_two_peers_that_have_traded_their_addresses_are_changed_in_one_step(
+def test_two_peers_that_swapped_addresses_are_updated_in_one_step(
     four: Pool,
 ) -> None:
     pool = four
@@ -203,7 +202,7 @@ def test_two_peers_that_have_traded_their_addresses_are_changed_in_one_step(
     takes_changes(pool)
 
 
-def test_a_peer_that_moved_to_where_another_one_still_is_known_is_not_taken_for_it(
+def test_a_peer_at_another_peers_recorded_address_is_not_mistaken_for_it(
     make_pool: MakePool,
 ) -> None:
     # in a network, the dead machine would still answer for its address
@@ -220,7 +219,7 @@ def test_a_peer_that_moved_to_where_another_one_still_is_known_is_not_taken_for_
     mover.start().ready()
     until(
         lambda: f"address {held}" in mover.log_tail() and "belongs to peer" in mover.log_tail(),
-        "it is refused",
+        "the peer is refused",
         60.0,
     )
     assert all(place_of(peer_id, pool.leader())[:3] == at for peer_id, at in before.items())
@@ -235,8 +234,9 @@ def test_a_peer_that_moved_to_where_another_one_still_is_known_is_not_taken_for_
 
 
 def bricks_below(peer: Peer) -> list[int]:
-    """Processes of bricks in the peer's folder (another peer's may have the same address in their
-    command line).
+    """List the processes of the bricks in the peer's directory.
+
+    Another peer's bricks may have the same address in their command line.
     """
     return [
         pid
@@ -245,10 +245,10 @@ def bricks_below(peer: Peer) -> list[int]:
     ]
 
 
-# said by somebody
+# addresses changed by a command
 
 
-def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(pool: Pool) -> None:
+def test_an_address_is_changed_manually_only_if_the_peer_responds_there(pool: Pool) -> None:
     first, moved = pool[0], pool[2]
     before = place_of(moved.id, first)
     free = unused_address(moved)
@@ -270,7 +270,7 @@ def test_an_address_is_changed_by_hand_only_to_where_the_peer_answers(pool: Pool
     assert place_of(moved.id, first) == before
 
 
-def test_with_force_a_peer_that_is_down_gets_the_address_where_it_will_be(pool: Pool) -> None:
+def test_force_sets_the_future_address_of_a_peer_that_is_down(pool: Pool) -> None:
     mover = follower(pool)
     mover_id, old = mover.id, mover.address
     mover.kill()
@@ -285,7 +285,7 @@ def test_with_force_a_peer_that_is_down_gets_the_address_where_it_will_be(pool: 
     pool.whole()
 
 
-def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
+def test_a_copied_state_directory_at_another_address_does_not_replace_the_peer(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3, spare=1)
@@ -317,7 +317,7 @@ def test_a_copied_state_folder_at_another_address_does_not_take_the_peers_place(
     pool.whole()
 
 
-def test_kill_9_while_a_peer_moves_leaves_one_address_or_the_other_and_it_ends_at_the_new_one(
+def test_a_move_interrupted_by_kill_9_is_atomic_and_ends_at_the_new_address(
     three: Pool,
 ) -> None:
     pool = three
@@ -350,7 +350,7 @@ def move_with_kills(pool: Pool, killed: str) -> None:
 def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_bricks(
     make_pool: MakePool,
 ) -> None:
-    """A daemon that listens on every address notices by itself; its bricks don't even stop."""
+    """A daemon that listens on every address notices the change. Its bricks keep running."""
     pool = make_pool(3, "namespaces")
     for peer in pool.peers:
         peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
@@ -366,7 +366,9 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
         mover.machine.move_to(new)
         mover.address = new
         known_at(mover, pool.peers)
-        until(lambda: new in client_hosts(mount.path), "the mounted client was told the new host")
+        until(
+            lambda: new in client_hosts(mount.path), "the mounted client has received the new host"
+        )
         writer.more()
     assert sorted(pool.online("v").values()) == pids, "a brick was started anew"
     takes_changes(pool)

@@ -1,6 +1,6 @@
-"""Networks as people have them: names, addresses and clients that find every brick.
+"""Realistic networks, in which clients must find every brick by name or address.
 
-Each machine has a network, and an /etc/hosts, of its own; daemons have their defaults.
+Each machine has its own network and /etc/hosts. The daemons use their default settings.
 """
 
 from __future__ import annotations
@@ -119,7 +119,9 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 
 
-def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) -> None:
+def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
+    make_pool: MakePool,
+) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=1))
     first, client = pool[0], pool.spare[0]
     names = [f"fd00::{n} both{n} six{n}" for n in (1, 2)]
@@ -184,8 +186,10 @@ def test_with_both_families_a_volume_has_that_of_its_names(make_pool: MakePool) 
     assert "IPv4 or IPv6" in first.gd2("volume", "create", "no", *both, "force").err
 
 
-def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_told(make_pool: MakePool) -> None:
-    """That brick has no client at all, which it says by a refusal."""
+def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_reported(
+    make_pool: MakePool,
+) -> None:
+    """That brick has no client at all, and reports this with a refusal."""
     pool = defaults(make_pool(2, "namespaces", spare=1))
     first, client = pool[0], pool.spare[0]
     knows(client, f"{first.address} peer1")
@@ -199,7 +203,7 @@ def test_a_client_that_lacks_a_brick_of_a_distribute_volume_is_told(make_pool: M
         health_says(first, "CLIENT_CUT_OFF", "cannot resolve peer2")
 
 
-def test_commands_say_when_a_name_lacks_the_address_family(make_pool: MakePool) -> None:
+def test_commands_report_a_name_that_lacks_the_address_family(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces"))
     first, second = pool.peers
     for number, peer in enumerate(pool.peers, 1):
@@ -271,7 +275,7 @@ def test_clones_of_each_other_join_in_one_command(make_pool: MakePool) -> None:
     assert len(first.peers()) == 3
 
 
-def test_clones_that_do_not_know_each_others_names_join_and_go_on_without_the_first(
+def test_clones_that_cannot_resolve_each_other_join_and_continue_without_the_first(
     make_pool: MakePool,
 ) -> None:
     """/etc/hosts as Debian's installer leaves it, and one that only the first machine has."""
@@ -328,7 +332,7 @@ def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool)
     (mount.path / "f").write_text("x")
 
 
-def test_a_thin_arbiter_that_cannot_be_reached_is_told_until_it_is(make_pool: MakePool) -> None:
+def test_an_unreachable_thin_arbiter_is_reported_until_it_is_reachable(make_pool: MakePool) -> None:
     pool = make_pool(1, "namespaces", spare=1).start()
     peer, witness = pool[0], pool.spare[0]
     bricks = peer.brick("a"), peer.brick("b"), "witness:/mnt/thin-arbiter"

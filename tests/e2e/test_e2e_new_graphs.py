@@ -51,7 +51,7 @@ def test_a_volume_that_needs_the_brick_is_changed_when_its_daemon_is_back_and_no
     writer.check()
 
 
-def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_it(
+def test_a_daemon_that_stays_down_causes_a_warning_and_does_not_delay_a_refusal(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
@@ -71,7 +71,7 @@ def test_a_daemon_that_stays_down_is_warned_of_and_a_refusal_does_not_wait_for_i
     assert pool[0].gd2(*NEW_GRAPH).code == 6
 
 
-def test_a_copy_that_missed_writes_for_it_is_healed_when_its_daemon_is_back(
+def test_a_copy_that_missed_writes_after_a_graph_switch_is_healed_when_its_daemon_returns(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()

@@ -1,4 +1,4 @@
-"""Peers join and leave a pool by the rules, and each rule says what it refuses and why."""
+"""The rules for joining and leaving a pool, and the reasons that their refusals give."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def alone(peer: Peer) -> bool:
 # probe
 
 
-def test_a_peer_that_is_no_good_is_refused_with_the_reason(pool: Pool) -> None:
+def test_an_unsuitable_peer_is_refused_with_the_reason(pool: Pool) -> None:
     first, second = pool[0], pool[1]
     status, message = probe(first, first.address)
     assert status == 400
@@ -73,7 +73,7 @@ def test_a_peer_that_is_no_good_is_refused_with_the_reason(pool: Pool) -> None:
     assert len(first.peers()) == 3
 
 
-def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: MakePool) -> None:
+def test_many_peers_join_at_once_and_one_failure_keeps_all_of_them_out(make_pool: MakePool) -> None:
     pool = make_pool(5).start()
     first, precious = pool[0], pool[4]
     pool.made("precious", peers=[4], by=4, started=False)
@@ -101,14 +101,14 @@ def test_many_join_at_once_and_one_that_cant_keeps_all_of_them_out(make_pool: Ma
 
     ran = first.gd2_done("peer", "probe", *newcomers[:2], newcomers[1])
     assert ran.out.count("is in the pool") == 2
-    # who is in it already is passed over
+    # Existing members are skipped.
     ran = first.gd2_done("peer", "probe", first.address, *newcomers)
     assert ran.out.count("is in the pool") == 4
     pool.whole(pool.peers[:4])
     assert alone(precious) and list(precious.volumes()) == ["precious"]
 
 
-def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_they_can_join_later(
+def test_a_newcomer_that_refuses_its_invitation_keeps_all_out_and_they_can_join_later(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3)
@@ -121,14 +121,14 @@ def test_a_newcomer_that_changes_its_mind_when_it_is_invited_keeps_all_out_and_t
     newcomers = [peer.address for peer in pool.peers[1:]]
     ran = pool[0].gd2("peer", "probe", *newcomers)
     assert ran.code == 1 and "refused to join: not today" in ran.err
-    until(lambda: all(alone(peer) for peer in pool.peers), "everybody is a pool of one again")
+    until(lambda: all(alone(peer) for peer in pool.peers), "every peer is a pool of one again")
     pool[2].altered("")
     pool[2].restart().ready()
     pool[0].gd2_done("peer", "probe", *newcomers)
     pool.whole()
 
 
-def test_peers_with_volumes_or_of_another_pool_are_refused_and_keep_what_they_have(
+def test_peers_with_volumes_or_of_another_pool_are_refused_and_keep_their_state(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(6).start().form(3)
@@ -157,7 +157,7 @@ def test_peers_with_volumes_or_of_another_pool_are_refused_and_keep_what_they_ha
 @pytest.mark.parametrize(
     ("lowest", "highest"), [(30_600, 90_000), (120_000, 130_000)], ids=["older", "newer"]
 )
-def test_a_daemon_of_another_release_that_cannot_follow_the_pool_is_refused_and_goes_on_alone(
+def test_a_daemon_of_an_incompatible_release_is_refused_and_continues_alone(
     make_pool: MakePool, lowest: int, highest: int
 ) -> None:
     pool = make_pool(2)
@@ -176,7 +176,7 @@ def test_a_daemon_of_another_release_that_cannot_follow_the_pool_is_refused_and_
     assert alone(pool[1])
 
 
-def test_a_daemon_with_a_join_secret_joins_only_who_knows_it(make_pool: MakePool) -> None:
+def test_a_daemon_with_a_join_secret_joins_only_a_pool_that_knows_it(make_pool: MakePool) -> None:
     pool = make_pool(3)
     secret = pool[0].folder / "join-secret"
     secret.write_text("correct horse battery staple\n")
@@ -193,7 +193,7 @@ def test_a_daemon_with_a_join_secret_joins_only_who_knows_it(make_pool: MakePool
         assert alone(outsider)
     wrong.write_text(secret.read_text())
     assert probe(pool[0], pool[1].address)[0] == 201
-    until(lambda: len(pool[1].peers()) == 2, "it joined")
+    until(lambda: len(pool[1].peers()) == 2, "the peer has joined")
 
 
 # detach
@@ -216,7 +216,7 @@ def test_a_peer_that_must_stay_is_not_detached(pool: Pool) -> None:
     pool.whole()
 
 
-def test_a_detached_peer_founds_a_volume_of_its_own_or_joins_again(pool: Pool) -> None:
+def test_a_detached_peer_can_create_its_own_volume_or_join_again(pool: Pool) -> None:
     stays, leaves = pool[0], pool[2]
     pool_secret = (stays.state / "auth").read_text()
     stays.must("DELETE", f"/v1/peers/{leaves.id}")
@@ -252,14 +252,14 @@ def test_a_peer_that_is_down_is_detached_with_force_and_learns_of_it_when_it_ret
     stays.gd2_done("peer", "detach", gone.address, "force")
     pool.whole(pool.peers[:2])
     gone.start().ready()
-    until(lambda: alone(gone), "it has learnt that it is a pool of one")
+    until(lambda: alone(gone), "the peer knows that it is a pool of one")
     assert gone.id != gone_id, "it must never vote under its old name again"
     assert len(stays.peers()) == 2
     assert probe(stays, gone.address)[0] == 201
     pool.whole()
 
 
-def test_of_two_peers_the_dead_one_is_removed_by_the_one_that_still_has_the_say(
+def test_the_surviving_voter_of_two_peers_can_remove_the_dead_peer(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2).start().form()
@@ -269,7 +269,7 @@ def test_of_two_peers_the_dead_one_is_removed_by_the_one_that_still_has_the_say(
     other.kill()
     until(
         lambda: {p["id"]: p["online"] for p in voter.peers()}[other_id] is False,
-        "it is seen to be down",
+        "the peer is seen as offline",
     )
     voter.must("DELETE", f"/v1/peers/{other_id}", {"force": True})
     assert alone(voter)

@@ -1,6 +1,6 @@
 """Bad input to a real daemon: garbage on both ports, oversized requests, no token.
 
-It answers or hangs up, and goes on.
+The daemon responds or closes the connection, and keeps running.
 """
 
 from __future__ import annotations
@@ -40,15 +40,15 @@ def alone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
         yield pool
 
 
-def test_signals_that_mean_something_to_glusterfs_do_not_end_the_daemon(alone: Pool) -> None:
+def test_signals_that_glusterfs_uses_do_not_stop_the_daemon(alone: Pool) -> None:
     for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
         os.kill(alone[0].pid, number)
-    until(lambda: "SIGHUP is ignored" in alone[0].log_tail(), "it says so")
+    until(lambda: "SIGHUP is ignored" in alone[0].log_tail(), "the daemon logs the signal")
     alone[0].must("POST", "/v1/volumes/v/options", {"options": {"user.after": "signals"}})
 
 
 def garbage(dice: random.Random) -> bytes:
-    """Noise, or something that begins as a protocol of ours and goes wrong."""
+    """Return random bytes, or a message that starts as one of our protocols and is malformed."""
     noise = dice.randbytes(dice.randrange(1, BYTES_MAX))
     call = struct.pack(
         ">IIIIII",
@@ -82,7 +82,7 @@ def garbage(dice: random.Random) -> bytes:
 
 
 def visit(peer: Peer, port: int, data: bytes, dice: random.Random) -> None:
-    """Say it, listen or not, and go, politely or not."""
+    """Send the bytes, optionally read the reply, and close or reset the connection."""
     with contextlib.suppress(OSError), peer.machine.connect(port) as sock:
         sock.settimeout(0.2)
         sock.sendall(data)
@@ -106,7 +106,7 @@ def memory_kb(peer: Peer) -> int:
     return next(int(line.split()[1]) for line in lines if line.startswith("VmRSS"))
 
 
-def test_garbage_on_both_ports_is_shrugged_off(alone: Pool) -> None:
+def test_garbage_on_both_ports_does_no_harm(alone: Pool) -> None:
     peer = alone[0]
     dice = draws()
     pids, had_fds, had_kb = alone.online("v"), fds(peer), memory_kb(peer)
@@ -115,12 +115,12 @@ def test_garbage_on_both_ports_is_shrugged_off(alone: Pool) -> None:
     assert peer.answers()
     peer.must("POST", "/v1/volumes/v/options", {"options": {"user.after": "garbage"}})
     assert alone.online("v") == pids
-    until(lambda: fds(peer) <= had_fds + FDS_SPARE, "the sockets of the visitors are closed")
+    until(lambda: fds(peer) <= had_fds + FDS_SPARE, "the clients' sockets are closed")
     assert memory_kb(peer) < had_kb + MEMORY_GROWTH_KB_MAX
     assert "Traceback" not in peer.log.read_text(), "an outsider could break a task"
 
 
-def test_silent_visitors_do_not_keep_others_out(alone: Pool) -> None:
+def test_idle_connections_do_not_block_other_clients(alone: Pool) -> None:
     peer = alone[0]
     with contextlib.ExitStack() as stack:
         for port in (REST_PORT, PEER_PORT):
@@ -167,7 +167,7 @@ def test_an_oversized_or_malformed_body_is_refused_with_a_reason_and_does_nothin
     assert peer.volumes() == before
 
 
-def test_without_the_secret_there_is_no_way_in(alone: Pool, tmp_path: Path) -> None:
+def test_requests_without_the_secret_are_refused(alone: Pool, tmp_path: Path) -> None:
     peer = alone[0]
     for method, path in (
         ("GET", "/v1/volumes"),

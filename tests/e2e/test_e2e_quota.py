@@ -1,7 +1,6 @@
-"""Quota on real bricks and mounts: limits are enforced and shown, quotad is kept running and
-adopted, and all of it ends on disable.
+"""Quota on real bricks: limits are enforced and shown, and quotad runs until it is disabled.
 
-In network namespaces: a machine has one quotad, since bricks find it by a path that is compiled
+The peers use network namespaces. A machine can have only one quotad, because its path is compiled
 into GlusterFS.
 """
 
@@ -23,8 +22,8 @@ SIZE = "trusted.glusterfs.quota.size.1"
 LIMIT = "trusted.glusterfs.quota.limit-set.1"
 
 
-def test_directories_are_limited(make_pool: MakePool) -> None:
-    """One pool, in chapters."""
+def test_directory_limits_are_enforced_and_shown(make_pool: MakePool) -> None:
+    """The parts share one pool."""
     pool = make_pool(2, "namespaces").start().form()
     pool.made("v1", peers=(0, 1), replica=2)
     pool.online("v1")
@@ -46,7 +45,7 @@ def test_directories_are_limited(make_pool: MakePool) -> None:
 
 
 def a_path_means_the_directory_that_has_it_now(pool: Pool, mount: Mount) -> None:
-    """Also for commands that follow each other so closely that they share the daemon's mount."""
+    """This also holds for commands that run so close together that they share the daemon's mount."""
     seen = set()
     for number in range(4):
         (mount.path / "again").mkdir()
@@ -88,7 +87,7 @@ def what_was_there_is_counted_when_quota_is_enabled(pool: Pool) -> None:
             lambda peer=peer: (
                 os.getxattr(peer.brick_folder("v1") / "d", SIZE)[:8] == MIB.to_bytes(8, "big")
             ),
-            "and on every brick",
+            "the usage is counted on every brick",
         )
 
 
@@ -173,7 +172,7 @@ def quotad_is_started_again_and_adopted(pool: Pool, mount: Mount) -> None:
     peer.kill_process(first)
     until(lambda: quotads(peer) - {first}, "quotad runs again")
     assert (
-        until(lambda: exceeded(mount.path / "d" / "below" / "more"), "the limit counts")
+        until(lambda: exceeded(mount.path / "d" / "below" / "more"), "the limit applies")
         == errno.EDQUOT
     )
     (second,) = quotads(peer)
@@ -183,7 +182,7 @@ def quotad_is_started_again_and_adopted(pool: Pool, mount: Mount) -> None:
     until(lambda: listed(pool, "/d")["usage"], "the daemon knows the limit")
     assert quotads(peer) == {second}, "quotad was not adopted"
     assert (
-        until(lambda: exceeded(mount.path / "d" / "below" / "more"), "the limit still counts")
+        until(lambda: exceeded(mount.path / "d" / "below" / "more"), "the limit still applies")
         == errno.EDQUOT
     )
 
@@ -207,7 +206,8 @@ def a_limit_of_a_directory_that_is_gone_can_be_removed(pool: Pool, mount: Mount)
     pool[0].gd2_done("volume", "quota", "v1", "limit-usage", "/short", "1GB")
     (mount.path / "short").rmdir()
     until(
-        lambda: "gone" in pool[0].gd2_done("volume", "quota", "v1", "list").out, "the list says so"
+        lambda: "gone" in pool[0].gd2_done("volume", "quota", "v1", "list").out,
+        "the list shows the new limit",
     )
     pool[0].gd2_done("volume", "quota", "v1", "remove", "/short")
     assert paths(pool) == []
@@ -267,7 +267,7 @@ def listed(pool: Pool, path: str) -> dict[str, object]:
 
 
 def paths(pool: Pool) -> list[str]:
-    """Of all limits of bytes; pages of one have the same."""
+    """Return the paths of all usage limits, and check that paging one at a time gives the same."""
     whole, paged, cursor = pool[1].get("/v1/quota/v1/limit"), [], ""
     while cursor is not None:
         page = pool[1].call("GET", "/v1/quota/v1/limit", limit="1", cursor=cursor)
@@ -278,7 +278,7 @@ def paths(pool: Pool) -> list[str]:
 
 
 def exceeded(path: Path, mib: int = 8) -> int:
-    """Write so much, in pieces that reach the bricks: the errno that it ends with, 0 for none."""
+    """Write this much, in pieces that reach the bricks. Return the resulting errno, or 0."""
     try:
         with path.open("wb", buffering=0) as file:
             for _ in range(mib):

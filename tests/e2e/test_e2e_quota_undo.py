@@ -1,4 +1,4 @@
-"""A quota limit that can neither be set nor set back."""
+"""A quota limit that can be neither set nor undone."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ def test_firewalls_between_members_are_named_by_probe_start_and_health(make_pool
 
 
 def forward_ports(router: Machine, pool: Pool) -> None:
-    """192.0.2.N leads to peer N, who sees the router's address in place of the client's."""
+    """Forward 192.0.2.N to peer N, which sees the router's address instead of the client's."""
     peers = {f"192.0.2.{n}": peer.address for n, peer in enumerate(pool.peers, 1)}
     ip(router, *(f"address add {outside}/24 dev eth0" for outside in peers))
     run_well(router, ["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])
@@ -68,7 +68,7 @@ def forward_ports(router: Machine, pool: Pool) -> None:
     run_well(router, ["nft", f"table ip nat {{ {arriving}; {leaving}; }}"])
 
 
-def test_a_client_behind_port_forwarding_is_told_names_and_health_says_what_it_lacks(
+def test_a_client_behind_port_forwarding_gets_names_and_health_reports_what_it_lacks(
     make_pool: MakePool,
 ) -> None:
     pool = defaults(make_pool(2, "namespaces", spare=2), baseport=50000, maxport=50009).start()
@@ -113,7 +113,7 @@ def test_bricks_named_by_address_get_names_for_a_client_behind_nat(make_pool: Ma
         reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
 
 
-def test_dns_that_is_slow_wrong_or_away_does_not_split_the_pool(make_pool: MakePool) -> None:
+def test_slow_wrong_or_unavailable_dns_does_not_split_the_pool(make_pool: MakePool) -> None:
     pool = defaults(make_pool(3, "namespaces", spare=1))
     (first, second, third), client = pool.peers, pool.spare[0]
     right = {name: peer.address for name, peer in zip(NODES, pool.peers, strict=True)}

@@ -1,4 +1,4 @@
-"""No client misses a file during a rebalance, whatever its processes and their daemons meet."""
+"""No client misses a file during a rebalance, whatever happens to its processes and daemons."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ AT_ONCE = "from gd2raft.gluster import rebalance; rebalance.CLIENTS_LEARN_S = 0.
 def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalanced_and_shrinks_again(
     make_pool: MakePool,
 ) -> None:
-    """The rebalance begins when they have taken up the new bricks, and calls no folder settled."""
+    """The rebalance starts once the clients use the new bricks, and marks no directory settled."""
     pool = make_pool(1).start()
     first, more = (
         [pool[0].brick(f"{name}{number}") for number in range(3)] for name in ("first", "more")
@@ -47,8 +47,9 @@ def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalance
 def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
     make_pool: MakePool,
 ) -> None:
-    """Neither calls a folder settled: the other might write another layout for it, when files lie
-    by that of the first.
+    """Neither peer marks a directory settled.
+
+    The other peer might write a different layout after files were placed by the first layout.
     """
     pool = make_pool(2).start().form()
     pool.made("v", peers=[0], options=NO_SPINNING)
@@ -56,7 +57,7 @@ def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
     mounts = [pool.mount("v").path, pool.mount("v", peer=1).path]
     filler = Writer(mounts[0])
     for turn, more in enumerate((pool[1].brick("v"), pool[0].brick("more"))):
-        for number in range(FILES):  # each folder is a chance for that
+        for number in range(FILES):  # Each directory is a chance for that race.
             filler.write(f"turn{turn}-{number % 10}/file{number}", 100)
         with reading(mounts, sorted(filler.sums)):
             pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [more], "force": True})
@@ -66,12 +67,10 @@ def test_clients_find_every_file_while_two_peers_share_the_work_of_a_rebalance(
     filler.check()
 
 
-def test_no_file_is_moved_by_two_peers_though_a_daemon_was_away_when_the_rebalance_was_to_begin(
+def test_no_file_is_moved_by_two_peers_when_a_daemon_was_down_at_the_start_of_the_rebalance(
     make_pool: MakePool,
 ) -> None:
-    """Each process counts the peers of a set when it begins: the first takes the share of those
-    that it does not find.
-    """
+    """Each process counts the peers of a set at its start. The first covers for missing peers."""
     pool = make_pool(3).start().form()
     pool.made("v", replica=3, options=NO_SPINNING)
     pool.online("v")
@@ -116,11 +115,13 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
     def crawls() -> int:
         return log.read_bytes().count(b"start_crawl using commit hash") if log.exists() else 0
 
-    pool[0].kill_process(until(lambda: rebalance_pids(pool, "v").get(pool[0]), "it runs"))
+    pool[0].kill_process(
+        until(lambda: rebalance_pids(pool, "v").get(pool[0]), "the rebalance runs")
+    )
     before = crawls()
-    until(lambda: crawls() > before, "a process is at work again")
+    until(lambda: crawls() > before, "a rebalance process runs again")
     pool[0].kill()
-    until(lambda: not rebalance_pids(pool, "v"), "the process ends without its daemon", JOB_S)
+    until(lambda: not rebalance_pids(pool, "v"), "the process exits without its daemon", JOB_S)
     pool[0].start().ready()
     ended = over(pool[0], "v")
     filler.check()
@@ -130,7 +131,7 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
     assert rebalance_pids(pool, "v") == {}
 
 
-def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_ends(
+def test_a_program_with_an_open_directory_finds_its_files_however_a_rebalance_ends(
     make_pool: MakePool,
 ) -> None:
     """The client never looks at the root, where a rebalance says that layouts cannot be trusted.
@@ -148,7 +149,7 @@ def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_en
     with staying_in(pool.mount("v").path / "folder") as missing:
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")
         assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
-        until(lambda: not rebalance_pids(pool, "v"), "the process ends")
+        until(lambda: not rebalance_pids(pool, "v"), "the process exits")
         pool[0].must("POST", "/v1/volumes/v/rebalance/start", {"option": "fix-layout"})
         assert over(pool[0], "v")["option"] == "fix-layout"
         after_fix_layout = missing(below)
@@ -158,11 +159,12 @@ def test_a_program_that_stays_in_a_folder_finds_its_files_however_a_rebalance_en
     filler.check()
 
 
-def test_directories_are_found_though_the_process_reached_the_new_brick_a_second_before_the_old_one(
+def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     make_pool: MakePool,
 ) -> None:
-    """GlusterFS lists them where it was connected first: nobody has used these since the brick was
-    added, so there it would find none.
+    """GlusterFS lists directories on the brick that connected first.
+
+    These directories were not used since the brick was added, so the new brick does not have them.
     """
     pool = make_pool(2).start().form()
     pool.made("v", peers=[0], options=NO_SPINNING)

@@ -1,6 +1,4 @@
-"""Quorum lost for good: one peer goes on alone with all that it has, the others follow it, and no
-brick ever stops. Export, restore.
-"""
+"""Recovery from a permanent loss of quorum without stopping any brick, export and restore."""
 
 from __future__ import annotations
 
@@ -26,7 +24,7 @@ def shown(peer: Peer) -> dict[str, Any]:
 
 
 def all_bricks(pool: Pool) -> set[tuple[Path, int]]:
-    """A pid tells bricks apart only together with its machine, here by the machine's folder."""
+    """List the bricks by pid and machine directory, since a pid alone is not unique."""
     return {(peer.folder, pid) for peer in pool.peers for pid in peer.brick_pids()}
 
 
@@ -67,7 +65,7 @@ def test_a_pool_of_five_that_lost_three_is_recovered_offline_and_the_others_rejo
     assert invitation.stat().st_mode & 0o077 == 0
 
     alone.start().ready()
-    until(lambda: alone.status["quorum"], "it leads its pool of one voter")
+    until(lambda: alone.status["quorum"], "the peer leads its pool of one voter")
     assert alone.status["voters"] == [alone.id]
     assert len(alone.peers()) == 5
     assert alone.volumes()["precious"]["state"] == "Started"
@@ -130,7 +128,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     first.state.rename(first.folder / "revoked-state")
     assert "users ann" in done(offline(first, *restore)).out
     first.start().ready()
-    until(lambda: first.status["quorum"], "it leads")
+    until(lambda: first.status["quorum"], "the peer leads")
     assert first.volumes()["kept"]["state"] == "Started"
     done(recover(other, "follow", first.state / "recovered-pool.json", "as", other.address))
     other.start().ready()
@@ -147,9 +145,10 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     )
 
 
-def test_a_daemon_that_finds_no_state_folder_ends_no_brick(make_pool: MakePool) -> None:
-    """Its disk was not mounted, or `localstatedir` is misspelt: files stay in reach, and the right
-    folder brings all back.
+def test_a_daemon_without_its_state_directory_stops_no_brick(make_pool: MakePool) -> None:
+    """Its disk is not mounted, or `localstatedir` is misspelt.
+
+    Files stay accessible, and the right directory restores everything.
     """
     pool = make_pool(1).start()
     peer = pool[0]
@@ -159,11 +158,11 @@ def test_a_daemon_that_finds_no_state_folder_ends_no_brick(make_pool: MakePool) 
     file.write_text("kept")
     peer.kill()
     away = peer.state.rename(peer.state.with_name("state.away"))
-    for number in (1, 2):  # the second start finds the folder that the first one made
+    for number in (1, 2):  # The second start finds the directory that the first created.
         peer.start().ready()
         until(
             lambda number=number: peer.log.read_text().count("left alone") == number,
-            "it says that it leaves them alone",
+            "the daemon reports that it leaves the bricks alone",
         )
         assert peer.volumes() == {}
         # a change, which it follows

@@ -43,7 +43,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     bricks = [f"{b['host']}:{b['path']}" for b in info["subvols"][0]["bricks"]]
     assert bricks == [pool[0].brick("v1"), pool[1].brick("v1"), pool[3].brick("new")]
     healed(pool[3].brick_folder("new"), mount)
-    until(lambda: "v1-client-2" in mount.xlators(), "the client index stayed")
+    until(lambda: "v1-client-2" in mount.xlators(), "the client's index is unchanged")
     pool[2].start().ready()
     until(
         lambda: pool[2].volumes()["v1"]["subvols"] == pool[0].volumes()["v1"]["subvols"],
@@ -53,7 +53,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
 
 
 def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
-    """One pool, in chapters: each but the last leaves a healthy volume."""
+    """The parts share one pool. Each part but the last leaves a healthy volume."""
     pool = make_pool(4).start().form()
     pool.made("v1", peers=(0, 1, 2), replica=3, options=NO_SPINNING)
     # Bricks are stopped below, and the self-heal daemon may hold a lock while it waits for one of
@@ -104,7 +104,7 @@ def a_reset_brick_comes_back_with_what_it_had_and_what_it_missed(pool: Pool, mou
     pool[0].gd2_done("volume", "reset-brick", "v1", brick, "start")
     until(
         lambda: [b["online"] for b in pool.brick_status("v1")] == [True, False, True],
-        "the brick is away",
+        "the brick is offline",
     )
     pool[0].gd2_done("volume", "start", "v1", "force")
     assert [b["online"] for b in pool.brick_status("v1")] == [True, False, True], (
@@ -130,7 +130,7 @@ def a_reset_brick_comes_back_on_an_empty_disk(pool: Pool, mount: Mount) -> None:
                 if b["online"] and b["info"]["path"] == str(folder)
             ]
         ),
-        "the brick is away",
+        "the brick is offline",
     )
     shutil.rmtree(folder)
     folder.mkdir()
@@ -140,7 +140,7 @@ def a_reset_brick_comes_back_on_an_empty_disk(pool: Pool, mount: Mount) -> None:
 
 
 def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) -> None:
-    """What only the old brick can give would be lost."""
+    """Data that only the old brick has would be lost."""
     for peer in (pool[1], pool[2]):
         peer.must(
             "POST",
@@ -222,8 +222,9 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
 def a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
     pool: Pool, mount: Mount
 ) -> None:
-    """The self-heal daemons are connected to the old brick; then only the new one has what the
-    failing one had.
+    """The self-heal daemons start out connected to the old brick.
+
+    Afterwards, only the new brick has the data of the brick that fails.
     """
     replace(pool, 0, "v1", pool[2].brick("v1"), pool[1].brick("new"))
     healed(pool[1].brick_folder("new"), mount)

@@ -1,4 +1,4 @@
-"""Volumes get more copies and fewer, with data on them and a mounted client."""
+"""The replica count is raised and lowered on volumes with data and a mounted client."""
 
 from __future__ import annotations
 
@@ -53,9 +53,7 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
 def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
     make_pool: MakePool,
 ) -> None:
-    """DHT's pointers of a rebalance name subvolumes that are gone then, and clients take them away
-    while the copies are filled.
-    """
+    """DHT's link files then name subvolumes that are gone, and clients remove them mid-heal."""
     pool = make_pool(3).start().form()
     pool.made("v", peers=[0, 1], options=NO_SPINNING)
     pool.online("v")
@@ -92,7 +90,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
         )
         until(
             lambda: pool[0].call("POST", "/v1/volumes/v/expand", arbiters).status == 200,
-            "the copies are filled, the arbiters are taken",
+            "the copies are filled and the arbiters are accepted",
             JOB_S,
             every=3.0,  # each is a transaction that is undone
         )
@@ -147,7 +145,7 @@ def test_the_replica_count_is_reduced_and_the_path_can_be_used_again(make_pool: 
     assert pool[0].call("POST", "/v1/volumes", body).status == 201
 
 
-def test_a_brick_that_was_removed_by_force_ends_when_its_daemon_returns(
+def test_a_brick_that_was_removed_by_force_stops_when_its_daemon_returns(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
@@ -165,5 +163,5 @@ def test_a_brick_that_was_removed_by_force_ends_when_its_daemon_returns(
     )
     assert pids[third] in pool[2].machine.gluster_processes(), "nobody is there to end it"
     pool[2].start().ready()
-    until(lambda: pids[third] not in pool[2].machine.gluster_processes(), "the brick ends")
+    until(lambda: pids[third] not in pool[2].machine.gluster_processes(), "the brick stops")
     assert len(pool.online("v")) == 2

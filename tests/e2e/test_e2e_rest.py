@@ -1,6 +1,6 @@
-"""A daemon at rest sleeps: how often its event loop wakes, counted by the kernel.
+"""An idle daemon sleeps. The kernel counts how often its event loop wakes up.
 
-A pool of a thousand on one machine lives by this.
+Running a pool of a thousand on one machine depends on this.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def wakeups(peer: Peer) -> int:
 
 
 def until_asleep(peer: Peer, most: int, what: str) -> None:
-    """Wait for WATCHED_S with so few wake-ups; before, it may be busy with something still."""
+    """Wait for a period of WATCHED_S with that few wake-ups. The daemon may be busy at first."""
     seen: list[tuple[float, int]] = []
 
     def slept() -> bool:
@@ -48,7 +48,7 @@ def until_asleep(peer: Peer, most: int, what: str) -> None:
     until(slept, what)
 
 
-def test_a_pool_of_one_and_a_learner_wake_up_seldom_when_nothing_happens(
+def test_a_pool_of_one_and_a_learner_rarely_wake_up_when_idle(
     make_pool: MakePool,
 ) -> None:
     leader, learner = make_pool(2).without_forks().start().peers
@@ -65,9 +65,7 @@ def test_a_pool_of_one_and_a_learner_wake_up_seldom_when_nothing_happens(
 
 
 def test_the_log_holds_no_heartbeat(make_pool: MakePool) -> None:
-    """Voters hear of their leader several times a second, and everybody says that it is there: none
-    of it is a log entry.
-    """
+    """Heartbeats and presence reports are sent several times a second, but are not log entries."""
     pool = make_pool(3).start().form()
     seen: list[tuple[float, int]] = []
 

@@ -1,6 +1,4 @@
-"""Server quorum on real daemons: it stops the bricks of volumes that ask for it and of no others,
-and never for a change of the leader.
-"""
+"""Server quorum stops only the bricks of volumes that enable it, and not on a leader change."""
 
 from __future__ import annotations
 
@@ -22,7 +20,7 @@ LOST_S = 60.0
 
 
 def serving(peer: Peer) -> dict[str, int]:
-    """Name of a brick's folder -> pid, of the bricks that run on the peer's machine."""
+    """Return the pids of the bricks on the peer's machine, by the name of their directory."""
     found = {}
     for pid, argv in peer.machine.gluster_processes().items():
         if os.path.basename(argv[0]) == "glusterfsd" and "--brick-name" in argv:
@@ -36,7 +34,7 @@ SHORT_S = 3.0
 
 @pytest.fixture
 def grace_s() -> float:
-    """Most tests don't wait for the daemon's own."""
+    """Shorten the grace period, because most tests do not wait for the default."""
     return SHORT_S
 
 
@@ -56,7 +54,7 @@ def pool(make_pool: MakePool, grace_s: float) -> Pool:
 
 
 @pytest.mark.parametrize("grace_s", [GRACE_S])
-def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_with_it(
+def test_without_a_majority_only_bricks_with_server_quorum_stop_and_they_return_with_it(
     pool: Pool,
 ) -> None:
     alone = pool.leader()
@@ -68,7 +66,7 @@ def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_w
         peer.kill()
     until(
         lambda: "asks" not in serving(alone),
-        "the brick of the volume that asks has stopped",
+        "the brick with server quorum has stopped",
         LOST_S,
         every=0.5,
     )
@@ -84,8 +82,10 @@ def test_without_a_majority_only_bricks_of_volumes_that_ask_stop_and_come_back_w
     assert serving(alone)["other"] == before["other"]
 
 
-def test_bricks_that_ask_outlast_a_leader_but_not_the_majority(pool: Pool) -> None:
-    """One pool, in chapters."""
+def test_bricks_with_server_quorum_survive_losing_the_leader_but_not_the_majority(
+    pool: Pool,
+) -> None:
+    """The parts share one pool."""
     a_new_leader_stops_nothing(pool)
     a_daemon_that_is_started_alone_starts_no_brick_that_asks_and_stops_those_that_run(pool)
 
@@ -98,7 +98,7 @@ def a_new_leader_stops_nothing(pool: Pool) -> None:
     leader.kill()
     until(
         lambda: all(p.status["quorum"] and p.status["leader"] not in ("", former) for p in others),
-        "another one leads",
+        "another peer leads",
     )
     pause(SHORT_S + 8.0)  # longer than leases and grace together
     assert {p: serving(p) for p in others} == before
@@ -114,28 +114,32 @@ def a_daemon_that_is_started_alone_starts_no_brick_that_asks_and_stops_those_tha
     running = serving(alone)
     alone.kill_process(running["asks"])
     alone.start().ready()
-    until(lambda: "standing='unknown'" in alone.log_tail(), "it sees that it is alone")
+    until(lambda: "standing='unknown'" in alone.log_tail(), "the peer sees that it is alone")
     pause(SHORT_S / 2)
     assert serving(alone) == {"other": running["other"]}, "what was down was started without quorum"
     alone.kill()
     other = serving(pool[1])["other"]
     assert "asks" in serving(pool[1])
     pool[1].start().ready()
-    until(lambda: serving(pool[1]) == {"other": other}, "the brick that asks has stopped", LOST_S)
+    until(
+        lambda: serving(pool[1]) == {"other": other},
+        "the brick with server quorum has stopped",
+        LOST_S,
+    )
     pool[0].start()
     alone.start()
     pool.online("asks")
     assert serving(alone)["other"] == running["other"]
 
 
-def test_commands_are_refused_below_the_ratio_and_the_way_out_is_open(pool: Pool) -> None:
+def test_commands_are_refused_below_the_ratio_except_those_that_restore_service(pool: Pool) -> None:
     gone = next(p for p in pool.peers if p is not pool.leader())
     left = [p for p in pool.peers if p is not gone]
     left[0].gd2_done("volume", "set", "all", RATIO, "80%")
     gone.kill()
     until(
         lambda: left[0].gd2("volume", "set", "asks", "performance.io-cache", "on").code != 0,
-        "the dead peer is missed",
+        "the dead peer is seen as offline",
         every=0.5,
     )
     for words in (

@@ -1,6 +1,4 @@
-"""A daemon that can't start says so in one clear line; what lies damaged on its disk is named,
-never guessed at; a full disk is survived.
-"""
+"""Startup errors are one clear line, damaged files are named, and a full disk is survived."""
 
 from __future__ import annotations
 
@@ -36,9 +34,7 @@ def peer(pool: Pool) -> Peer:
 
 
 def fails(peer: Peer, *words: str, code: int = 1) -> str:
-    """The daemon ends with `code`, and its last words are one line to people that has all of
-    `words`.
-    """
+    """Check that the daemon exits with `code`, and that its last line contains all of `words`."""
     done = peer.machine.run([BIN / "gd2raft", "--config", peer.config], STARTS_WITHIN_S)
     assert done.returncode == code, f"exit {done.returncode}: {done.stderr[-2000:]}"
     assert "Traceback" not in done.stderr, done.stderr
@@ -70,7 +66,7 @@ def fails(peer: Peer, *words: str, code: int = 1) -> str:
         ("\x00\xff", ("is not UTF-8",)),
     ],
 )
-def test_a_broken_configuration_is_one_line_that_names_the_key_and_the_file(
+def test_a_broken_configuration_gives_one_line_that_names_the_key_and_the_file(
     peer: Peer, text: str, words: tuple[str, ...]
 ) -> None:
     peer.config.write_bytes(text.encode("latin-1"))
@@ -79,7 +75,7 @@ def test_a_broken_configuration_is_one_line_that_names_the_key_and_the_file(
         fails(peer, str(peer.config), code=2)
 
 
-def test_a_join_secret_that_is_not_there_or_empty_does_not_look_as_if_it_were_in_force(
+def test_a_missing_or_empty_join_secret_is_not_silently_ignored(
     peer: Peer,
 ) -> None:
     secret = peer.folder / "secret"
@@ -89,12 +85,12 @@ def test_a_join_secret_that_is_not_there_or_empty_does_not_look_as_if_it_were_in
     fails(peer, "joinsecretfile", str(secret), "empty", code=2)
 
 
-def test_a_configuration_that_is_not_there_is_named(peer: Peer) -> None:
+def test_a_missing_configuration_file_is_named(peer: Peer) -> None:
     peer.config.unlink()
     fails(peer, str(peer.config), "No such file", code=2)
 
 
-def test_an_unknown_key_is_a_warning_that_names_it(peer: Peer) -> None:
+def test_an_unknown_key_gives_a_warning_that_names_it(peer: Peer) -> None:
     peer.configure(colour="green", etcdendpoints="http://1.2.3.4")
     peer.start().ready()
     log = peer.log.read_text()
@@ -102,22 +98,22 @@ def test_an_unknown_key_is_a_warning_that_names_it(peer: Peer) -> None:
     assert "etcdendpoints" in log
 
 
-# addresses and folders
+# addresses and directories
 
 
 @pytest.mark.parametrize("port", [REST_PORT, PEER_PORT])
-def test_a_taken_port_is_named_and_nothing_is_begun(peer: Peer, port: int) -> None:
+def test_a_port_in_use_is_named_and_nothing_is_started(peer: Peer, port: int) -> None:
     with peer.machine.listen(port):
         fails(peer, peer.address, str(port))
     peer.start().ready()
 
 
-def test_an_address_that_is_not_ours_is_named(peer: Peer) -> None:
+def test_an_address_of_another_machine_is_named(peer: Peer) -> None:
     peer.configure(clientaddress=f"203.0.113.7:{REST_PORT}")
     fails(peer, "203.0.113.7")
 
 
-def test_two_daemons_do_not_share_a_state_folder(make_pool: MakePool) -> None:
+def test_two_daemons_do_not_share_a_state_directory(make_pool: MakePool) -> None:
     pool = make_pool(2)
     pool[0].start().ready()
     pool[1].configure(localstatedir=str(pool[0].state))
@@ -125,15 +121,13 @@ def test_two_daemons_do_not_share_a_state_folder(make_pool: MakePool) -> None:
     assert pool[0].answers()
 
 
-def test_a_state_folder_of_another_user_is_refused(peer: Peer) -> None:
+def test_a_state_directory_of_another_user_is_refused(peer: Peer) -> None:
     peer.state.mkdir()
     os.chown(peer.state, 12345, 12345)
     fails(peer, str(peer.state), "12345", "chown")
 
 
-def test_a_state_folder_that_is_no_folder_or_can_not_be_written_is_named(
-    peer: Peer, tmp_path: Path
-) -> None:
+def test_a_state_path_that_is_not_a_writable_directory_is_named(peer: Peer, tmp_path: Path) -> None:
     peer.state.write_text("a file")
     fails(peer, str(peer.state))
     with tmpfs(peer.machine, tmp_path / "ro", "ro,size=1m") as mounted:
@@ -165,7 +159,7 @@ def wal_of(peer: Peer) -> Path:
 
 
 def records_of(wal: Path) -> bytes:
-    """Without the zeros that are written ahead of them."""
+    """Return the log's records without the preallocated zeros."""
     return wal.read_bytes().rstrip(b"\0")
 
 
@@ -176,7 +170,7 @@ def flip(path: Path, at: int) -> None:
 
 
 @pytest.mark.parametrize("file", ["peer.json", "auth"])
-def test_a_flipped_byte_in_the_identity_or_the_secret_is_named_with_the_way_out(
+def test_a_flipped_byte_in_the_identity_or_the_secret_is_reported_with_a_hint(
     peer: Peer, history: object, file: str
 ) -> None:
     path = peer.state / file
@@ -204,8 +198,8 @@ def test_a_missing_identity_with_a_log_beside_it_stops_the_daemon(
     assert peer.volumes() == history
 
 
-def test_a_flipped_byte_in_the_log_is_never_believed(peer: Peer, history: object) -> None:
-    """Each time the daemon either names the file and stops, or had all it needs all the same."""
+def test_a_flipped_byte_in_the_log_is_never_accepted(peer: Peer, history: object) -> None:
+    """Each time, the daemon either names the file and stops, or still has all the data it needs."""
     wal = wal_of(peer)
     good = records_of(wal)
     for part in (0.0, 0.3, 0.95):
@@ -220,7 +214,7 @@ def test_a_flipped_byte_in_the_log_is_never_believed(peer: Peer, history: object
     assert peer.volumes() == history
 
 
-def test_a_log_that_is_gone_is_not_made_anew(peer: Peer, history: object) -> None:
+def test_a_missing_log_is_not_recreated(peer: Peer, history: object) -> None:
     wal = wal_of(peer)
     kept = wal.with_suffix(".kept")
     wal.rename(kept)
@@ -230,8 +224,8 @@ def test_a_log_that_is_gone_is_not_made_anew(peer: Peer, history: object) -> Non
     assert peer.volumes() == history
 
 
-def test_a_folder_of_logs_that_is_gone_is_not_made_anew(peer: Peer, history: object) -> None:
-    """Else a founder would found its pool a second time, and a voter could vote twice."""
+def test_a_missing_raft_directory_is_not_recreated(peer: Peer, history: object) -> None:
+    """Otherwise a founder would found its pool again, and a voter could vote twice."""
     kept = peer.state / "kept"
     (peer.state / "raft").rename(kept)
     fails(peer, "raft.wal", "missing", "peer replace")
@@ -266,7 +260,7 @@ def test_a_torn_tail_of_the_log_is_recovered_without_losing_what_was_acknowledge
 
 
 def fill(folder: Path) -> Path:
-    """All the space that is left."""
+    """Use up all remaining space."""
     path = folder / "filler"
     with path.open("wb", buffering=0) as file, contextlib.suppress(OSError):
         while file.write(bytes(4096)) == 4096:
@@ -316,7 +310,7 @@ def test_a_full_disk_refuses_changes_clearly_and_nothing_is_lost_when_there_is_s
 def test_a_peer_with_a_full_disk_does_not_stop_the_others(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
-    """Not even when it leads: it hands over."""
+    """This holds even for the leader, which hands over its leadership."""
     pool = make_pool(3)
     with tmpfs(pool[0].machine, tmp_path / "small", "size=3m") as mounted:
         pool[0].configure(localstatedir=str(mounted))
@@ -339,17 +333,17 @@ def test_a_peer_with_a_full_disk_does_not_stop_the_others(
                 .status
                 == 200
             ),
-            "the peers with space go on",
+            "the peers with space continue",
         )
 
         def noticed() -> bool:
-            """The log has space that was reserved before: it takes some changes to use that up."""
+            """Make changes until the log's preallocated space is used up."""
             pool[2].call(
                 "POST", "/v1/volumes/v1/options", {"options": {"user.more": os.urandom(2000).hex()}}
             )
             return bool(pool[0].status["disk-full"])
 
-        until(noticed, "it knows that its disk is full")
+        until(noticed, "the daemon knows that its disk is full")
         told = {p["id"]: p["disk-full"] for p in pool[1].status["peers"]}
         assert told == {p.id: p is pool[0] for p in pool.peers}, (
             "another peer tells whose disk is full"
@@ -368,7 +362,7 @@ def test_a_peer_with_a_full_disk_does_not_stop_the_others(
         pool[0].kill()
 
 
-def test_a_state_folder_that_was_moved_works_at_its_new_place(
+def test_a_moved_state_directory_works_at_its_new_location(
     peer: Peer, history: object, tmp_path: Path
 ) -> None:
     moved = tmp_path / "moved"
@@ -379,7 +373,7 @@ def test_a_state_folder_that_was_moved_works_at_its_new_place(
     assert peer.volumes() == history
 
 
-def test_a_stopped_daemon_ends_with_0_and_leaves_its_bricks_running(pool: Pool) -> None:
+def test_a_stopped_daemon_exits_with_0_and_leaves_its_bricks_running(pool: Pool) -> None:
     peer = pool[0].start().ready()
     pool.made("v")
     pids = set(pool.online("v").values())
@@ -391,7 +385,7 @@ def test_a_stopped_daemon_ends_with_0_and_leaves_its_bricks_running(pool: Pool) 
     assert set(pool.online("v").values()) == pids
 
 
-def test_version_and_help_are_answered_without_touching_anything() -> None:
+def test_version_and_help_have_no_side_effects() -> None:
     for flag in ("--version", "--help"):
         done = subprocess.run([BIN / "gd2raft", flag], capture_output=True, text=True, timeout=60)
         assert done.returncode == 0

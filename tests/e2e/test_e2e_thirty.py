@@ -1,5 +1,6 @@
-"""A pool of thirty real daemons (eight without GD2_LONG=1): five vote, the others learn, and what
-outsiders left in their folders hurts nobody.
+"""A pool of thirty real daemons (eight without GD2_LONG=1), of which five vote.
+
+Unrelated files in their directories do no harm.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ PEERS = 30 if LONG else 8
 
 
 @pytest.mark.timeout(300)
-def test_many_peers_with_strange_files_in_their_folders_form_one_pool(
+def test_many_peers_with_unrelated_files_in_their_directories_form_one_pool(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(PEERS)
@@ -26,7 +27,7 @@ def test_many_peers_with_strange_files_in_their_folders_form_one_pool(
             path = peer.state / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(chance.randbytes(chance.randrange(300)))
-    for peer in pool.peers:  # one after the other: thirty at once take longer than any of them may
+    for peer in pool.peers:  # Starting thirty at once would exceed their timeouts.
         peer.start()
         peer.ready()
     first = pool[0]
@@ -40,7 +41,7 @@ def test_many_peers_with_strange_files_in_their_folders_form_one_pool(
             and len(first.get("/v1/cluster/status")["voters"]) == 5
         )
 
-    until(whole, "all peers online of the last one, five of them voters", 90, every=0.3)
+    until(whole, "the last peer sees all peers online and five voters", 90, every=0.3)
     pool.made("v", peers=[1, 3, PEERS - 1], by=PEERS - 2, replica=3)
     pool.settled()
     assert len(pool.online("v", by=PEERS - 3)) == 3

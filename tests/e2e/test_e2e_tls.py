@@ -1,4 +1,4 @@
-"""Peers on a network that somebody else reads and talks on."""
+"""Peers on an untrusted network."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ HOOK_TOKEN = "what-the-receiver-wants"
 
 
 def secrets_of(peer: Peer) -> Iterator[tuple[str, bytes]]:
-    """What must never be read on a wire, as it would be written there."""
+    """Return the secrets that must never appear on the wire, encoded as they would be there."""
     state = peer.machine.seen(peer.state)
     key = json.loads((state / "peer.json").read_text())["pool_key"]
     yield "the pool's key in digits", key.encode()
@@ -43,7 +43,7 @@ def secrets_of(peer: Peer) -> Iterator[tuple[str, bytes]]:
         yield "a private key", file.read_bytes().splitlines()[1]
 
 
-def test_nothing_secret_is_said_in_clear_when_a_peer_joins_and_is_given_work(
+def test_no_secret_is_sent_in_clear_text_when_a_peer_joins_and_runs_commands(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(2, "namespaces")
@@ -106,7 +106,7 @@ NOBODY = 65534
 
 
 def others_get_no_password_and_end_nothing(pool: Pool) -> None:
-    """Other machines, and other users than root."""
+    """Check that other machines and non-root users get no password and can stop nothing."""
     first, second = pool[0], pool[1]
     brick = f"v.{first.address}.{str(first.brick_folder('v'))[1:].replace('/', '-')}"
     inner = [volfile_ask(key) for key in ("shd/v", "rebalance/v", brick)]
@@ -181,7 +181,9 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     days.write_text("-100")
     both_say("has expired", "compare the clocks", *trusting)
     days.write_text("0")
-    until(lambda: ran(*trusting).returncode == 0, "it is renewed once the clock is right")
+    until(
+        lambda: ran(*trusting).returncode == 0, "the certificate is renewed once the clock is right"
+    )
     assert pool.online("v") == pids
 
     tls = ssl.create_default_context(cafile=authority)
@@ -209,7 +211,7 @@ def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) 
     peer.gd2_done("peer", "list")
 
 
-def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_mended(
+def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_fixed(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(3).start().form()
@@ -225,7 +227,7 @@ def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_mended(
     key = key_file.read_bytes()
     key_file.unlink()
     odd.start().ready()
-    (what,) = until(lambda: told("PEER_STRANGER"), "the other key is told")
+    (what,) = until(lambda: told("PEER_STRANGER"), "the different key is reported")
     assert f"Restore tls/{key_file.name}" in what
 
     odd.kill()
@@ -233,7 +235,10 @@ def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_mended(
     odd.altered("import time; time.time = lambda now=time.time: now() + 100 * 86400")
     odd.start().ready()
     skew = f"the clock of peer {odd} is 100 days ahead of that of peer {first}"
-    until(lambda: told("CLOCK_SKEW") == [skew] and not told("PEER_STRANGER"), "the clock is told")
+    until(
+        lambda: told("CLOCK_SKEW") == [skew] and not told("PEER_STRANGER"),
+        "the wrong clock is reported",
+    )
 
     odd.altered("")
     odd.restart()

@@ -1,6 +1,4 @@
-"""Commands that can't go on: peers that hang or die in the middle, leaders that die, keys that are
-used again. On real daemons.
-"""
+"""Interrupted commands on real daemons: hung or dead peers and leaders, and reused keys."""
 
 from __future__ import annotations
 
@@ -41,10 +39,10 @@ class Background:
 
 
 class Cast:
-    """Four peers: one leads, `asked` takes requests, `slow` is a voter that is stopped and
-    continued, `dead` has no vote and is killed.
+    """Four peers, of which one leads and `asked` receives the requests.
 
-    `dead` doesn't follow `slow`: it would hang with it until it has another upstream.
+    `slow` is a voter that is stopped and continued. `dead` is a learner that is killed. `dead` does
+    not follow `slow`, because it would hang until it found another upstream.
     """
 
     def __init__(self, pool: Pool) -> None:
@@ -86,7 +84,7 @@ class Cast:
         return asked
 
     def made_to_fail(self, name: str) -> Answer:
-        """`dead` dies with its brick made, and can't be asked to undo it; the stopped one dies too."""
+        """Kill `dead` after it made its brick, so that it cannot undo it. Kill `slow` too."""
         asked = self.a_half_made_volume(name)
         self.dead.kill()
         self.slow.kill()
@@ -96,9 +94,7 @@ class Cast:
         return answer
 
     def made_stuck(self, name: str) -> str:
-        """The disk of `dead` fails after its brick was made, so that it can't undo it: the id of
-        the stuck transaction.
-        """
+        """Break the disk of `dead` so that it cannot undo its brick. Return the transaction's id."""
         asked = self.a_half_made_volume(name)
         self.break_disk(name)
         self.slow.kill()
@@ -145,7 +141,7 @@ def cast(four: Pool) -> Iterator[Cast]:
     four.restore()
 
 
-def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_mended(
+def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_repaired(
     cast: Cast,
 ) -> None:
     identity = cast.made_stuck("v1")
@@ -173,7 +169,7 @@ def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_me
     cast.asked.must("POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow, cast.dead))
 
 
-def test_an_aborted_stuck_command_frees_its_locks_and_its_peer_undoes_its_part_when_the_disk_is_mended(
+def test_an_aborted_stuck_command_frees_its_locks_and_is_undone_when_the_disk_is_repaired(
     cast: Cast,
 ) -> None:
     identity = cast.made_stuck("v1")
@@ -190,7 +186,7 @@ def test_an_aborted_stuck_command_frees_its_locks_and_its_peer_undoes_its_part_w
     assert mark_of(cast.dead.brick_folder("v1")) is None
 
 
-def test_what_a_disk_that_never_comes_back_should_undo_can_be_forgotten(cast: Cast) -> None:
+def test_the_pending_undo_of_a_permanently_lost_disk_can_be_forgotten(cast: Cast) -> None:
     identity = cast.made_stuck("v1")
     cast.slow.start().ready()
     assert cast.asked.gd2("transaction", "forget", identity).code != 0, "it has not ended yet"
@@ -206,7 +202,7 @@ def test_what_a_disk_that_never_comes_back_should_undo_can_be_forgotten(cast: Ca
         ).message
     )
     cast.mend_disk()
-    until(lambda: not list((cast.dead.state / "undo").glob("*")), "its notes are thrown away")
+    until(lambda: not list((cast.dead.state / "undo").glob("*")), "the undo records are discarded")
     assert mark_of(cast.dead.brick_folder("v1")) is not None, "what was forgotten was undone"
 
 
@@ -231,7 +227,7 @@ def test_a_peer_that_dies_in_the_middle_holds_no_lock_and_undoes_its_part_when_i
     for peer in cast.pool.peers:
         until(
             lambda peer=peer: not list((peer.state / "undo").glob("*")),
-            "notes of transactions that are over are thrown away",
+            "the records of finished transactions are discarded",
         )
 
 
@@ -263,10 +259,10 @@ def test_a_stopped_peer_does_not_hold_the_locks_of_a_committed_command_for_long(
     cast.pool.online("v1", by=cast.pool.peers.index(cast.asked))
 
 
-def test_when_the_leader_dies_a_command_in_the_middle_is_undone_and_keys_tell_what_was_done(
+def test_a_command_is_undone_when_the_leader_dies_and_idempotency_keys_give_the_outcome(
     make_pool: MakePool,
 ) -> None:
-    """A pool of its own: who follows whom would change under the next test."""
+    """This test has its own pool, because it changes which peers follow which."""
     cast = Cast(make_pool(4).start().form())
     done = cast.body("v0", cast.asked, cast.slow)
     made = cast.asked.call("POST", "/v1/volumes", done, key="k0")
@@ -306,5 +302,5 @@ def test_when_the_leader_dies_a_command_in_the_middle_is_undone_and_keys_tell_wh
 
 
 def dead_id(cast: Cast) -> str:
-    """Known from the peers' list: the dead one can't be asked."""
+    """Look up the dead peer's id in the list of peers."""
     return next(str(p["id"]) for p in cast.asked.peers() if p["name"] == cast.dead.address)

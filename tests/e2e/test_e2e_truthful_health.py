@@ -125,7 +125,7 @@ def test_replica_3_cannot_be_read_with_two_bricks_down(pool: Pool) -> None:
     pool.remove("r")
 
 
-def test_two_servers_have_one_name_each_and_are_told_the_way_out(make_pool: MakePool) -> None:
+def test_two_servers_have_one_name_each_and_get_recovery_advice(make_pool: MakePool) -> None:
     pool = make_pool(2, "namespaces")
     first, second = pool.peers
     for peer in pool.peers:

@@ -45,13 +45,14 @@ JOB_S = 60.0
 
 @pytest.fixture  # tests that share a fixture would run one after the other
 def program_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Release], Program]:
-    """The daemon of a release, run by today's Python."""
+    """Return the command that runs a release's daemon with the current Python."""
     return functools.partial(unpacked, tmp_path_factory.getbasetemp())
 
 
 class Upgrade:
-    """A pool in which each peer runs the daemon of a release, or today's. The last machine's is no
-    member: it is probed and detached.
+    """A pool in which each peer runs a released daemon or the current one.
+
+    The last machine is not a member. It is probed and detached.
     """
 
     def __init__(self, pool: Pool, old: Program) -> None:
@@ -75,7 +76,7 @@ class Upgrade:
         self.plain = pool.mount("plain", peer=1)
 
     def places(self, roles: str) -> list[int]:
-        """The numbers of the members in the order of these roles, as they have them now."""
+        """Return the numbers of the members that currently have these roles, in that order."""
         status = self.pool[0].status
         role_of = dict.fromkeys(status["voters"], VOTER) | {status["leader"]: LEADER}
         left = {n: role_of.get(peer.id, LEARNER) for n, peer in enumerate(self.members)}
@@ -83,7 +84,7 @@ class Upgrade:
         return [by_role[role].pop() for role in roles]
 
     def change(self, peer: Peer, program: Program) -> None:
-        """Meanwhile the others take commands, and afterwards each of the pool does."""
+        """Replace a peer's daemon. The others accept commands meanwhile, and all do afterwards."""
         peer.kill(signal.SIGTERM)
         others = [p for p in self.members if p is not peer]
         self.set_option(others[0])
@@ -112,7 +113,7 @@ class Upgrade:
         assert peer.volumes()["v"]["options"]["performance.cache-size"] == size
 
     def change_graph(self, by: Peer) -> None:
-        """Of the client of the volume that has no copies."""
+        """Change the client graph of the volume without replicas."""
 
         def caches() -> bool:
             return "plain-io-cache" in self.plain.xlators()
@@ -133,7 +134,7 @@ class Upgrade:
         assert {(a.status, a.code) for a in answers} == {(200, "")}, answers
 
     def try_what_is_new(self) -> None:
-        """An old daemon that leads knows nothing of it: the answer says whom to upgrade."""
+        """Check that an old leader refuses new features, and names the peers to upgrade."""
         leader = self.pool.leader(self.members)
         asked = [p for p in self.members if p.program == self.new]
         if leader.program == self.old and asked and self.level < FEATURES["live-keys"]:
@@ -141,14 +142,17 @@ class Upgrade:
             assert answer.code == "old-peer" and f"peer {leader}" in answer.message, answer
 
     def administer(self, program: Program, *, guest: Program, volume: bool) -> None:
-        """By a member that runs `program`; a fresh daemon with the other one comes and goes."""
+        """Run commands on a member with `program`.
+
+        A fresh daemon of the other kind joins and leaves.
+        """
         by = next(peer for peer in self.members if peer.program == program)
         if volume:
             self.life_of_a_volume(by)
         self.visit(guest, by)
 
     def life_of_a_volume(self, by: Peer) -> None:
-        """All asked of this peer: steps on old and new ones, planned by whoever leads."""
+        """Send all commands to this peer. Their steps run on both old and new daemons."""
         self.turn += 1
         name = f"w{self.turn}"
         bricks, more = ([p.brick(name + x) for p in self.members[:3]] for x in ("", "-more"))
@@ -198,15 +202,15 @@ class Upgrade:
 
 
 def is_first_with_mix(roles: str, count: int) -> bool:
-    """Whether no earlier one of ORDERS has the same roles upgraded after `count` peers."""
+    """Return whether no earlier entry of ORDERS has the same roles upgraded after `count` peers."""
     return [*roles] == sorted(roles[:count]) + sorted(roles[count:])
 
 
 def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) -> Upgrade:
-    """All peers in this order; the first goes back once in between, or all but the last.
+    """Upgrade all peers in this order. Roll back the first once, or all but the last.
 
-    `thorough`: in each mix that no earlier order had, an old peer and a new one are asked for all
-    that administrators want; else it is one of them, in one mix.
+    With `thorough`, an old and a new peer run all administrative commands in each mix that no
+    earlier order had. Otherwise one peer does so in one mix.
     """
     upgrade = Upgrade(pool, old)
     order = upgrade.places(roles)
@@ -214,7 +218,8 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     chance = draws()
     chance.shuffle(pairs)
     drawn = chance.randrange(len(pairs))
-    # each in a folder of its own: AFR itself may get a directory that two clients make at once wrong
+    # Each client has its own directory, because AFR may mishandle one that two clients create at
+    # once.
     folders = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
     folders.append(upgrade.plain.path / "client")
     writers = [Writer(folder, every_s=0.4) for folder in folders]
@@ -248,7 +253,7 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     return upgrade
 
 
-def test_a_pool_of_before_tls_changes_over_by_itself(
+def test_a_pool_from_before_tls_switches_to_it_automatically(
     make_pool: MakePool, program_of: Callable[[Release], Program], tmp_path: Path
 ) -> None:
     pool = make_pool(2, "namespaces")
@@ -286,7 +291,7 @@ LATEST = max(
 @pytest.mark.parametrize(
     "among", [pytest.param([LATEST], marks=pytest.mark.first), RELEASES], ids=["latest", "any"]
 )
-def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
+def test_peers_are_upgraded_in_any_order_rolled_back_and_upgraded_again(
     make_pool: MakePool, program_of: Callable[[Release], Program], among: list[Release]
 ) -> None:
     chance = draws()
@@ -308,7 +313,7 @@ def test_peers_are_upgraded_in_any_order_go_back_and_come_again(
 @pytest.mark.skipif("not config.getoption('--every-order')", reason="--every-order was not given")
 @pytest.mark.parametrize("release", RELEASES, ids=str)
 @pytest.mark.parametrize("order", ORDERS)
-def test_every_order(
+def test_peers_are_upgraded_in_every_order(
     release: Release,
     order: str,
     make_pool: MakePool,

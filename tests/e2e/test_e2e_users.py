@@ -1,4 +1,4 @@
-"""A user with a role, on real daemons: any peer knows them, and the log says who it was."""
+"""Every peer knows a user and that user's role, and the log records who ran a command."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kit.waiting import until
 pytestmark = pytest.mark.real
 
 
-def test_a_user_made_at_one_peer_is_known_at_all_and_may_do_what_the_role_says(
+def test_a_user_created_on_one_peer_is_known_on_all_and_limited_by_the_role(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(2).start().form()

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 
 def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakePool) -> None:
-    """GD2_TLS_KIND=disperse, by hand: that takes much longer to heal."""
+    """Run GD2_TLS_KIND=disperse manually, because it takes much longer to heal."""
     kind = os.environ.get("GD2_TLS_KIND", "replica")
     pool = make_pool(4, "namespaces")
     with client_machine(pool) as client:
@@ -99,7 +99,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         restart_brick()
         assert not peer.gd2_done("volume", "reset", "v", "auth.ssl-allow").err
         certify(client, peer, "app4")
-        until(lambda: client.run(mount).returncode == 0, "the list that it started with is gone")
+        until(lambda: client.run(mount).returncode == 0, "the brick's initial list is gone")
         run_well(client, ["umount", target])
         restart_brick()
         peer.gd2_done("volume", "set", "v", "user.note", "the volfile is fetched again")
@@ -109,7 +109,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
     assert (peer.brick_folder("v") / "file").exists()
 
 
-def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
+def test_bricks_and_clients_work_with_secure_access_and_custom_certificates(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(2, "namespaces")
@@ -146,7 +146,7 @@ def test_bricks_and_clients_with_secure_access_and_certificates_of_ones_own(
         assert "is being reset" in peer.gd2("volume", "tls", "v", "off").err
 
 
-def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(
+def test_files_that_are_being_written_do_not_block_the_change_of_a_dispersed_volume(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start()
@@ -160,7 +160,7 @@ def test_files_that_are_being_written_do_not_hold_a_dispersed_volume_back(
     writer.end()
 
 
-def test_files_for_secure_access_that_have_ended_with_the_last_tls_volume_are_named(
+def test_secure_access_files_that_became_invalid_with_the_last_tls_volume_are_named(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(1, "namespaces")

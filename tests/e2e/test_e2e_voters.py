@@ -1,6 +1,4 @@
-"""Who votes in a real pool: as many as were asked for, a lost voter replaced, one that runs twice
-or was wiped refused.
-"""
+"""Voters in a real pool: their number, replacing a lost one, and duplicated or wiped voters."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def voters(peer: Peer) -> list[str]:
 
 
 def copy_state(original: Peer, copy: Peer) -> None:
-    """Of a daemon that runs: again if it has renamed a file meanwhile."""
+    """Copy a running daemon's state, and retry if it renames a file meanwhile."""
 
     def copied() -> Path:
         shutil.rmtree(copy.state, ignore_errors=True)
@@ -39,7 +37,7 @@ def copy_state(original: Peer, copy: Peer) -> None:
 
 
 @pytest.mark.timeout(300)
-def test_as_many_peers_vote_as_were_asked_for_and_the_pool_takes_changes_meanwhile(
+def test_the_requested_number_of_peers_vote_and_the_pool_accepts_changes_meanwhile(
     five: Pool,
 ) -> None:
     asked = five[4]
@@ -61,15 +59,15 @@ def test_as_many_peers_vote_as_were_asked_for_and_the_pool_takes_changes_meanwhi
 
 
 @pytest.mark.timeout(300)
-def test_who_votes_no_more_goes_on_getting_every_change(five: Pool) -> None:
-    """The leader has brought it the log until now; from then on the feed has to.
+def test_a_demoted_voter_keeps_receiving_every_change(five: Pool) -> None:
+    """The feed must take over from the leader's Raft log.
 
-    (Between them was a gap of 7 s once, 10 s later.)
+    A regression once caused a gap of 7 s, which began 10 s after the demotion.
     """
     five[0].gd2_done("cluster", "voters", "5")
-    until(lambda: len(voters(five[0])) == 5, "all vote")
+    until(lambda: len(voters(five[0])) == 5, "all peers vote")
     five[0].gd2_done("cluster", "voters", "1")
-    until(lambda: len(voters(five[0])) == 1, "one votes")
+    until(lambda: len(voters(five[0])) == 1, "one peer votes")
     began, number = time.monotonic(), 0
     while time.monotonic() - began < 15:
         number = (number + 1) % 40
@@ -81,7 +79,7 @@ def test_who_votes_no_more_goes_on_getting_every_change(five: Pool) -> None:
         newest = max(peer.status["revision"] for peer in five.peers)
         until(
             lambda newest=newest: all(peer.status["revision"] >= newest for peer in five.peers),
-            "everybody has the change",
+            "all peers have the change",
             4,
         )  # type: ignore[misc]
         pause(1.0)
@@ -102,48 +100,52 @@ def test_an_impossible_number_of_voters_is_refused_with_the_reason(
 
 
 @pytest.mark.timeout(300)
-def test_a_lost_voter_is_replaced_by_a_learner_and_learns_when_it_is_back(five: Pool) -> None:
+def test_a_lost_voter_is_replaced_by_a_learner_and_returns_as_a_learner(five: Pool) -> None:
     five[0].gd2_done("cluster", "voters", "replace-after", "5")
     leader = five.leader()
     lost = next(p for p in five.peers if p is not leader and p.id in voters(leader))
     lost_id = lost.id
     lost.kill()
-    until(lambda: lost_id not in voters(leader) and len(voters(leader)) == 3, "it was replaced", 60)
+    until(
+        lambda: lost_id not in voters(leader) and len(voters(leader)) == 3,
+        "the voter is replaced",
+        60,
+    )
     lost.start().ready()
     five.whole()
     assert lost_id not in voters(leader)
     assert until(
         lambda: next(r for r in lost.status["peers"] if r["id"] == lost_id)["role"] == "learner",
-        "it learns",
+        "the former voter is a learner",
     )
     five[0].gd2_done("cluster", "voters", "replace-after", "60")
 
 
 @pytest.mark.timeout(300)
-def test_a_peer_that_went_and_came_back_votes_only_after_it_has_stayed_for_a_while(
+def test_a_returning_peer_votes_only_after_it_has_been_online_for_a_while(
     five: Pool,
 ) -> None:
     five[0].gd2_done("cluster", "voters", "1")
-    until(lambda: len(voters(five[0])) == 1, "one votes")
+    until(lambda: len(voters(five[0])) == 1, "one peer votes")
     leader = five.leader()
     flapper = next(p for p in five.peers if p is not leader)
     flapper_id = flapper.id
     flapper.kill()
     until(
         lambda: not {r["id"]: r["online"] for r in leader.peers()}[flapper_id],
-        "the leader misses it",
+        "the leader sees the peer as offline",
     )
     came_back = time.monotonic()
     flapper.start().ready()
     leader.gd2_done("cluster", "voters", "5")
-    until(lambda: len(voters(leader)) == 5, "all vote")
+    until(lambda: len(voters(leader)) == 5, "all peers vote")
     assert five.leader() is leader and time.monotonic() - came_back >= 10
     five[0].gd2_done("cluster", "voters", "auto")
     five.whole()
 
 
 @pytest.mark.timeout(300)
-def test_three_voters_of_one_zone_give_way_to_learners_of_the_others(five: Pool) -> None:
+def test_three_voters_in_one_zone_give_way_to_learners_in_other_zones(five: Pool) -> None:
     crowd = set(voters(five[0]))
     zones = {
         peer.id: "crowded" if peer.id in crowd else f"zone-{n}" for n, peer in enumerate(five.peers)
@@ -159,7 +161,7 @@ def test_three_voters_of_one_zone_give_way_to_learners_of_the_others(five: Pool)
 
 
 @pytest.mark.timeout(300)
-def test_the_voters_follow_the_size_of_the_pool_down_to_one_even_when_the_leader_is_the_one_that_leaves(
+def test_the_voters_shrink_with_the_pool_down_to_one_even_when_the_leader_leaves(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(4).start().form()
@@ -181,7 +183,7 @@ def test_the_voters_follow_the_size_of_the_pool_down_to_one_even_when_the_leader
 
 
 @pytest.mark.timeout(300)
-def test_a_copy_of_the_leader_ends_by_itself_with_a_message_and_the_original_goes_on(
+def test_a_copy_of_the_leader_exits_with_a_message_and_the_original_continues(
     make_pool: MakePool,
 ) -> None:
     pool = make_pool(4)
@@ -208,8 +210,9 @@ def test_a_copy_of_the_leader_ends_by_itself_with_a_message_and_the_original_goe
 def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     make_pool: MakePool,
 ) -> None:
-    """The third voter starts anew while the copy runs, and may take the copy for the original; the
-    second knows better, and so neither of the two has a voice.
+    """The third voter restarts while the copy runs, and may mistake it for the original.
+
+    The second voter knows the original, so neither of the two gets a vote.
     """
     pool = make_pool(4)
     members, copy = pool.peers[:3], pool[3]
@@ -220,7 +223,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     second, third = (peer for peer in members if peer is not original)
     copy_state(original, copy)
     copy.start()
-    pause(2.0)  # it dials the others; whenever the third starts anew, the same must hold
+    pause(2.0)  # It dials the others. The result must not depend on the timing.
     third.kill()
     third.start().ready()
     until(
@@ -230,7 +233,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
             ).status
             == 200
         ),
-        "the pool goes on",
+        "the pool continues",
     )
     assert copy.ended(120) == 1
     if (
@@ -254,7 +257,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
 
 
 @pytest.mark.timeout(300)
-def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and_told_of(
+def test_a_peer_restored_from_an_old_copy_of_its_state_catches_up_and_is_reported(
     make_pool: MakePool, tmp_path: Path
 ) -> None:
     pool = make_pool(3).start().form()
@@ -275,7 +278,7 @@ def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and
                 ]["value"]
                 == value
             ),
-            "it has it",
+            "the peer has the change",
         )
 
     other.kill()
@@ -290,7 +293,7 @@ def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and
     change(61)
     until(
         lambda: "which it had acknowledged" in leader.log.read_text(errors="replace"),
-        "the leader tells of it",
+        "the leader reports the peer",
     )
     assert pool.leader() is leader
     pool.whole()
@@ -313,7 +316,7 @@ def test_an_old_copy_of_a_peers_state_that_is_put_back_is_brought_up_to_date_and
     pool.whole()
     until(
         lambda: pool[0].gd2_done("--json", "health").json["healthy"],
-        "it was started again: no more is said of it",
+        "the report ends after the peer's restart",
         every=0.5,
     )
 
@@ -327,7 +330,7 @@ node.Settings = partial(settings.Settings, heartbeat_s=600.0, election_min_s=300
 """Makes heartbeats and commit notices so rare that a request that waited for one would fail."""
 
 
-def test_a_change_asked_of_a_voter_does_not_wait_for_the_next_one(make_pool: MakePool) -> None:
+def test_a_change_sent_to_a_voter_does_not_wait_for_the_next_change(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
         peer.altered(SELDOM_TOLD, after_imports=True)

@@ -1,5 +1,6 @@
-"""Lets the plays of a test share the modules that Ansible has packed: it parses all that a module
-imports to pack it, and keeps the result for one play only.
+"""Lets the plays of a test share the modules that Ansible has packed.
+
+Ansible parses all imports of a module to pack it, and keeps the result for only one play.
 """
 
 from pathlib import Path

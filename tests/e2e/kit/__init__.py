@@ -1,4 +1,4 @@
 """Real daemons, bricks and mounts for end-to-end tests.
 
-It must not know gd2raft's modules: it drives the programs, as users do.
+The kit must not import gd2raft's modules. It drives the programs as users do.
 """

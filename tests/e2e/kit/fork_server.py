@@ -1,10 +1,10 @@
-"""A process that has `gd2raft` and `gd2` imported, and forks one for each request (see forked.py).
+"""A process that imports `gd2raft` and `gd2`, and forks one for each request (see forked.py).
 
     python fork_server.py STATEMENT < socket
 
-STATEMENT is Python that runs before the imports; it may be empty.
-A request is a JSON object with three descriptors: a socket for the answers, stdout and stderr. The
-answers are two messages: the pid, then the exit code. The program is killed when that socket closes.
+STATEMENT is Python code that runs before the imports, and may be empty. A request is a JSON object
+with three descriptors: a socket for the replies, stdout and stderr. The replies are two messages:
+the pid, then the exit code. The program is killed when that socket closes.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def load_daemon() -> Callable[[], int]:
-    """With what it loads on first use. Nothing here may log or start a thread."""
+    """Import the daemon and its lazy imports. Nothing here may log or start a thread."""
     import gd2raft.daemon.lean_imports  # noqa: F401, I001  (first, as in the daemon)
 
     from gd2raft import config
@@ -67,7 +67,7 @@ def load_daemon() -> Callable[[], int]:
 
 
 def prepare_methods() -> None:
-    """What the peer RPC works out about each message when it first comes."""
+    """Precompute what the peer RPC derives from each message on its first use."""
     from gd2raft.rpc.service import Method
 
     for method in [found for found in gc.get_objects() if type(found) is Method]:
@@ -91,7 +91,7 @@ def import_all(package: str) -> None:
 
 
 class Program(NamedTuple):
-    """`answers`: the socket to its test; `ended`: its pidfd."""
+    """A forked program. `answers` is the socket to its test, and `ended` is its pidfd."""
 
     pid: int
     answers: int
@@ -99,7 +99,7 @@ class Program(NamedTuple):
 
 
 class Server:
-    """Forks the programs, and tells their ends."""
+    """Forks the programs and reports their exit codes."""
 
     def __init__(self) -> None:
         self._requests = socket.socket(fileno=os.dup(0))
@@ -124,9 +124,9 @@ class Server:
                 return
 
     def _fork(self, request: dict[str, Any], answers: int, out: int, err: int) -> bool:
-        """True in the fork."""
+        """Fork the program, and return True in the child."""
         try:
-            if request["namespaces_of"]:  # only children are in a pid namespace that was entered
+            if request["namespaces_of"]:  # Only children join a pid namespace.
                 enter(request["namespaces_of"], "pid")
             pid = os.fork()
         except OSError as error:  # its machine is gone
@@ -151,7 +151,10 @@ class Server:
         return False
 
     def _end(self, program: Program, descriptor: int) -> None:
-        """It has ended, or its test has. Never waits: a killed program may hang in a mount."""
+        """Clean up after the program or its test has exited.
+
+        This never waits, because a killed program may hang in a mount.
+        """
         if descriptor == program.answers:
             os.kill(program.pid, signal.SIGKILL)
             self._waiting.unregister(program.answers)
@@ -195,7 +198,7 @@ def enter(pid: int, kind: str) -> None:
 
 
 class Becomes(BaseException):
-    """In place of the exec by which `gd2 takeover` and others become `gd2raft`: its argv."""
+    """Replaces the exec by which `gd2 takeover` and others become `gd2raft`. It holds the argv."""
 
 
 def execv(program: str, argv: list[str]) -> NoReturn:
@@ -215,7 +218,7 @@ def run(daemon: Callable[[], int], cli: Callable[[], int]) -> int:
 
 
 def end_at_once(codes: list[int]) -> None:
-    """After threads and other exit handlers. Freeing every object would copy nearly every page."""
+    """Exit after threads and other exit handlers, since freeing objects copies most pages."""
     if codes:
         sys.stdout.flush()
         sys.stderr.flush()

@@ -1,8 +1,8 @@
-"""`gd2raft` and `gd2` as forks of a process that has imported them (fork_server.py).
+"""Runs `gd2raft` and `gd2` as forks of a process that has imported them (fork_server.py).
 
-Imports are most of the CPU time of a daemon that lives for one test. A fork is the whole program,
-in a process of its own. What it can't show is the start itself, its memory, and peers with different
-hash seeds: tests of these set `Machine.forks` to False. GD2_E2E_EXEC=1 does so for all tests.
+Imports take most of the CPU time of a daemon that lives for one test. A fork is the whole program
+in its own process, but it cannot show the startup, the memory use, or peers with different hash
+seeds. Tests of these set `Machine.forks` to False. GD2_E2E_EXEC=1 does so for all tests.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def daemon_after(statement: str, *, after_imports: bool = False) -> list[Path | 
 
 
 def _split(command: Command) -> tuple[str, list[str]]:
-    """The statement of `daemon_after` ("" for other commands), and the program's own argv."""
+    """Split a command into the statement of `daemon_after` (or "") and the program's argv."""
     words = [os.fspath(word) for word in command]
     if words[:2] == [sys.executable, "-c"] and words[2].endswith(RUN_DAEMON):
         return words[2].removesuffix(RUN_DAEMON), [str(PROGRAMS[0]), *words[3:]]
@@ -46,7 +46,7 @@ def _split(command: Command) -> tuple[str, list[str]]:
 
 
 def can_fork(command: Command) -> bool:
-    """Whether it is one of our programs, and would import what the fork server has."""
+    """Return whether this is one of our programs, and would import what the fork server has."""
     _, argv = _split(command)
     return Path(argv[0]) in PROGRAMS and os.environ.get("PYTHONPATH") == PYTHONPATH
 
@@ -54,7 +54,7 @@ def can_fork(command: Command) -> bool:
 class Forked:
     """A running program, with the methods of subprocess.Popen that tests use.
 
-    `namespaces_of`: a process whose namespaces it runs in. `pid` is that in the test's /proc.
+    It runs in the namespaces of the process `namespaces_of`. `pid` is its pid in the test's /proc.
     """
 
     def __init__(
@@ -116,7 +116,7 @@ class Forked:
 
 @functools.cache
 def _server(statement: str) -> socket.socket:
-    """One for each statement and test process. It ends when this socket closes."""
+    """Return this test process's server for the statement. It exits when the socket closes."""
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
         process = subprocess.Popen(

@@ -1,7 +1,7 @@
-"""A client of heketi's API as its own are: a token for each request, a {} body on everything,
-operations polled where the answer says, errors as text.
+"""A client of heketi's API, written from the description of the protocol.
 
-Written from the description of the protocol. `topology_load` does what heketi-cli does with a
+Like heketi's own clients, it signs each request, sends a {} body with everything, polls operations
+at the returned location, and reads errors as text. `topology_load` does what heketi-cli does with a
 topology file.
 """
 
@@ -23,7 +23,7 @@ TOKEN_S = 30
 
 
 class HeketiError(AssertionError):
-    """`status` and `text` of an answer that is an error."""
+    """An error response, with its `status` and `text`."""
 
     def __init__(self, what: str, status: int, text: str) -> None:
         super().__init__(f"{what}: {status} {text}")
@@ -32,7 +32,7 @@ class HeketiError(AssertionError):
 
 
 class Heketi:
-    """`peers` are asked in turn, one request each: none of them may have to be asked twice."""
+    """Sends each request to the next of `peers`, because no operation may depend on one peer."""
 
     def __init__(self, peers: Iterable[Peer], key: str, role: str = "admin") -> None:
         self.peers = list(peers)
@@ -64,7 +64,7 @@ class Heketi:
             connection.close()
 
     def do(self, method: str, path: str, body: Any = None) -> Any:
-        """JSON of the answer, or of what an operation made; None for nothing.
+        """Return the JSON of the response or of an operation's result, or None if there is none.
 
         Raises HeketiError.
         """
@@ -99,9 +99,10 @@ class Heketi:
         return [self.get(f"/nodes/{node}") for cluster in clusters for node in cluster["nodes"]]
 
     def topology_load(self, clusters: list[dict[str, Any]]) -> list[str]:
-        """What had to be made.
+        """Load a topology, and return what had to be created.
 
-        What is there already, by its name for management and a device's name, stays.
+        Existing nodes and devices are recognised by their management name and device name, and are
+        kept.
         """
         known = {node["hostnames"]["manage"][0]: node for node in self.topology()}
         made = []

@@ -1,9 +1,7 @@
-"""Two kinds of machines for a peer: a loopback address of this machine, or a network namespace with
-a network of its own.
+"""Two kinds of machine for a peer: a loopback address, or a network namespace.
 
-What a test does to a peer goes through the interface `Machine`: it starts, runs, connects, listens
-and mounts there, and looks at the machine's own files through `seen`. So the same test runs on
-both.
+Tests use the interface `Machine` to start, run, connect, listen and mount, and to read the
+machine's own files. The same test therefore runs on both kinds.
 """
 
 from __future__ import annotations
@@ -31,7 +29,7 @@ Running = subprocess.Popen[bytes] | Forked
 
 
 class Machine(Protocol):
-    """`folder`: the same path inside and outside of the machine. `forks`: see forked.py."""
+    """Its directory has the same path inside and outside. For `forks`, see forked.py."""
 
     address: str
     folder: Path
@@ -46,33 +44,33 @@ class Machine(Protocol):
     def connect(self, port: int, timeout_s: float = 20.0) -> socket.socket: ...
 
     def listen(self, port: int) -> socket.socket:
-        """A socket that has taken the port."""
+        """Return a socket that listens on the port."""
 
     def move_to(self, address: str) -> None:
-        """Another address instead of the one that it has."""
+        """Replace the machine's address."""
 
     def pid(self, process: Running) -> int:
-        """What `start` gave, as the test finds it in its own /proc."""
+        """Return the pid, in the test's own /proc, of a process that `start` returned."""
 
     def seen(self, path: Path) -> Path:
-        """Where a path of this machine's own mounts is seen by the test."""
+        """Return the path at which the test sees a path on this machine's own mounts."""
 
     def gluster_processes(self) -> dict[int, list[str]]:
-        """{pid on the machine: argv} of its bricks, clients and services."""
+        """Return {pid on the machine: argv} for its bricks, clients and services."""
 
     def unplug(self) -> None:
-        """Cut it off from the others; AssertionError where that can't be done."""
+        """Disconnect the machine from the others. Raise AssertionError if that is not possible."""
 
     def plug(self) -> None: ...
 
     def install_debian(self, release: int) -> None:
-        """What is started from now on has that release's GlusterFS and Python; namespaces only."""
+        """Give later processes that release's GlusterFS and Python. This needs namespaces."""
 
 
 def run_to_end(
     spawn: Callable[[Command, IO[Any], IO[Any]], Running], command: Command, timeout_s: float
 ) -> subprocess.CompletedProcess[str]:
-    """Output goes through files: a process that the command leaves behind can't hold us by a pipe."""
+    """Run a command with output to files, so that a leftover process cannot hold a pipe open."""
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
         process = spawn(command, out, err)
         try:
@@ -87,7 +85,7 @@ def run_to_end(
 
 
 def run_well(machine: Machine, command: Command, timeout_s: float = 20.0) -> None:
-    """A command of the test's own that must succeed."""
+    """Run a helper command that must succeed."""
     done = machine.run(command, timeout_s)
     assert done.returncode == 0, (
         f"{' '.join(map(str, command))} on {machine.address}: exit {done.returncode}: {done.stderr or done.stdout}"
@@ -96,10 +94,7 @@ def run_well(machine: Machine, command: Command, timeout_s: float = 20.0) -> Non
 
 @contextlib.contextmanager
 def tmpfs(machine: Machine, folder: Path, options: str) -> Iterator[Path]:
-    """A small file system of the machine's own.
-
-    Gives `folder`, as the machine knows it: a test looks into `machine.seen(folder)`.
-    """
+    """Mount a small file system on the machine, and yield its path as the machine sees it."""
     folder.mkdir(parents=True, exist_ok=True)
     run_well(machine, ["mount", "-t", "tmpfs", "-o", options, "tmpfs", folder])
     try:
@@ -113,9 +108,7 @@ def is_gluster(argv: Sequence[str]) -> bool:
 
 
 class Loopback:
-    """A machine that is an address of the loopback interface; told from others by its folder and
-    address.
-    """
+    """A machine that is a loopback address. Its directory and address identify it."""
 
     def __init__(self, address: str, folder: Path) -> None:
         self.address = address
@@ -242,9 +235,7 @@ def loopback_machines(size: int, folder: Path) -> Iterator[list[Machine]]:
 
 @contextlib.contextmanager
 def claimed_net() -> Iterator[int]:
-    """A number N so that 127.18.N.0/24 is ours as long as the context lives, also among parallel
-    test runs.
-    """
+    """Reserve 127.18.N.0/24 for the context, also against parallel test runs, and yield N."""
     for net in random.sample(range(1, 255), 254):
         with socket.socket() as claim:
             try:

@@ -1,4 +1,4 @@
-"""A peer that comes back at another address, and what all others must know of it then."""
+"""Moves a peer to another address, and checks that all other peers learn of it."""
 
 from __future__ import annotations
 
@@ -11,14 +11,12 @@ MOVED_WITHIN_S = 60.0
 
 
 def other_address(peer: Peer, number: int) -> str:
-    """A free address of the peer's own net: NUMBER is that of no peer."""
+    """Return a free address in the peer's network. No peer may have that number."""
     return f"{peer.address.rpartition('.')[0]}.{number}"
 
 
 def settle_at(peer: Peer, address: str) -> None:
-    """The machine gets the address, and the daemon, which doesn't run, is to be there from its next
-    start on.
-    """
+    """Give the machine the address, and configure its stopped daemon to use it."""
     assert not peer.alive
     peer.machine.move_to(address)
     peer.address = address
@@ -26,14 +24,14 @@ def settle_at(peer: Peer, address: str) -> None:
 
 
 def move(peer: Peer, address: str) -> None:
-    """The machine gets another address, and its daemon comes back there."""
+    """Give the machine another address, and restart its daemon there."""
     peer.kill()
     settle_at(peer, address)
     peer.start().ready()
 
 
 def known_at(peer: Peer, members: Sequence[Peer]) -> None:
-    """Wait until all members know the peer by the address that it has now, and see it."""
+    """Wait until all members see the peer online at its current address."""
     wanted = (f"{peer.address}:{PEER_PORT}", f"{peer.address}:{REST_PORT}", peer.address, True)
     for member in members:
         until(

@@ -17,7 +17,7 @@ LOCALHOST = "127.0.0.1 localhost\n"
 
 
 def defaults(pool: Pool, **settings: object) -> Pool:
-    """Daemons that listen on all addresses of their machine."""
+    """Make the daemons listen on all addresses of their machines."""
     usual = {"peeraddress": f":{PEER_PORT}", "clientaddress": f":{REST_PORT}"}
     for peer in pool.peers:
         peer.configure(**{**usual, **settings})
@@ -25,13 +25,13 @@ def defaults(pool: Pool, **settings: object) -> Pool:
 
 
 def knows(machine: Machine, *lines: str) -> None:
-    """The machine's /etc/hosts."""
+    """Write the machine's /etc/hosts."""
     (machine.folder / "hosts").write_text(LOCALHOST + "".join(f"{line}\n" for line in lines))
 
 
 @contextlib.contextmanager
 def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
-    """A volume on a machine that is no peer. Gives where the test sees it."""
+    """Mount a volume on a machine that is not a peer, and yield the path that the test sees."""
     target = machine.folder / "mnt"
     target.mkdir(exist_ok=True)
     log = machine.folder / "client.log"
@@ -44,7 +44,7 @@ def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
 
 
 def reaches_all(path: Path, name: str, bricks: Sequence[Path]) -> None:
-    """What the client writes is in every copy."""
+    """Check that the client's writes reach every copy."""
     (path / name).write_text(name)
     until(
         lambda: all((brick / name).exists() for brick in bricks),
@@ -63,7 +63,7 @@ def ip(machine: Machine, *commands: str) -> None:
 
 @contextlib.contextmanager
 def firewall(machine: Machine, rule: str) -> Iterator[None]:
-    """A rule of nftables for the packets that arrive."""
+    """Add an nftables rule for incoming packets."""
     chain = f"chain arriving {{ type filter hook input priority 0; {rule}; }}"
     run_well(machine, ["nft", f"table inet firewall {{ {chain}; }}"])
     yield
@@ -72,7 +72,7 @@ def firewall(machine: Machine, rule: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def dns(server: Machine, users: Sequence[Machine]) -> Iterator[Callable[..., None]]:
-    """The only source of names for `users`. Gives what sets its answers: (names, delay_s=0)."""
+    """Run the only name server of `users`. Yield a function (names, delay_s=0) to set its zone."""
     zone, resolver, log = (server.folder / name for name in ("zone", "resolv.conf", "dns.log"))
 
     def answers(names: dict[str, str], delay_s: float = 0.0) -> None:
@@ -94,19 +94,19 @@ def dns(server: Machine, users: Sequence[Machine]) -> Iterator[Callable[..., Non
 
 
 def warnings_of(peer: Peer, path: str, body: object = None) -> str:
-    """Of a POST that must succeed."""
+    """Return the warnings of a POST that must succeed."""
     answer = peer.call("POST", path, body)
     assert answer.status in (200, 201), answer.message
     return "\n".join(answer.headers.get_all("X-Gluster-Warning") or ())
 
 
 def probe(peer: Peer, host: str) -> str:
-    """Gives the warnings."""
+    """Probe a peer, and return the warnings."""
     return warnings_of(peer, "/v1/peers", {"addresses": [host]})
 
 
 def replicated(pool: Pool, name: str, hosts: Sequence[str]) -> str:
-    """A started volume with a copy on each peer, by these names. Gives the start's warnings."""
+    """Start a volume with a copy on each peer, using these names. Return the start's warnings."""
     bricks = [brick(peer, host, name) for peer, host in zip(pool.peers, hosts, strict=True)]
     body = {"name": name, "replica": len(bricks), "bricks": bricks, "force": True}
     pool[0].must("POST", "/v1/volumes", body)

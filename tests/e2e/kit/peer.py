@@ -1,6 +1,6 @@
-"""One peer: a daemon on a machine, with its folder.
+"""One peer: a daemon on a machine, with its directory.
 
-Started, killed, and asked as users do: over REST and by the command `gd2`.
+Tests start and kill it, and query it as users do: over REST and with `gd2`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ NO_TIME_WAIT = struct.pack("ii", 1, 0)
 
 
 class Answer(NamedTuple):
-    """`body`: decoded JSON, None for none."""
+    """A REST response. `body` is the decoded JSON, or None if it is empty."""
 
     status: int
     headers: Message
@@ -42,19 +42,19 @@ class Answer(NamedTuple):
 
     @property
     def message(self) -> str:
-        """Of an error: messages and hints in one text."""
+        """Return the messages and hints of an error as one text."""
         errors = self.body.get("errors", []) if isinstance(self.body, dict) else []
         return "; ".join(f"{e['message']} ({e.get('fields', {}).get('hint', '')})" for e in errors)
 
     @property
     def code(self) -> str:
-        """Of an error: our stable word."""
+        """Return the stable code of an error."""
         errors = self.body.get("errors", []) if isinstance(self.body, dict) else []
         return str(errors[0].get("fields", {}).get("code", "")) if errors else ""
 
 
 class Ran(NamedTuple):
-    """How `gd2` ended."""
+    """The exit code and output of `gd2`."""
 
     code: int
     out: str
@@ -71,10 +71,10 @@ class Ran(NamedTuple):
 
 
 class Peer:
-    """See the module's docstring.
+    """A daemon on a machine.
 
-    `state` may be on a file system of the machine's own. `settings`: keys of the daemon's
-    configuration, instead of the usual ones.
+    `state` may be on one of the machine's own file systems. `settings` overrides keys of the
+    daemon's configuration.
     """
 
     def __init__(self, machine: Machine, **settings: object) -> None:
@@ -115,15 +115,15 @@ class Peer:
         )
 
     def altered(self, statement: str, *, after_imports: bool = False) -> None:
-        """From its next start on this daemon runs with a constant of its code changed: another
-        release, or shorter waits.
+        """Change a constant of the daemon's code from its next start on.
 
-        `after_imports`: no module copies the constant when it is imported. That saves a fork server.
+        This imitates another release or shortens waits. Set `after_imports` if no module copies the
+        constant on import, which saves a fork server.
         """
         self.program = daemon_after(statement, after_imports=after_imports)
 
     def start(self) -> Peer:
-        """Returns at once: see `ready`."""
+        """Start the daemon without waiting for it. See `ready`."""
         assert self.process is None or self.process.poll() is not None, f"{self} runs already"
         self.process = self.machine.start([*self.program, "--config", self.config], self.log)
         return self
@@ -133,14 +133,14 @@ class Peer:
         return self
 
     def answers(self) -> bool:
-        """Whether it answers; RuntimeError when its process has ended, since then it never will."""
+        """Return whether the daemon responds. Raise RuntimeError if its process has exited."""
         if self.process is not None and (code := self.process.poll()) is not None:
             raise RuntimeError(f"the daemon of {self} ended with {code}: {self.log_tail()[-600:]}")
         return self.call("GET", "/ping", timeout_s=2.0).status == 200
 
     @property
     def pid(self) -> int:
-        """Of the daemon, in the /proc of the test."""
+        """Return the daemon's pid in the test's /proc."""
         assert self.process is not None
         return self.machine.pid(self.process)
 
@@ -165,7 +165,7 @@ class Peer:
         return self.start()
 
     def ended(self, seconds: float = DEADLINE_S) -> int:
-        """Wait for the daemon to end by itself; its exit code."""
+        """Wait for the daemon to exit on its own, and return its exit code."""
         assert self.process is not None
         try:
             return self.process.wait(seconds)
@@ -181,7 +181,7 @@ class Peer:
         lines = self.log.read_text(errors="replace").splitlines(keepends=True)
         return "".join(line for line in lines if "method='GET'" not in line)[-LOG_TAIL_CHARS:]
 
-    # asking it
+    # requests
 
     def call(
         self,
@@ -194,9 +194,9 @@ class Peer:
         key: str = "",
         **query: str,
     ) -> Answer:
-        """One request with a good token; `key`: its Idempotency-Key.
+        """Send one request with a valid token. `key` is its Idempotency-Key.
 
-        Raises OSError or http.client.HTTPException when there is no answer.
+        Raises OSError or http.client.HTTPException when there is no response.
         """
         connection = self.connection(timeout_s)
         path = quote(path)
@@ -215,7 +215,7 @@ class Peer:
         return Answer(reply.status, reply.headers, json.loads(text) if text else None)
 
     def connection(self, timeout_s: float = 20.0) -> http.client.HTTPConnection:
-        """To the daemon's REST, without any token."""
+        """Open a connection to the daemon's REST API, without a token."""
         connection = http.client.HTTPConnection(self.address, REST_PORT, timeout=timeout_s)
         connection.sock = self.machine.connect(REST_PORT, timeout_s)
         return connection
@@ -299,14 +299,14 @@ class Peer:
     # its bricks
 
     def brick(self, name: str) -> str:
-        """`ADDRESS:/path`, as commands take it."""
+        """Return `ADDRESS:/path`, as commands expect it."""
         return f"{self.address}:{self.bricks / name}"
 
     def brick_folder(self, name: str) -> Path:
         return self.bricks / name
 
     def brick_pids(self) -> set[int]:
-        """Of glusterfsd processes on its machine."""
+        """Return the pids of the glusterfsd processes on the peer's machine."""
         return {
             pid
             for pid, argv in self.machine.gluster_processes().items()
@@ -314,7 +314,7 @@ class Peer:
         }
 
     def kill_process(self, pid: int, sig: signal.Signals = signal.SIGKILL) -> None:
-        """A process of this machine, by the pid that it has there."""
+        """Signal a process by the pid that it has on this machine."""
         assert pid in self.machine.gluster_processes(), f"{pid} is no process of {self}"
         self.machine.run(["kill", f"-{int(sig)}", str(pid)])
 

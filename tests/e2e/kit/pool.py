@@ -1,6 +1,4 @@
-"""Several peers, their volumes and mounts; what must hold of all of them; and a teardown that
-leaves nothing behind.
-"""
+"""A pool of peers with its volumes, mounts and invariants, and a complete teardown."""
 
 from __future__ import annotations
 
@@ -25,7 +23,7 @@ thread, and its other threads spin while any are queued."""
 
 
 class Mount:
-    """A volume mounted on the machine of `peer`. `path`: where the test sees it."""
+    """A volume mounted on the machine of `peer`. The test sees it at `path`."""
 
     def __init__(self, peer: Peer, volume: str, target: Path) -> None:
         self.peer = peer
@@ -35,8 +33,11 @@ class Mount:
         self.log = target.with_suffix(".log")
 
     def attach(self) -> Mount:
-        """A machine that forks its programs also spares `mount`, whose script costs six times as
-        much as the client that it starts."""
+        """Mount the volume.
+
+        A machine that forks its programs skips `mount`, whose script costs six times as much as the
+        client that it starts.
+        """
         self.target.mkdir(parents=True)
         machine, server = self.peer.machine, self.peer.address
         words = ["mount", "-t", "glusterfs", f"-olog-file={self.log}", f"{server}:/{self.volume}"]
@@ -61,9 +62,7 @@ class Mount:
         return self.log.read_text(errors="replace")[-1500:] if self.log.exists() else "(no log)"
 
     def complaints(self) -> str:
-        """What the client warned of, the last of it; without the graphs, which fill the rest of its
-        log.
-        """
+        """Return the client's latest warnings, without the graphs that fill its log."""
         text = self.log.read_text(errors="replace") if self.log.exists() else "(no log)"
         return "\n".join(
             line
@@ -73,9 +72,7 @@ class Mount:
 
 
 class Pool:
-    """`machines` with a daemon each, not started yet, and `spare` ones in the same network for what
-    else the test needs.
-    """
+    """`machines` each have a daemon that is not started yet. `spare` machines have none."""
 
     def __init__(self, machines: Sequence[Machine], spare: Sequence[Machine] = ()) -> None:
         self.peers = [Peer(machine) for machine in machines]
@@ -89,7 +86,7 @@ class Pool:
     # forming
 
     def without_forks(self) -> Pool:
-        """Its programs are executed, as on a user's machine: see forked.py."""
+        """Execute the pool's programs as on a user's machine, instead of forking them."""
         for peer in self.peers:
             peer.machine.forks = False
         return self
@@ -102,7 +99,7 @@ class Pool:
         return self
 
     def form(self, size: int = 0) -> Pool:
-        """The first peer probes the others; done when the voters vote and everyone sees everyone."""
+        """Probe all peers from the first, and wait until the voters vote and all see each other."""
         members = self.peers[: size or len(self.peers)]
         for peer in members[1:]:
             self[0].must("POST", "/v1/peers", {"addresses": [peer.address]})
@@ -120,7 +117,7 @@ class Pool:
             )
 
     def leader(self, members: Sequence[Peer] = ()) -> Peer:
-        """The peer that leads, as some member with a quorum sees it."""
+        """Return the leader, as a member with a quorum sees it."""
 
         def found() -> Peer | None:
             for peer in members or self.peers:
@@ -144,8 +141,9 @@ class Pool:
     def create(
         self, name: str, *, peers: Sequence[int] = (), by: int = 0, **words: object
     ) -> Answer:
-        """POST /v1/volumes, asked of peer `by`: one brick folder `name` on each of `peers`
-        (default: all), and glusterd's words.
+        """Send POST /v1/volumes to peer `by`, with arguments named as in glusterd.
+
+        Each of `peers` (by default all) gets one brick directory called `name`.
         """
         bricks = [
             self[p].brick(name if i < len(self.peers) else f"{name}-{i}")
@@ -165,7 +163,7 @@ class Pool:
         started: bool = True,
         **words: object,
     ) -> dict[str, Any]:
-        """A volume that must come to be."""
+        """Create a volume, which must succeed."""
         answer = self.create(name, peers=peers, by=by, **words)
         assert answer.status == 201, answer.message
         if started:
@@ -178,7 +176,7 @@ class Pool:
         return found
 
     def online(self, volume: str, by: int = 0) -> dict[str, int]:
-        """Wait until every brick is online; {ADDRESS:/path: pid on its machine}."""
+        """Wait until every brick is online, and return {ADDRESS:/path: pid on its machine}."""
 
         def pids() -> dict[str, int] | None:
             bricks = self.brick_status(volume, by)
@@ -205,14 +203,12 @@ class Pool:
         self.mounts.append(mount)
         return mount.attach()
 
-    # what must hold
+    # invariants
 
     def settled(
         self, members: Sequence[Peer] = (), seconds: float = 60.0
     ) -> dict[str, dict[str, Any]]:
-        """Wait until no lock or transaction is left and all members have the same revision and
-        volumes; these volumes.
-        """
+        """Wait until all members agree and no lock or transaction is left. Return the volumes."""
         members = members or self.peers
         return until(
             lambda: same_state(members),
@@ -221,7 +217,7 @@ class Pool:
         )[0]
 
     def restore(self) -> None:
-        """For the next test that shares it: all daemons run, and no volume or brick is left."""
+        """Reset the pool for the next test: all daemons run, and no volume or brick is left."""
         for peer in self.peers:
             if not peer.alive:
                 peer.start()
@@ -236,14 +232,14 @@ class Pool:
                 shutil.rmtree(folder)
 
     def close(self) -> None:
-        """Everything that was started ends; AssertionError when something stays."""
+        """Stop everything that was started. Raise AssertionError if a process remains."""
         for mount in self.mounts:
             with contextlib.suppress(Exception):
                 mount.detach()
         for peer in self.peers:
             with contextlib.suppress(AssertionError):
                 peer.kill()
-        until(self._nothing_runs, "all bricks and clients have ended", 20)
+        until(self._nothing_runs, "all bricks and clients have exited", 20)
         self._unmount_bricks()
         mounted = [
             line
@@ -260,7 +256,7 @@ class Pool:
         return [line for line in lines if "failed and restarts in" in line][:3]
 
     def _unmount_bricks(self) -> None:
-        """Those on devices: they outlive a daemon, and a test that failed."""
+        """Unmount the bricks on devices, which outlive a daemon and a failed test."""
         for peer in self.peers:
             for mount in peer.machine.seen(peer.state / "mounts").glob("*"):
                 peer.machine.run(["umount", str(peer.state / "mounts" / mount.name)])
@@ -294,7 +290,7 @@ def is_whole(peer: Peer, size: int, voters: int) -> bool:
 
 
 def same_state(members: Sequence[Peer]) -> tuple[dict[str, dict[str, Any]]] | None:
-    """(volumes,) when all members agree and nothing is under way; None when not."""
+    """Return (volumes,) if all members agree and nothing is in progress, otherwise None."""
     found = []
     for peer in members:
         status, answer = peer.status, peer.call("GET", "/v1/volumes")
@@ -310,7 +306,7 @@ def same_state(members: Sequence[Peer]) -> tuple[dict[str, dict[str, Any]]] | No
 
 
 def mark_of(folder: Path) -> bytes | None:
-    """The volume-id on a brick folder; None for no folder or no mark."""
+    """Return the volume-id of a brick directory, or None if the directory or id is missing."""
     try:
         return os.getxattr(folder, VOLUME_ID)
     except OSError:
@@ -319,7 +315,7 @@ def mark_of(folder: Path) -> bytes | None:
 
 @contextlib.contextmanager
 def open_pool(size: int, folder: Path, setting: str = USUAL, spare: int = 0) -> Iterator[Pool]:
-    """Daemons that are not started yet; nothing is left of them afterwards but files in `folder`."""
+    """Yield a pool whose daemons are not started yet. Only its files remain afterwards."""
     with SETTINGS[setting](size + spare, folder) as machines:
         pool = Pool(machines[:size], machines[size:])
         OPEN.append(pool)

@@ -1,4 +1,4 @@
-"""Jobs that move files between bricks: waiting for their end, and what lies where then."""
+"""Waits for jobs that move files between bricks, and checks where the files are."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ NOT_DATA = {".glusterfs", ".trashcan"}
 
 
 def data_files(folder: Path) -> list[str]:
-    """Files on a brick, DHT's pointers aside."""
+    """List the files on a brick, without DHT's link files."""
     found = []
     for path in folder.rglob("*"):
         inside = path.relative_to(folder)
@@ -46,18 +46,18 @@ def job_of(peer: Peer, volume: str, what: str = "rebalance") -> dict[str, Any]:
 def over(
     peer: Peer, volume: str, what: str = "rebalance", *, writer_on: Pool | None = None
 ) -> dict[str, Any]:
-    """Wait until the volume's job has ended; it must be completed and without failures.
+    """Wait until the volume's job has completed without failures.
 
-    While somebody makes directories and files on `writer_on`, GlusterFS itself counts one that it
-    meets half made: a directory between its mkdir and its gfid, a file that its other brick doesn't
-    show yet (seen in 4 of some hundred runs). The log of the rebalance says so, and nothing else is
-    passed over; whether a file is lost is looked at by all callers afterwards.
+    While a client creates entries on `writer_on`, GlusterFS counts a half-created entry as a
+    failure: a directory between its mkdir and its gfid, or a file that its other brick does not
+    show yet (4 of several hundred runs). Only these failures, which the rebalance log identifies,
+    are tolerated. All callers check afterwards that no file is lost.
     """
     found = until(
         lambda: (j := job_of(peer, volume, what))["status"] != "in progress" and j,
         f"the {what} of {volume} ends",
         JOB_S,
-        every=0.5,  # each asks all its peers and their processes
+        every=0.5,  # Each poll queries all peers and their processes.
     )
     errors = [
         line

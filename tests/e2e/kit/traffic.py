@@ -1,6 +1,6 @@
-"""Clients of a volume that write and read all the time, and what they must find afterwards.
+"""Clients that write and read a volume continuously, and checks of their results.
 
-They know a mount and nothing of daemons.
+They use only a mount, and know nothing about daemons.
 """
 
 from __future__ import annotations
@@ -29,8 +29,10 @@ def learn_of_rebalance(mount: Path) -> None:
 
 
 class Writer(threading.Thread):
-    """Writes files one after the other until it is ended. `sums`: path below the mount -> checksum
-    of what was acknowledged. `every_s`: more where what it writes has to be healed, which is dear.
+    """Writes one file after another until it is stopped.
+
+    `sums` maps each path below the mount to the checksum of the acknowledged data. Raise `every_s`
+    if the files have to be healed, which is expensive.
     """
 
     def __init__(self, mount: Path, every_s: float = 0.1) -> None:
@@ -60,7 +62,7 @@ class Writer(threading.Thread):
     def more(self) -> None:
         """Wait until some more files are written."""
         wanted = len(self.sums) + 3
-        until(lambda: len(self.sums) >= wanted, "the writer goes on", 90.0)
+        until(lambda: len(self.sums) >= wanted, "the writer continues", 90.0)
 
     def end(self) -> None:
         self.ending.set()
@@ -72,9 +74,7 @@ class Writer(threading.Thread):
         return all(_checksum(brick / name) == wanted for name, wanted in self.sums.items())
 
     def check(self, bricks: Sequence[Path] = ()) -> None:
-        """Every file is there with its checksum, and listed. What is not found is looked for on the
-        `bricks`, to say more.
-        """
+        """Check that every file is listed and intact. Search `bricks` for any that is missing."""
         found = {name: _checksum(self.mount / name) for name in self.sums}
         if None in found.values():
             learn_of_rebalance(self.mount)
@@ -103,7 +103,7 @@ def _checksum(file: Path) -> str | None:
 
 @contextlib.contextmanager
 def writing(mount: Path, every_s: float, files: int = 0) -> Iterator[Writer]:
-    """Somebody has written `files` files and goes on meanwhile; no write may fail."""
+    """Write `files` files, and keep writing during the context. No write may fail."""
     writer = Writer(mount, every_s)
     for number in range(files):
         writer.write(f"folder{number % FOLDERS}/file{number}")
@@ -116,10 +116,10 @@ def writing(mount: Path, every_s: float, files: int = 0) -> Iterator[Writer]:
 
 
 class Reader(threading.Thread):
-    """Reads the same files again and again until it is ended.
+    """Reads the same files repeatedly until it is stopped.
 
-    `missed`: what was not there, or could not be read, and when; but for the first file that
-    was not found, see ROOT_CACHED_S.
+    `missed` records which files were missing or unreadable, and when. The first file that is not
+    found is an exception: see ROOT_CACHED_S.
     """
 
     def __init__(self, mount: Path, names: Sequence[str]) -> None:
@@ -157,7 +157,7 @@ class Reader(threading.Thread):
 
 @contextlib.contextmanager
 def reading(mounts: Sequence[Path], names: Sequence[str]) -> Iterator[None]:
-    """Meanwhile somebody reads these files at each mount all the time, and nothing may be missed."""
+    """Read these files on each mount throughout the context. No read may fail."""
     readers = [Reader(mount, names) for mount in mounts]
     try:
         for reader in readers:
@@ -172,7 +172,7 @@ def reading(mounts: Sequence[Path], names: Sequence[str]) -> Iterator[None]:
 
 @contextlib.contextmanager
 def staying_in(folder: Path) -> Iterator[Callable[[Sequence[str]], list[str]]]:
-    """As a program that holds a folder open: which of some names it can't find from there."""
+    """Hold a directory open, and yield a function that lists the names not found from there."""
     held = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         yield lambda names: [name for name in names if not os.access(name, os.F_OK, dir_fd=held)]

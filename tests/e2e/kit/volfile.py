@@ -1,4 +1,4 @@
-"""Volfiles as GlusterFS's processes ask a daemon for them: GETSPEC of its handshake program."""
+"""Requests volfiles as GlusterFS's processes do, with GETSPEC of the handshake program."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ ASK_S = 20
 
 
 def volfile_ask(key: str, op_version: int = 100000) -> tuple[int, int, int, bytes]:
-    """Program, version, procedure and arguments."""
+    """Return the program, version, procedure and arguments of the request."""
     xdata = encode_dict({"max-op-version": str(op_version)})
     return HANDSHAKE, 2, 2, bytes(Writer().u32(0).string(key).opaque(xdata))
 
 
 def volfile(peer: Peer, key: str) -> bytes:
-    """What the peer gives a client for this key: a volume's name, for one that mounts it."""
+    """Return the volfile that the peer serves for this key. A mount uses the volume's name."""
     answer = volfile_answer(peer, key)
     return answer[: answer.rindex(b"end-volume")]
 
 
 def volfile_answer(peer: Peer, key: str) -> bytes:
-    """The whole answer, with the further servers that it names."""
+    """Return the whole reply, including the other servers that it lists."""
 
     async def asked() -> bytes:
         streams = await asyncio.open_connection(sock=peer.machine.connect(REST_PORT))

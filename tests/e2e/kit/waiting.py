@@ -1,4 +1,4 @@
-"""Waiting for a condition, with a deadline. The only place of these tests that sleeps."""
+"""Waits for a condition, with a deadline. This is the only module of these tests that sleeps."""
 
 from __future__ import annotations
 
@@ -21,8 +21,11 @@ NOT_YET = (OSError, http.client.HTTPException, LookupError, ValueError, Assertio
 def until(
     condition: Callable[[], T], what: str, seconds: float = DEADLINE_S, *, every: float = POLL_S
 ) -> T:
-    """The first true value of `condition`; AssertionError that says what was missing, and the last
-    thing seen, after `seconds`. `every`: more where looking is work for bricks."""
+    """Return the first true value of `condition`.
+
+    After `seconds`, raise an AssertionError with the description and the last value. Raise `every`
+    if polling puts load on bricks.
+    """
     began = time.monotonic()
     while True:
         try:

@@ -1,4 +1,4 @@
-"""What goes over a machine's network, recorded in its own namespace: every byte of every TCP stream."""
+"""Records every byte of every TCP stream in a machine's network namespace."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ TCP = 6
 
 @contextlib.contextmanager
 def recorded(machine: Machine, folder: Path) -> Iterator[Path]:
-    """Gives the file of the record; read it with `streams` when the context is over."""
+    """Yield the file of the recording. Read it with `streams` after the context has ended."""
     file = folder / "packets"
     words = [sys.executable, "-c", SNIFFER, file]
     sniffer = machine.start(words, folder / "sniffer.log")
@@ -40,7 +40,7 @@ def recorded(machine: Machine, folder: Path) -> Iterator[Path]:
 
 
 def streams(file: Path) -> dict[tuple[str, int, str, int], bytes]:
-    """(from, port, to, port) -> what was sent."""
+    """Return the bytes sent on each stream, by (source, port, destination, port)."""
     data, at = file.read_bytes(), 5
     pieces: defaultdict[tuple[str, int, str, int], dict[int, bytes]] = defaultdict(dict)
     while at + 4 <= len(data):
@@ -49,7 +49,7 @@ def streams(file: Path) -> dict[tuple[str, int, str, int], bytes]:
         if packet[0] >> 4 != 4 or packet[9] != TCP:
             continue
         begin = (packet[0] & 15) * 4
-        end = int.from_bytes(packet[2:4], "big") or len(packet)  # 0: larger than it can say
+        end = int.from_bytes(packet[2:4], "big") or len(packet)  # 0 means too large for the field.
         tcp = packet[begin:end]
         content = tcp[(tcp[12] >> 4) * 4 :]
         hosts = [".".join(map(str, packet[i : i + 4])) for i in (12, 16)]
