@@ -27,7 +27,7 @@ from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import batch, forwarding
-from gd2raft.store.raft.client import Answer
+from gd2raft.store.raft.client import ProposalAnswer
 from gd2raft.store.raft.forwarding import LeaderClock
 
 PREFIX = "chaos/"
@@ -144,7 +144,7 @@ class Appender:
             await asyncio.sleep(PAUSE_S)
         return ("unknown" if maybe else "refused"), None
 
-    async def _attempt(self, operation: Operation) -> Answer | None:
+    async def _attempt(self, operation: Operation) -> ProposalAnswer | None:
         """None: nobody could be asked. Raises when it may have been proposed."""
         if self._connection is None or self._connection.closed:
             self._connection = await self._dial()

@@ -283,10 +283,10 @@ class _Attempt:
 
     def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
         """Return the daemon's warnings and any warnings about the connection's security."""
-        told = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
+        received_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
         if endpoint in self.in_clear:
-            return (*told, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
-        return (*told, OLD_AUTHORITY) if raw.old_authority else told
+            return (*received_warnings, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
+        return (*received_warnings, OLD_AUTHORITY) if raw.old_authority else received_warnings
 
     def _refused(self, endpoint: Endpoint, raw: RawAnswer) -> Problem:
         if 300 <= raw.status < 400:

@@ -191,19 +191,19 @@ def rekey_volume(session: Session, words: Parsed) -> None:
 
 def rekey_clients(session: Session, words: Parsed) -> None:
     action = one_of(words.name(0), ("start", "commit"), "word")
-    said = f"client rekey {action}: success"
+    headline = f"client rekey {action}: success"
     if action == "commit":
         session.confirm(
             "A machine that has not installed its new certificate files will be unable to "
             "reconnect to the bricks."
         )
     else:
-        said += (
+        headline += (
             "\nGive each machine new certificate files (gd2 client certificate NAME folder NEW), "
             "then run: gd2 client rekey commit"
         )
     body = {"action": action, "force": words.flag("force")}
-    session.show(session.write("POST", "clients", "rekey", body=body), lambda _: said)
+    session.show(session.write("POST", "clients", "rekey", body=body), lambda _: headline)
 
 
 def rekey_pool(session: Session, words: Parsed) -> None:

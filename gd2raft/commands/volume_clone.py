@@ -200,9 +200,9 @@ def check_space(view: View, copies: tuple[Copy, ...]) -> None:
             )
             short[f"{view.host(device.peer_id)}:{device.path}"] = why
     if short:
-        told = "; ".join(f"{where}: {why}" for where, why in list(short.items())[:10])
+        shortages_text = "; ".join(f"{where}: {why}" for where, why in list(short.items())[:10])
         raise NoSpace(
-            f"No space: the copy of a brick has to be on the same device. {told}",
+            f"No space: the copy of a brick has to be on the same device. {shortages_text}",
             hint="delete other volumes on that device, or add a larger device and run `gd2 "
             "device set DEVICE failed` to move the redundant bricks off the full one",
             fields={"devices": short},

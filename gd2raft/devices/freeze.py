@@ -19,7 +19,7 @@ HOLD_S = 10
 """The longest freeze. glusterfsd exits if its health check cannot write a file for 20 s."""
 FLUSH_S = 20.0
 THAW_S = 5.0
-SAID_CHARS_MAX = 400
+STDERR_CHARS_MAX = 400
 FROZEN = b"frozen\n"
 
 SCRIPT = """trap '' HUP INT TERM PIPE
@@ -88,7 +88,9 @@ async def freeze(mount: str) -> Hold:
             assert process.stdout is not None and process.stderr is not None
             if await process.stdout.readline() == FROZEN:
                 return Hold(mount, process, until)
-            said = (await process.stderr.read(SAID_CHARS_MAX)).decode(errors="replace").strip()
+            stderr_text = (
+                (await process.stderr.read(STDERR_CHARS_MAX)).decode(errors="replace").strip()
+            )
     except BaseException as error:
         assert process.stdin is not None
         process.stdin.close()
@@ -99,7 +101,7 @@ async def freeze(mount: str) -> Hold:
             ) from None
         raise
     raise ProvisionFailed(
-        f"{mount} can't be frozen: {said or 'fsfreeze printed no error'}",
+        f"{mount} can't be frozen: {stderr_text or 'fsfreeze printed no error'}",
         hint=f"if it is already frozen, thaw it with `fsfreeze -u {mount}`",
     )
 

@@ -113,10 +113,10 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
         if process.returncode is None:
             _blocked[tuple(words)] = process
     if process.returncode:
-        said = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
+        complaint = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
         raise ProvisionFailed(
             f"{shown(words)} failed with exit status {process.returncode}: "
-            f"{said or 'it printed no error'}",
+            f"{complaint or 'it printed no error'}",
             hint=f"fix the cause that {words[0]} reports; dmesg shows whether a disk has errors",
         )
     return out[:OUTPUT_CHARS_MAX].decode(errors="replace")

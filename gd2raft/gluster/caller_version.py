@@ -15,8 +15,10 @@ from gd2volgen.tables import option_table
 
 def op_version(request: GetspecRequest) -> int:
     """Return the caller's highest supported op-version, or 0 if it does not report one."""
-    said = request.xdata.get("max-op-version", "")
-    return int(said) if said.isascii() and said.isdigit() and len(said) < 10 else 0
+    announced = request.xdata.get("max-op-version", "")
+    return (
+        int(announced) if announced.isascii() and announced.isdigit() and len(announced) < 10 else 0
+    )
 
 
 def unknown_options(request: GetspecRequest, volume: model.Volume) -> dict[str, int]:

@@ -35,9 +35,9 @@ from gd2volgen.description import Description
 Basis = tuple[int, int]
 """The revisions at which the peer records and the global options last changed."""
 
-Seen = tuple[model.PeerBricks | None, Versioned | None, Basis]
+CacheInputs = tuple[model.PeerBricks | None, Versioned | None, Basis]
 """The inputs of the cached parts: this peer's bricks, the volumes' guard key, and the Basis."""
-UNSEEN: Seen = None, None, (-1, -1)
+UNSEEN: CacheInputs = None, None, (-1, -1)
 
 log = structlog.get_logger("gluster")
 

@@ -123,7 +123,7 @@ class Hooks:
         watch = DirectoryWatch(self._look.set)
         try:
             while True:
-                told, found = self._watch_all(watch)
+                watching, found = self._watch_all(watch)
                 seen = self._times()
                 if found != self.names:
                     self.names = found
@@ -133,7 +133,7 @@ class Hooks:
                         found=list(found),
                     )
                     self._on_change()
-                await self._until_look(LOOK_WATCHED_S if told else LOOK_EVERY_S, seen)
+                await self._until_look(LOOK_WATCHED_S if watching else LOOK_EVERY_S, seen)
         finally:
             watch.close()
 
@@ -150,12 +150,12 @@ class Hooks:
 
         This repeats until no new directory has appeared, since changes inside one would be missed.
         """
-        told = False
+        watching = False
         self._watched.clear()
         while (found := self._found())[0] != self._watched:
             self._watched = found[0]
-            told = watch.watch(self._watched) and bool(self._watched)
-        return told, found[1]
+            watching = watch.watch(self._watched) and bool(self._watched)
+        return watching, found[1]
 
     def _times(self) -> dict[str, int] | None:
         """Return each directory's mtime, or None if one is too recent to reveal further changes."""

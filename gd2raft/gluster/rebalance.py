@@ -89,7 +89,7 @@ class Rebalances:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._wakes: dict[str, asyncio.Event] = {}
         # By volume: the layout that clients must know, and when it last changed.
-        self._told: dict[str, tuple[tuple[str, ...], float]] = {}
+        self._announced: dict[str, tuple[tuple[str, ...], float]] = {}
         # By volume: a timer that fires once clients know that layout.
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._brick_readiness = BrickReadiness(changed)
@@ -129,7 +129,7 @@ class Rebalances:
 
     def _clients_learn_s(self, volume: str) -> float:
         """Return the seconds until clients have loaded the new layout, or 0 if they have."""
-        _, since = self._told.get(volume, NEVER_SEEN)
+        _, since = self._announced.get(volume, NEVER_SEEN)
         return max(0.0, since + CLIENTS_LEARN_S - time.monotonic())
 
     def _follow_again(self, volume: str, seconds: float) -> None:
@@ -143,14 +143,14 @@ class Rebalances:
         emptied = job.bricks if job is not None and job.kind is Kind.REMOVE_BRICK else ()
         bricks = tuple(brick.id for brick in volume.bricks() if brick.id not in emptied)
         news = (*bricks, jobs.for_clients(volume).options.get(jobs.LOOKUP_OPTIMIZE, ""))
-        if self._told.get(volume.name, NEVER_SEEN)[0] != news:
-            self._told[volume.name] = news, time.monotonic()
+        if self._announced.get(volume.name, NEVER_SEEN)[0] != news:
+            self._announced[volume.name] = news, time.monotonic()
         if job is not None and self._stored(job) is None:
             self._look_after(job)
 
     def forget(self, volume: str) -> None:
         """Forget a volume that was deleted or no longer has a local brick."""
-        self._told.pop(volume, None)
+        self._announced.pop(volume, None)
         self._runs.pop(volume, None)
         self._brick_readiness.forget(volume)
 
@@ -196,8 +196,8 @@ class Rebalances:
         if (run := self._runs.get(name)) is None or run.commit_hash != str(self._commit_hash(job)):
             log.info("the rebalance process of an earlier job has ended", volume=name)
             return
-        told = progress_of(info)
-        if told is None or told.status not in jobs.ENDED:
+        reported = progress_of(info)
+        if reported is None or reported.status not in jobs.ENDED:
             log.warning(
                 "a rebalance process reported an unknown status, which is ignored; check "
                 "`gd2 volume rebalance VOLUME status`",
@@ -206,12 +206,12 @@ class Rebalances:
             )
             return
         note = self._notes.of(job)
-        result = told.plus(note.earlier)
-        if told.status is Status.FAILED and self._may_run_again(job):
+        result = reported.plus(note.earlier)
+        if reported.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, result, misled=False)
             return
-        by_us = told.status is Status.STOPPED and job.phase is Phase.WANTED  # See _end_misled.
-        if (told.status is Status.COMPLETED or by_us) and lists_well(run, volume) is False:
+        by_us = reported.status is Status.STOPPED and job.phase is Phase.WANTED  # See _end_misled.
+        if (reported.status is Status.COMPLETED or by_us) and lists_well(run, volume) is False:
             if self._may_run_again(job):
                 self._runs_again(job, result, misled=True)
                 return

@@ -221,15 +221,15 @@ class Reconciler(Worker):
 
     async def _refresh(self, names: set[str], everything: bool) -> None:
         if self.server is not None and (names or everything):
-            told = await self.server.refresh(
+            notified = await self.server.refresh(
                 lambda group: (
                     everything or self._features.serves(group) or group_volume(group) in names
                 )
             )
-            if told:
+            if notified:
                 log.info(
                     "notified clients and bricks of changed volfiles",
-                    connections=told,
+                    connections=notified,
                     volumes=sorted(names)[:10],
                 )
 

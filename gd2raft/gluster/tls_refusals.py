@@ -59,6 +59,6 @@ def refusals(text: str) -> dict[str, str]:
             found.pop(client, None)
             begun_since_accept.clear()
             client = ""
-        elif client and (cause := next((c for said, c in _CAUSES.items() if said in line), "")):
+        elif client and (cause := next((c for marker, c in _CAUSES.items() if marker in line), "")):
             found.setdefault(client, cause)
     return dict.fromkeys(begun_since_accept, "broke-off") | found

@@ -60,8 +60,8 @@ async def mounted_from(
     if not processes.status(path).online:
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
-    said = (await client.status(volume, path, StatusOf.CLIENTS)).output
-    return {host for host, name in clients_in(said) if not is_service(name)}
+    reported = (await client.status(volume, path, StatusOf.CLIENTS)).output
+    return {host for host, name in clients_in(reported) if not is_service(name)}
 
 
 async def _connected(
@@ -86,10 +86,10 @@ async def _refused(
     return {client: cause for client, cause in found.items() if client in asked}
 
 
-def clients_in(said: Mapping[str, str]) -> list[tuple[str, str]]:
+def clients_in(reported: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return each client's address and process name. IPv6 addresses arrive without brackets."""
     return [
-        (canonical(end.rpartition(":")[0]), said.get(key.replace(".hostname", ".name"), ""))
-        for key, end in said.items()
+        (canonical(end.rpartition(":")[0]), reported.get(key.replace(".hostname", ".name"), ""))
+        for key, end in reported.items()
         if key.endswith(".hostname")
     ]

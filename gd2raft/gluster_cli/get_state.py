@@ -177,8 +177,8 @@ def volume_lines(volume: VolumeState, me: str) -> Mapping[str, object]:
     heals = started and info.subvols[0].type != "Distribute"
     bricks: dict[str, object] = {}
     for number, brick in enumerate(volume.bricks, 1):
-        told = volume.clients.get(brick.info.id)
-        found = brick_lines(brick, told, me)
+        brick_clients = volume.clients.get(brick.info.id)
+        found = brick_lines(brick, brick_clients, me)
         bricks |= {f"Brick{number}.{name}": value for name, value in found.items()}
     return {
         "name": info.name,
@@ -211,7 +211,7 @@ LATENCY = "diagnostics.latency-measurement"
 
 
 def brick_lines(
-    brick: BrickStatus, told: Mapping[str, Any] | None, me: str
+    brick: BrickStatus, brick_clients: Mapping[str, Any] | None, me: str
 ) -> Mapping[str, object]:
     """Return a brick's entries. For another peer's brick, they give only its location."""
     found: dict[str, object] = {
@@ -229,7 +229,7 @@ def brick_lines(
             "spacefree": f"{brick.size.capacity - brick.size.used}Bytes",
             "spacetotal": f"{brick.size.capacity}Bytes",
         }
-        if told is not None and brick.online and (clients := told.get("client")):
+        if brick_clients is not None and brick.online and (clients := brick_clients.get("client")):
             found["client_count"] = len(clients)
             for number, client in enumerate(clients, 1):
                 names = ("hostname", "bytesread", "byteswrite", "opversion")

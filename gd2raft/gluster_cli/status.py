@@ -104,8 +104,10 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
     }
     if what := next((what for flag, what in TOLD.items() if cmd & flag), ""):
         path = "/v1/volumes/{volume}/status/{what}"
-        told: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
-        rows = {number: {**row, **details(told[number], row, what)} for number, row in rows.items()}
+        reported: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
+        rows = {
+            number: {**row, **details(reported[number], row, what)} for number, row in rows.items()
+        }
     if not cmd & ONE_BRICK:
         return rows
     host, path = place(call.text("brick"))
@@ -117,16 +119,16 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
     return {0: chosen[0]}
 
 
-def details(told: BrickAnswer, row: Values, what: str) -> Values:
+def details(reported: BrickAnswer, row: Values, what: str) -> Values:
     """Return a brick's details, or raise Refusal if an online brick did not supply them.
 
     `gluster --xml` would print nothing at all in that case.
     """
-    if not told.error or row["status"] == "0":
-        return flat(told.details)
-    if what == "clients" and told.error == NO_CLIENTS:
+    if not reported.error or row["status"] == "0":
+        return flat(reported.details)
+    if what == "clients" and reported.error == NO_CLIENTS:
         return {"clientcount": "0"}
-    raise Refusal(f"Commit failed on {told.info.host}. Error: {told.error}")
+    raise Refusal(f"Commit failed on {reported.info.host}. Error: {reported.error}")
 
 
 def brick_row(brick: BrickStatus, *, detail: bool) -> dict[str, str]:
@@ -218,9 +220,9 @@ async def tasks(call: Call, volume: model.Volume) -> Values:
 async def client_list(call: Call, volume: model.Volume) -> Values:
     """List each client once, although it is connected to several bricks."""
     path = "/v1/volumes/{volume}/status/clients"
-    told: list[BrickAnswer] = await call.get(path, volume=volume.name)
+    reported: list[BrickAnswer] = await call.get(path, volume=volume.name)
     most: Counter[str] = Counter()
-    for answer in told:
+    for answer in reported:
         most |= Counter(str(client.get("name")) for client in answer.details.get("client", []))
     names = list(most.elements())
     # `gluster` adds up "gfapi.qemu" and "gfapi.smbd" in one row, and likewise for fuse.

@@ -73,7 +73,7 @@ class Notebook(Worker):
             return
         self._found[whose] = changed.now
         me = self._membership.peer_id
-        self.note(*(conditions.event_of(view, me, told, now) for told in changed.events))
+        self.note(*(conditions.event_of(view, me, change, now) for change in changed.events))
 
     async def _run(self) -> None:
         due = 0.0  # When the commits so far would have finished at the rate limit.

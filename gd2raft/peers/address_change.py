@@ -50,7 +50,7 @@ ASKED_MAX = 16
 log = structlog.get_logger("moving")
 
 
-class Answer(NamedTuple):
+class AddressProbe(NamedTuple):
     """The peer that answered at an address. `instance` identifies its process."""
 
     found: FoundPeer
@@ -160,7 +160,7 @@ class Movers:
                 )
         return None
 
-    async def _reached(self, peer: model.Peer) -> Answer | None:
+    async def _reached(self, peer: model.Peer) -> AddressProbe | None:
         """Query the peer at its recorded address. Return None if it does not answer there.
 
         Raises Conflict if two processes use the peer's id.
@@ -174,7 +174,7 @@ class Movers:
         except (RpcError, OSError, TimeoutError):
             return None
 
-    async def _at(self, peer_id: str, address: str) -> Answer:
+    async def _at(self, peer_id: str, address: str) -> AddressProbe:
         """Query the peer on a new connection, which the pool key protects against impostors."""
         connection = await self._connections.dial(address, expect_peer_id=peer_id, timeout_s=ASK_S)
         try:
@@ -183,7 +183,7 @@ class Movers:
             await connection.close("asked")
         host, port = split_address(address)
         found = found_peer(host, port, reply, self._store, connection)
-        return Answer(found, connection.peer.instance)
+        return AddressProbe(found, connection.peer.instance)
 
 
 def unseen(peer: model.Peer, host: str, address: str, force: bool, error: Exception) -> FoundPeer:

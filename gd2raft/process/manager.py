@@ -85,7 +85,7 @@ class ProcessManager:
         self._service_keys: set[str] = set()
         self._waiting: set[asyncio.Event] = set()
         self._executor: ThreadPoolExecutor | None = None
-        self._told = False
+        self._instructed = False
 
     # Lifecycle
 
@@ -177,7 +177,7 @@ class ProcessManager:
         self._sharing.wanted.clear()
         self._sharing.wanted.update(launches)
         self._service_keys = {spec.name for spec in services}
-        self._told = True
+        self._instructed = True
         self._unknown -= launches.keys()
         others = self._supervisors.keys() - launches.keys() - self._unknown
         for key in others if stop_others else others & set(stop):
@@ -371,7 +371,7 @@ class ProcessManager:
     def _supervisor(self, key: str) -> Supervisor:
         if key not in self._supervisors:
             self._supervisors[key] = Supervisor(
-                key, self._resources, self._sharing, told=self._told
+                key, self._resources, self._sharing, instructed=self._instructed
             )
         return self._supervisors[key]
 

@@ -133,7 +133,7 @@ class Scripts:
         try:
             outcome = await _ended(process, timeout_s)
         finally:
-            said = output.close()
+            printed = output.close()
         tell = self._log.info if outcome == "exit 0" else self._log.warning
         ms = round((time.monotonic() - began) * 1000, 1)
         tell(
@@ -142,7 +142,7 @@ class Scripts:
             script=path.name,
             outcome=outcome,
             words=[hide_in_text(word) for word in words],
-            output=hide_in_text(said),
+            output=hide_in_text(printed),
             ms=ms,
         )
 

@@ -41,13 +41,13 @@ _STARTS_BEFORE_A_PROBLEM = 2  # One start may lose a race for its port.
 
 
 class Supervisor:
-    """Supervises one process. It is left alone while `told` is False, until `want` is called."""
+    """Supervises one process. It is left alone while `instructed` is False, until `want` is called."""
 
     def __init__(
-        self, key: str, resources: Resources, sharing: SharedProcesses, *, told: bool
+        self, key: str, resources: Resources, sharing: SharedProcesses, *, instructed: bool
     ) -> None:
         self.key = key
-        self.told = told
+        self.instructed = instructed
         self.wanted: Launch | None = None
         self.handle: Running | None = None
         self.finished = False
@@ -77,7 +77,7 @@ class Supervisor:
 
     def want(self, launch: Launch | None) -> None:
         """Set the desired launch, or None to stop the process. Repeated calls have no effect."""
-        if self.told and launch == self.wanted:
+        if self.instructed and launch == self.wanted:
             return
         if launch != self.wanted:
             self._forgive()
@@ -85,7 +85,7 @@ class Supervisor:
             if launch is None or not launch.sign_in_name:
                 self._end_manual_stop()
         self.wanted = launch
-        self.told = True
+        self.instructed = True
         self._fit = self.handle is not None and self._is_as_wanted(self.handle)
         self._touch()
 
@@ -146,7 +146,7 @@ class Supervisor:
             if self.handle is None or (self.handle.pid, self.handle.line.port) != (pid, port):
                 return False
             self._come_online()
-            return not self.told or self._fits()
+            return not self.instructed or self._fits()
         held = open_verified(
             pid, lambda line: self._is_mine(line) and (line.brick_name, line.port) == (name, port)
         )
@@ -163,7 +163,7 @@ class Supervisor:
             self._early = pid
             if self.handle is not None:
                 self._come_online()
-        return not self.told or self._fits()
+        return not self.instructed or self._fits()
 
     def signed_out(self) -> None:
         """Handle a SIGNOUT. If the process does not exit, it is checked again after `leave_s`."""
@@ -214,7 +214,7 @@ class Supervisor:
         """Return whether a volfile with these process-wide settings may be sent to its process."""
         if not isinstance(member := self.handle, Member):
             return True
-        if member.leaving or (self.told and not self._fit):
+        if member.leaving or (self.instructed and not self._fit):
             return False
         return not member.note.identity or member.note.settings == settings
 
@@ -278,7 +278,7 @@ class Supervisor:
     # The supervising task
 
     async def _run(self) -> None:
-        while not (self.told and self.wanted is None and self.handle is None):
+        while not (self.instructed and self.wanted is None and self.handle is None):
             try:
                 await self._next()
             except Exception as error:  # This is a bug, but the process must stay supervised.
@@ -296,12 +296,12 @@ class Supervisor:
 
     async def _next(self) -> None:
         if self.handle is not None:
-            await (self._stop() if self.told and not self._fits() else self._watch())
+            await (self._stop() if self.instructed and not self._fits() else self._watch())
         elif self.wanted is None or self._rests:
             await self._until(
                 lambda: (
                     self.handle is not None
-                    or (self.told and (self.wanted is None or not self._rests))
+                    or (self.instructed and (self.wanted is None or not self._rests))
                 ),
                 None,
             )
@@ -323,7 +323,7 @@ class Supervisor:
         def changed() -> bool:
             if self.handle is not handle or self.online != online:
                 return True
-            return self.told and not self._fits()
+            return self.instructed and not self._fits()
 
         if (
             await self._until(changed, None if online else self._deadline - loop_time())

@@ -268,7 +268,7 @@ def _all_or_nothing(state: Path, pool_id: str) -> Iterator[list[Path]]:
         if not _gone_over(state, pool_id):
             _take_back(state, before, made)
         if (trouble := disk_trouble(error)) is not None:
-            raise StorageError(told(trouble, state)) from error
+            raise StorageError(describe_error(trouble, state)) from error
         raise
     for kept in before.values():
         if kept is not None:
@@ -316,7 +316,7 @@ def disk_trouble(error: BaseException) -> OSError | None:
     return cause if isinstance(cause, OSError) else None
 
 
-def told(trouble: OSError, state: Path) -> str:
+def describe_error(trouble: OSError, state: Path) -> str:
     if trouble.errno in FULL:
         return (
             f"{state} has no space left ({trouble.strerror}). Nothing was changed. Free some "

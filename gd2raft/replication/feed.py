@@ -76,7 +76,7 @@ class News(msgspec.Struct, frozen=True):
     """The pool's soft state at one moment, with a message for each follower that needs one."""
 
     now: float
-    told: tuple[object, ...]
+    announced: tuple[object, ...]
     online: frozenset[str]
     messages: dict[Connection, Notice] = {}
 
@@ -93,7 +93,7 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     live: bool = False
     verified: bool = True
     told_online: frozenset[str] | None = None
-    told: tuple[object, ...] = ()
+    announced: tuple[object, ...] = ()
     heard_at: float = 0.0
     """Time of the last message to the follower.
 
@@ -102,7 +102,7 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
 
     def was_told(self, news: News) -> None:
         self.told_online = news.online
-        self.told = news.told
+        self.announced = news.announced
         self.heard_at = news.now
 
 
@@ -454,16 +454,16 @@ class Feed(Worker):
             if subscriber.told_online is not online and subscriber.told_online == online:
                 subscriber.told_online = online
             if (
-                (subscriber.told != state and silent_s >= changed_s)
+                (subscriber.announced != state and silent_s >= changed_s)
                 or silent_s >= older_s
                 or (subscriber.told_online is not online and silent_s >= moved_s)
             ):
-                told = subscriber.told_online
-                if told not in encoded:
-                    encoded[told] = encode_notify(
-                        methods.FOLLOW_STATE, state_message(state, told, online)
+                announced = subscriber.told_online
+                if announced not in encoded:
+                    encoded[announced] = encode_notify(
+                        methods.FOLLOW_STATE, state_message(state, announced, online)
                     )
-                news.messages[connection] = encoded[told]
+                news.messages[connection] = encoded[announced]
         return news
 
 
@@ -482,11 +482,11 @@ class Rate:
 
 
 def state_message(
-    state: State, told: frozenset[str] | None, online: frozenset[str]
+    state: State, announced: frozenset[str] | None, online: frozenset[str]
 ) -> methods.PoolState:
     """Build a state message with the full online set the first time, and its changes afterwards."""
     leader, term, quorum, voters, depth = state
-    if told is None:
+    if announced is None:
         return methods.PoolState(leader, term, quorum, list(voters), sorted(online), depth=depth)
     return methods.PoolState(
         leader,
@@ -494,8 +494,8 @@ def state_message(
         quorum,
         list(voters),
         None,
-        sorted(online - told),
-        sorted(told - online),
+        sorted(online - announced),
+        sorted(announced - online),
         depth,
     )
 

@@ -472,8 +472,10 @@ class Follower(Worker):
         task.add_done_callback(lambda t: t.exception() if not t.cancelled() else None)
 
 
-def lease_message(index: int, told: frozenset[str] | None, below: frozenset[str]) -> methods.Lease:
+def lease_message(
+    index: int, announced: frozenset[str] | None, below: frozenset[str]
+) -> methods.Lease:
     """Build a lease with all downstream peers the first time, and only the changes afterwards."""
-    if told is None:
+    if announced is None:
         return methods.Lease(index, sorted(below))
-    return methods.Lease(index, None, sorted(below - told), sorted(told - below))
+    return methods.Lease(index, None, sorted(below - announced), sorted(announced - below))

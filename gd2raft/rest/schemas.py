@@ -315,8 +315,10 @@ def brick_info(volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str
 def brick_status(
     volume: model.Volume, brick: model.Brick, hosts: Mapping[str, str], facts: BrickFacts | None
 ) -> BrickStatus:
-    said = msgspec.structs.asdict(facts or BrickFacts())
-    return BrickStatus(info=brick_info(volume, brick, hosts), known=facts is not None, **said)
+    known_facts = msgspec.structs.asdict(facts or BrickFacts())
+    return BrickStatus(
+        info=brick_info(volume, brick, hosts), known=facts is not None, **known_facts
+    )
 
 
 def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:

@@ -148,8 +148,8 @@ def listener(
 def prove(
     key: bytes, role: bytes, dialer_preface: bytes, listener_preface: bytes, binding: bytes = b""
 ) -> bytes:
-    said = b"gd2raft " + role + b"\0" + dialer_preface + listener_preface + binding
-    return hmac.new(key, said, hashlib.sha256).digest()
+    transcript = b"gd2raft " + role + b"\0" + dialer_preface + listener_preface + binding
+    return hmac.new(key, transcript, hashlib.sha256).digest()
 
 
 def _dialer_steps(

@@ -42,7 +42,7 @@ async def call(
     except (StepFailed, ProvisionFailed) as error:
         # Do not reuse the exception's class, whose constructor may take other arguments.
         failed = DiskAway if isinstance(error, DiskAway | DeviceAway) else StepFailed
-        raise failed(told(str(error)), hint=told(error.hint)) from error
+        raise failed(printable(str(error)), hint=printable(error.hint)) from error
     except asyncio.CancelledError as error:
         if (task := asyncio.current_task()) is None or task.cancelling():
             raise
@@ -53,7 +53,7 @@ async def call(
         # This includes SystemExit, because a step's sys.exit() must not stop the daemon.
         if isinstance(error, OSError) and error.strerror:
             raise StepFailed(
-                told(f"{error.filename or 'the disk'}: {error.strerror}"),
+                printable(f"{error.filename or 'the disk'}: {error.strerror}"),
                 hint="check whether a disk of this peer is full or read-only",
             ) from error
         raise _broke(name, context, error) from error
@@ -79,7 +79,7 @@ def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:
         transaction=context.transaction,
         exc_info=error,
     )
-    return StepFailed(told(f"{name} failed: {type(error).__name__}: {error}"), hint=OURS)
+    return StepFailed(printable(f"{name} failed: {type(error).__name__}: {error}"), hint=OURS)
 
 
 def _checked(name: str, facts: Any) -> Facts:
@@ -95,7 +95,7 @@ def _checked(name: str, facts: Any) -> Facts:
         return msgspec.json.decode(encoded, type=dict[str, Any])
     except (msgspec.MsgspecError, TypeError, ValueError, RecursionError) as error:
         raise StepFailed(
-            told(
+            printable(
                 f"internal error: step {name} returned {type(facts).__name__}, which cannot be "
                 f"stored as a JSON object: {error}"
             ),
@@ -103,10 +103,10 @@ def _checked(name: str, facts: Any) -> Facts:
         ) from error
 
 
-def told(text: str) -> str:
+def printable(text: str) -> str:
     """Truncate text for storage, and escape the lone surrogates that file names can contain.
 
-    >>> len(told("a" * 2000)), told("caf" + chr(0xDCE9)).isascii()
+    >>> len(printable("a" * 2000)), printable("caf" + chr(0xDCE9)).isascii()
     (1000, True)
     """
     short = text if len(text) <= TEXT_CHARS_MAX else text[: TEXT_CHARS_MAX - 1] + "\u2026"

@@ -25,18 +25,18 @@ class Watch:
     """A volfile that a connection has requested, and the versions that it knows about.
 
     `answered` is False while the first reply is being built, so that a change during that time is
-    still noticed. `given` is the hash of the volfile that was sent. `told` is the hash for which
+    still noticed. `given` is the hash of the volfile that was sent. `announced` is the hash for which
     the last FETCHSPEC was sent, so that each change is announced only once.
     """
 
-    __slots__ = ("answered", "given", "group", "request", "told")
+    __slots__ = ("announced", "answered", "given", "group", "request")
 
     def __init__(self, request: GetspecRequest) -> None:
         self.request = request
         self.group = request.key
         self.answered = False
         self.given = ""
-        self.told = ""
+        self.announced = ""
 
 
 class Connection:

@@ -12,7 +12,7 @@ from gd2raft.sunrpc.backend import ServedLookup
 from gd2raft.sunrpc.connection import Connection, ConnectionClosedError
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.messages import DICT_BYTES_MAX
-from gd2raft.sunrpc.oncrpc import Call, encode_call
+from gd2raft.sunrpc.oncrpc import OncCall, encode_call
 from gd2raft.sunrpc.xdr import Reader, Writer
 
 HANDSHAKE = 14398633, 2
@@ -30,10 +30,10 @@ class Lookups:
         self._served = {lookup.procedure: lookup for lookup in served}
         self._given: dict[tuple[Connection, int], _Given] = {}
 
-    def serves(self, call: Call) -> bool:
+    def serves(self, call: OncCall) -> bool:
         return (call.program, call.version) == HANDSHAKE and call.procedure in self._served
 
-    def answer(self, connection: Connection, call: Call) -> bytes:
+    def answer(self, connection: Connection, call: OncCall) -> bytes:
         """Return the encoded results. Raises XdrError if the arguments cannot be decoded."""
         if not connection.info.is_local:
             return bytes(Writer().i32(-1).i32(errno.EPERM).string("").opaque(b""))

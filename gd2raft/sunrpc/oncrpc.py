@@ -33,7 +33,7 @@ class AcceptStat(IntEnum):
     SYSTEM_ERR = 5
 
 
-class Call(msgspec.Struct, frozen=True):
+class OncCall(msgspec.Struct, frozen=True):
     """A decoded call header. The program decodes `args`.
 
     If `rpc_version` is not 2, the remaining fields are zero.
@@ -67,17 +67,17 @@ def message_type(record: bytes) -> int:
     return kind
 
 
-def decode_call(record: bytes) -> Call:
+def decode_call(record: bytes) -> OncCall:
     """Decode a call. Raise XdrError if its header is truncated or a credential exceeds 2 KiB."""
     reader = Reader(record)
     xid, _kind, rpc_version = reader.u32(), reader.u32(), reader.u32()
     if rpc_version != RPC_VERSION:
-        return Call(xid, rpc_version)
+        return OncCall(xid, rpc_version)
     program, version, procedure = reader.u32(), reader.u32(), reader.u32()
     for _ in ("credential", "verifier"):
         reader.u32()
         reader.opaque(CREDENTIAL_BYTES_MAX)
-    return Call(xid, rpc_version, program, version, procedure, reader.rest())
+    return OncCall(xid, rpc_version, program, version, procedure, reader.rest())
 
 
 def encode_call(

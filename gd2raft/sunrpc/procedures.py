@@ -25,7 +25,7 @@ from gd2raft.sunrpc.connection import Connection, Watch
 from gd2raft.sunrpc.lookups import Lookups
 from gd2raft.sunrpc.oncrpc import (
     AcceptStat,
-    Call,
+    OncCall,
     decode_call,
     encode_call,
     encode_error,
@@ -101,7 +101,9 @@ class Procedures:
             return encode_error(call.xid, AcceptStat.GARBAGE_ARGS)
         return await self._perform(connection, call, found, args)
 
-    async def _ask_other(self, connection: Connection, call: Call, program: OtherProgram) -> bytes:
+    async def _ask_other(
+        self, connection: Connection, call: OncCall, program: OtherProgram
+    ) -> bytes:
         if call.version != program.version:
             versions = (program.version, program.version)
             return encode_error(call.xid, AcceptStat.PROG_MISMATCH, versions)
@@ -122,7 +124,7 @@ class Procedures:
         return encode_success(call.xid, results)
 
     async def _perform(
-        self, connection: Connection, call: Call, procedure: Procedure, args: Any
+        self, connection: Connection, call: OncCall, procedure: Procedure, args: Any
     ) -> bytes:
         try:
             if isinstance(args, m.GetspecArgs):
@@ -329,7 +331,7 @@ PROGRAMS: dict[int, Program] = {
 }
 
 
-def _find(call: Call) -> Procedure | tuple[AcceptStat, tuple[int, int]]:
+def _find(call: OncCall) -> Procedure | tuple[AcceptStat, tuple[int, int]]:
     program = PROGRAMS.get(call.program)
     if program is None:
         return AcceptStat.PROG_UNAVAIL, (0, 0)

@@ -230,14 +230,14 @@ class SunRpcServer:
                     reply = await self._procedures.backend.getspec(watch.request)
                 # A mounted client exits if it refetches and is refused (ENOTSUP).
                 if reply is not None and not reply.op_errno:
-                    changed = (digest := spec_hash(reply)) not in (watch.given, watch.told)
+                    changed = (digest := spec_hash(reply)) not in (watch.given, watch.announced)
                     if changed or again:
                         due.append((watch, digest, changed))
             if not due:
                 return False
             connection.call_back(fetchspec)
             for watch, digest, changed in due:
-                watch.told = digest
+                watch.announced = digest
                 if changed:
                     connection.unconfirmed = True
                     self.recent.refreshed.note(connection.info.peer_host, watch.group, time.time())
@@ -287,7 +287,7 @@ class SunRpcServer:
         connection.unconfirmed = False
 
     async def _await_fetch(self, connection: Connection, group: str) -> None:
-        while any(w.told for w in _watches_of(connection, group)) and not connection.gone():  # noqa: ASYNC110
+        while any(w.announced for w in _watches_of(connection, group)) and not connection.gone():  # noqa: ASYNC110
             await asyncio.sleep(_FETCH_POLL_S)
 
     def request_statedump(self, selects: Callable[[ClientInfo], bool], pid: int) -> int:
@@ -316,7 +316,7 @@ class SunRpcServer:
     def is_fetching(self, group: str) -> bool:
         """Return whether a client of this group was notified of a change and has not refetched."""
         watches = (w for c in self._connections.values() for w in c.watches.values())
-        return any(watch.group == group and watch.told for watch in watches)
+        return any(watch.group == group and watch.announced for watch in watches)
 
     def request_of(self, keys: Collection[str]) -> GetspecRequest | None:
         """Return a request of the local process that holds one of these volfiles."""

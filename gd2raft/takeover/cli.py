@@ -75,8 +75,13 @@ def parser() -> argparse.ArgumentParser:
 def check(config: Config, options: argparse.Namespace) -> Outcome:
     if (journal := journals.load(config.state)) is not None and journal.is_gd2rafts():
         over = checks.Problem("taken-over", "this peer already runs gd2raft", "gd2 takeover status")
-        told = {"ready": False, "peers": [], "volumes": [], "problems": [msgspec.to_builtins(over)]}
-        return 1, [f"{over.message}: {over.hint}"], told
+        report = {
+            "ready": False,
+            "peers": [],
+            "volumes": [],
+            "problems": [msgspec.to_builtins(over)],
+        }
+        return 1, [f"{over.message}: {over.hint}"], report
     facts, volfile = look.facts(config), settings.read()
     problems, notices = checks.problems(facts), list(checks.notices(facts))
     volumes = [volume.name for volume in facts.directory.volumes]

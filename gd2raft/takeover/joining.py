@@ -50,22 +50,22 @@ def keys(state: Path, word: str, peer_id: str, digest: str) -> tuple[Identity, s
         token = invitations.token_of(word)
     except Refused as error:
         raise TakeoverRefused(f"{error.message}; {takeover_arrival.NEW_TOKEN}") from None
-    told = asyncio.run(_ask(token, peer_id, digest))
+    received = asyncio.run(_ask(token, peer_id, digest))
     identity = Identity(
         peer_id=peer_id,
-        pool_id=told.pool_id,
-        pool_key=told.pool_key.hex(),
+        pool_id=received.pool_id,
+        pool_key=received.pool_key.hex(),
         role="invited",
-        seeds=tuple(told.seeds),
-        address=told.address,
-        seed_keys=tuple(told.seed_keys) or msgspec.UNSET,
+        seeds=tuple(received.seeds),
+        address=received.address,
+        seed_keys=tuple(received.seed_keys) or msgspec.UNSET,
     )
     if _authority(state, identity) != token.authority:
         raise TakeoverRefused(
             f"{token.addresses[0]} is not in the pool that issued the token; run `gd2 takeover "
             "run` on a peer that was already taken over to get a new token"
         )
-    return identity, told.secret.decode()
+    return identity, received.secret.decode()
 
 
 def announce(word: str, peer_id: str, address: str) -> None:

@@ -121,8 +121,8 @@ def _begin(config: Config, before: Journal | None, code: str) -> Journal:
         _resume_glusterd(before)
     facts = look.facts(config)
     if problems := check.problems(facts):
-        told = "".join(f"\n{p.message}\n  {p.hint}" for p in problems)
-        raise TakeoverRefused(f"this peer can't be taken over yet; nothing was changed.{told}")
+        listing = "".join(f"\n{p.message}\n  {p.hint}" for p in problems)
+        raise TakeoverRefused(f"this peer can't be taken over yet; nothing was changed.{listing}")
     peers, known = facts.peers or (), facts.directory
     if not code and (over := [peer.name for peer in peers if peer.over]):
         raise TakeoverRefused(

@@ -301,9 +301,9 @@ def info(volume: model.Volume, before: Values, bricks: Iterable[str]) -> Values:
         "password": volume.password,
         "quota-version": volume.quota_version,
     }
-    told = {key: str(value) for key, value in now.items()}
+    current_values = {key: str(value) for key, value in now.items()}
     numbered = {f"brick-{i}": name for i, name in enumerate(bricks)}
-    return {**kept, **told, **options_of(volume), **numbered}
+    return {**kept, **current_values, **options_of(volume), **numbered}
 
 
 def _file_of(brick: Values) -> str:

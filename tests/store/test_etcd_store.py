@@ -110,7 +110,7 @@ async def test_a_late_duplicate_of_a_commit_changes_nothing(etcd: EtcdServers) -
         assert not (await store._commits.send(copy, T)).succeeded, "its answer is there"
         for _ in range(3):
             await store.commit(one("k", b"2"), timeout_s=T)
-        assert session.told >= 1, "its answer was forgotten meanwhile"
+        assert session.acknowledged >= 1, "its answer was forgotten meanwhile"
         assert not (await store._commits.send(copy, T)).succeeded
         item = store.get("k")
         assert item is not None and item.value == b"2"

@@ -10,7 +10,7 @@ import pytest
 from gd2raft.core.kv import Commit, Operation, Put, Result
 from gd2raft.store.interface import NoLeader, OutcomeUnknown
 from gd2raft.store.raft import batch, forwarding
-from gd2raft.store.raft.client import Answer, Request
+from gd2raft.store.raft.client import ProposalAnswer, Request
 from gd2raft.store.raft.forwarding import LeaderClock
 from gd2raft.store.raft.proposer import Waiting
 from gd2raft.store.raft.raft_store import RaftStore
@@ -45,7 +45,7 @@ class Leader:
         return 1
 
 
-def ask(leader: Leader, data: bytes, timeout_s: float = 60.0) -> Answer:
+def ask(leader: Leader, data: bytes, timeout_s: float = 60.0) -> ProposalAnswer:
     replies: list[bytes] = []
     forwarding.answer_operations(leader, data, timeout_s, replies.append)
     (reply,) = replies
@@ -56,7 +56,9 @@ def ask(leader: Leader, data: bytes, timeout_s: float = 60.0) -> Answer:
 @pytest.mark.fast
 def test_a_deadline_converted_to_the_leaders_clock_is_never_later_than_intended() -> None:
     clock = LeaderClock()
-    clock.note("l", Answer("ok", clock=1000.0, term=7), now=50.0)  # sent at some time up to 50
+    clock.note(
+        "l", ProposalAnswer("ok", clock=1000.0, term=7), now=50.0
+    )  # sent at some time up to 50
     request = clock.request("l", OPERATION, 52.0, 50.5)
     assert request.term == 7 and request.latest is not None and 1001.9 < request.latest <= 1002.0
 
@@ -64,11 +66,11 @@ def test_a_deadline_converted_to_the_leaders_clock_is_never_later_than_intended(
 @pytest.mark.fast
 def test_a_slow_response_keeps_the_clock_estimate_and_a_new_term_resets_it() -> None:
     clock = LeaderClock()
-    clock.note("l", Answer("ok", clock=1000.0, term=7), now=50.0)
-    clock.note("l", Answer("ok", clock=1001.0, term=7), now=53.0)  # two seconds in transit
+    clock.note("l", ProposalAnswer("ok", clock=1000.0, term=7), now=50.0)
+    clock.note("l", ProposalAnswer("ok", clock=1001.0, term=7), now=53.0)  # two seconds in transit
     request = clock.request("l", OPERATION, 60.0, 53.0)
     assert request.latest is not None and request.latest > 1009.9
-    clock.note("l", Answer("ok", clock=5.0, term=8), now=54.0)
+    clock.note("l", ProposalAnswer("ok", clock=5.0, term=8), now=54.0)
     request = clock.request("l", OPERATION, 60.0, 54.0)
     assert request.term == 8 and request.latest is not None and request.latest <= 11.0
 

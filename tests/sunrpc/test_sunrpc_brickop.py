@@ -13,7 +13,7 @@ from sunrpc_kit import opaque
 from gd2raft.sunrpc.brickop import BrickOp, BrickOpClient, BrickOpFailed, HealOp, StatusOf
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.messages import BrickOpReply
-from gd2raft.sunrpc.oncrpc import AcceptStat, Call, decode_call, encode_error, encode_success
+from gd2raft.sunrpc.oncrpc import AcceptStat, OncCall, decode_call, encode_error, encode_success
 from gd2raft.sunrpc.records import frame
 from gd2raft.sunrpc.xdr import Reader
 
@@ -21,14 +21,16 @@ pytestmark = pytest.mark.fast
 
 
 def against(
-    tmp_path: Path, answer: Callable[[Call], bytes], use: Callable[[BrickOpClient], Awaitable[None]]
-) -> list[Call]:
+    tmp_path: Path,
+    answer: Callable[[OncCall], bytes],
+    use: Callable[[BrickOpClient], Awaitable[None]],
+) -> list[OncCall]:
     """Run `use` on a client of a Unix socket server.
 
     The server responds to each call with the bytes from `answer`, and disconnects if there are
     none.
     """
-    seen: list[Call] = []
+    seen: list[OncCall] = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         (mark,) = struct.unpack(">I", await reader.readexactly(4))
@@ -45,7 +47,7 @@ def against(
     return seen
 
 
-def success(call: Call, output: dict[str, str | bytes] | None = None) -> bytes:
+def success(call: OncCall, output: dict[str, str | bytes] | None = None) -> bytes:
     return frame(
         encode_success(call.xid, bytes(8) + opaque(encode_dict(output or {})) + opaque(b""))
     )
@@ -107,7 +109,7 @@ def test_heal_lists_the_subvolumes(tmp_path: Path) -> None:
     ],
 )
 def test_an_invalid_response_is_a_failure_that_names_the_socket_and_operation(
-    tmp_path: Path, answer: Callable[[Call], bytes], cause: str
+    tmp_path: Path, answer: Callable[[OncCall], bytes], cause: str
 ) -> None:
     async def use(client: BrickOpClient) -> None:
         with pytest.raises(BrickOpFailed, match=cause) as caught:

@@ -196,7 +196,10 @@ def test_volfiles_after_commands_equal_those_of_glusterd(name: str) -> None:
         found = list(
             differences(parsed(path.read_text()), parsed(given(pool, key, peer, trusted=trusted)))
         )
-        assert not found, f"{path.name}: {found}"
+        # The one deliberate difference keeps mounted clients from duplicating files.
+        had_job = path.name.endswith("-fuse.vol") and pool.view().volume(name).job
+        deliberate = [f"{name}-dht: wanted lookup-optimize = None, got 'off'"] if had_job else []
+        assert found == deliberate, f"{path.name}: {found}"
 
 
 def test_several_sets_are_emptied_at_once() -> None:

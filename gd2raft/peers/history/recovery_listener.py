@@ -13,7 +13,7 @@ import structlog
 from gd2raft.core.plan import Conflict, Failed, Unavailable
 from gd2raft.peers import identity as identities
 from gd2raft.peers.history.history_client import Other
-from gd2raft.peers.history.recovery_notice import TOLD, remember, told
+from gd2raft.peers.history.recovery_notice import TOLD, describe_recovery, remember
 from gd2raft.peers.identity import Former, Identity, IdentityError
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
@@ -55,7 +55,7 @@ class RecoveryListener:
                 await self._rejoin_unless_diverged(news)
             else:
                 await self._remember(news)
-                self._stop(told(news))
+                self._stop(describe_recovery(news))
         return methods.Empty()
 
     async def _rejoin_unless_diverged(self, news: methods.Recovered) -> None:

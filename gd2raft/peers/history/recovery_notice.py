@@ -127,7 +127,7 @@ class RecoveryNotifier:
         )
 
 
-def told(news: methods.Recovered) -> str:
+def describe_recovery(news: methods.Recovered) -> str:
     """Return the message with which a notified daemon exits."""
     return (
         f"this peer's pool was recovered from a loss of quorum by peer {news.by} and continues as "

@@ -41,8 +41,8 @@ async def who_answers(host: str, port: int) -> str:
     reply = await _ask(host, port, call) or b""
     if reply[4:8] == XID.to_bytes(4, "big"):
         return "glusterd or a brick (it speaks GlusterFS RPC), which cannot join a gd2raft pool"
-    if said := heard or reply:
-        return f"a service that is not gd2raft and replied {said[:SHOWN_BYTES_MAX]!r}"
+    if greeting := heard or reply:
+        return f"a service that is not gd2raft and replied {greeting[:SHOWN_BYTES_MAX]!r}"
     return (
         "a service that does not reply: either it is not gd2raft, or it is gd2raft 0.1.0, which "
         "must be upgraded first"

@@ -84,8 +84,8 @@ class TokenJoin:
                     *_command(invitation, connection.token, address), invitation.user or "token"
                 )
         except CommandError as error:
-            said = f"{error.message}\n{error.hint}" if error.hint else error.message
-            raise RpcRefusal(error.code, said) from None
+            explanation = f"{error.message}\n{error.hint}" if error.hint else error.message
+            raise RpcRefusal(error.code, explanation) from None
         return methods.Empty()
 
     # The joining machine's side

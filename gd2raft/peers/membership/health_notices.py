@@ -154,18 +154,18 @@ class HealthNotices:
 
     async def _look_at(self, peer_id: str, address: str) -> None:
         record = self._member.view().peer(peer_id)
-        told = await self._found_at(record, address) if record else ""
-        if not told or peer_id not in self._member.missing():
+        found_there = await self._found_at(record, address) if record else ""
+        if not found_there or peer_id not in self._member.missing():
             self._other_services.pop(peer_id, None)
             return
-        if self._other_services.get(peer_id) != told:
+        if self._other_services.get(peer_id) != found_there:
             log.warning(
                 "another service answers at the address of an offline peer; `gd2 health` "
                 "explains what to do",
                 peer=peer_id,
-                what=told,
+                what=found_there,
             )
-        self._other_services[peer_id] = told
+        self._other_services[peer_id] = found_there
 
     async def _found_at(self, peer: model.Peer, address: str) -> str:
         """Describe what answers in place of the peer, and how to fix it.

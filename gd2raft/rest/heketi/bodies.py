@@ -18,7 +18,7 @@ from gd2raft.rest.heketi.replies import Unparsable
 Q = TypeVar("Q")
 
 
-def told(**schema: Any) -> msgspec.Meta:
+def documented(**schema: Any) -> msgspec.Meta:
     """Attach JSON Schema keywords to a field for the OpenAPI document."""
     return msgspec.Meta(extra_json_schema=schema)
 
@@ -51,7 +51,7 @@ class ClusterCreate(Body, frozen=True, kw_only=True):
 
 class ModeRequest(Body, frozen=True, kw_only=True):
     needed = ("state",)
-    state: Annotated[str, told(enum=[mode.value for mode in heketi.Mode])] = ""
+    state: Annotated[str, documented(enum=[mode.value for mode in heketi.Mode])] = ""
 
 
 def parse(type_: type[Q], data: bytes) -> Q:

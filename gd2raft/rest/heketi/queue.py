@@ -26,7 +26,7 @@ from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.heketi import Operation, Outcome
 from gd2raft.rest.backend import Api
 from gd2raft.rest.call import Call
-from gd2raft.rest.heketi.replies import id_not_found, text_reply, told
+from gd2raft.rest.heketi.replies import error_text, id_not_found, text_reply
 from gd2raft.rest.heketi.work import Operate, Work
 from gd2raft.rest.reply import Reply
 from gd2raft.tasks import Worker, cancel_tasks
@@ -147,7 +147,9 @@ class Queue(Worker):
                 return  # The operation stays in the state and is resumed later.
             except CommandError as error:
                 ended = msgspec.structs.replace(
-                    operation, outcome=Outcome.FAILED, error=told(error)[: heketi.ERROR_CHARS_MAX]
+                    operation,
+                    outcome=Outcome.FAILED,
+                    error=error_text(error)[: heketi.ERROR_CHARS_MAX],
                 )
             except Exception as error:
                 self._log.error(

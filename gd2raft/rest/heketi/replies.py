@@ -68,9 +68,9 @@ def error_reply(error: CommandError) -> Reply:
     headers: dict[str, str] = {}
     if error.http in (429, 503):
         headers["Retry-After"] = str(getattr(error, "retry_after_s", RETRY_AFTER_S))
-    reply = text_reply(error.http, told(error), headers)
+    reply = text_reply(error.http, error_text(error), headers)
     return msgspec.structs.replace(reply, close=isinstance(error, TooBig | TooOld | TooSlow))
 
 
-def told(error: CommandError) -> str:
+def error_text(error: CommandError) -> str:
     return f"{error.message} ({error.hint})" if error.hint else error.message

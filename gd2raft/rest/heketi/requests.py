@@ -14,7 +14,7 @@ from gd2raft.commands.volume_clone import VolumeClone
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.core.addresses import misspelt
 from gd2raft.core.storage import devices
-from gd2raft.rest.heketi.bodies import Body, told
+from gd2raft.rest.heketi.bodies import Body, documented
 from gd2raft.rest.heketi.replies import Invalid, NotOffered
 from gd2raft.rest.heketi.schemas import GIB, KIB
 
@@ -34,17 +34,19 @@ TRUE, FALSE = ("true", "yes", "on", "1"), ("false", "no", "off", "0", "")
 
 
 HOSTS_MAX = 8
-Host = Annotated[str, told(pattern=f"^{HOST.pattern}$")]
-Hosts = Annotated[list[Host], told(minItems=1, maxItems=HOSTS_MAX)]
-Id = Annotated[str, told(pattern="^[A-Fa-f0-9]{32}$")]
-TagValue = Annotated[str, told(pattern=f"^[ -~]{{0,{VALUE_MAX}}}$")]
+Host = Annotated[str, documented(pattern=f"^{HOST.pattern}$")]
+Hosts = Annotated[list[Host], documented(minItems=1, maxItems=HOSTS_MAX)]
+Id = Annotated[str, documented(pattern="^[A-Fa-f0-9]{32}$")]
+TagValue = Annotated[str, documented(pattern=f"^[ -~]{{0,{VALUE_MAX}}}$")]
 Tags = Annotated[
     dict[str, TagValue],
-    told(maxProperties=TAGS_MAX, propertyNames={"pattern": f"^[a-zA-Z0-9_.-]{{1,{NAME_MAX}}}$"}),
+    documented(
+        maxProperties=TAGS_MAX, propertyNames={"pattern": f"^[a-zA-Z0-9_.-]{{1,{NAME_MAX}}}$"}
+    ),
 ]
 
 
-OptionLine = Annotated[str, told(pattern=r"^\s*\S+ +\S.*$")]
+OptionLine = Annotated[str, documented(pattern=r"^\s*\S+ +\S.*$")]
 
 
 class Hostnames(Body, frozen=True, kw_only=True):
@@ -57,7 +59,7 @@ class Hostnames(Body, frozen=True, kw_only=True):
 class NodeAdd(Body, frozen=True, kw_only=True):
     needed = ("zone", "hostnames", "cluster")
 
-    zone: Annotated[int, told(minimum=1)] = 0
+    zone: Annotated[int, documented(minimum=1)] = 0
     hostnames: Hostnames = Hostnames()
     cluster: Id = ""
     tags: Tags = {}
@@ -72,14 +74,14 @@ class StateChange(Body, frozen=True, kw_only=True):
 
     needed = ("state",)
 
-    state: Annotated[str, told(enum=list(STATES))] = ""
-    healcheck: Annotated[str, told(enum=["", "enable", "disable"])] = ""
+    state: Annotated[str, documented(enum=list(STATES))] = ""
+    healcheck: Annotated[str, documented(enum=["", "enable", "disable"])] = ""
 
 
 class TagsChange(Body, frozen=True, kw_only=True):
     needed = ("change_type",)
 
-    change_type: Annotated[str, told(enum=["set", "update", "delete"])] = ""
+    change_type: Annotated[str, documented(enum=["set", "update", "delete"])] = ""
     tags: Tags = {}
 
 
@@ -87,7 +89,7 @@ class DeviceAddBody(Body, frozen=True, kw_only=True):
     needed = ("node", "name")
 
     node: Id = ""
-    name: Annotated[str, told(pattern=f"^{devices.NAME_PATTERN}$")] = ""
+    name: Annotated[str, documented(pattern=f"^{devices.NAME_PATTERN}$")] = ""
     destroydata: bool = False
     tags: Tags = {}
 
@@ -124,12 +126,12 @@ class VolumeCreateBody(Body, frozen=True, kw_only=True):
 
     needed = ("size",)
 
-    size: Annotated[int, told(minimum=1, maximum=SIZE_GIB_MAX)] = 0
-    name: Annotated[str, told(pattern="^[a-zA-Z0-9_-]*$")] = ""
+    size: Annotated[int, documented(minimum=1, maximum=SIZE_GIB_MAX)] = 0
+    name: Annotated[str, documented(pattern="^[a-zA-Z0-9_-]*$")] = ""
     durability: Durability = Durability()
     snapshot: Snapshot = Snapshot()
     clusters: list[str] = []
-    gid: Annotated[int, told(minimum=0, maximum=GID_MAX)] = 0
+    gid: Annotated[int, documented(minimum=0, maximum=GID_MAX)] = 0
     glustervolumeoptions: list[OptionLine] = []
     block: bool = False
 
@@ -139,11 +141,11 @@ class VolumeExpandBody(Body, frozen=True, kw_only=True):
 
     needed = ("expand_size",)
 
-    expand_size: Annotated[int, told(minimum=1, maximum=SIZE_GIB_MAX)] = 0
+    expand_size: Annotated[int, documented(minimum=1, maximum=SIZE_GIB_MAX)] = 0
 
 
 class CloneBody(Body, frozen=True, kw_only=True):
-    name: Annotated[str, told(pattern="^[a-zA-Z0-9_-]*$")] = ""
+    name: Annotated[str, documented(pattern="^[a-zA-Z0-9_-]*$")] = ""
 
 
 class Cleanup(Body, frozen=True, kw_only=True):

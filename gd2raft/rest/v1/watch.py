@@ -139,9 +139,9 @@ class Watches:
         except StopAsyncIteration:
             pass
         except (CommandError, model.BadRecord) as error:
-            told = error if isinstance(error, CommandError) else Internal(str(error))
+            reported = error if isinstance(error, CommandError) else Internal(str(error))
             await sink.write(
-                _event("error", msgspec.json.encode(error_body(told, call.request_id)))
+                _event("error", msgspec.json.encode(error_body(reported, call.request_id)))
             )
         finally:
             await cancel_tasks(ended, gone, following)

@@ -64,7 +64,7 @@ class StoreFull(StoreError):
 class Session(msgspec.Struct):
     """An open session.
 
-    This peer knows the outcome of every commit up to the sequence number `settled`. `told` is the
+    This peer knows the outcome of every commit up to the sequence number `settled`. `acknowledged` is the
     value of `settled` that was last written to etcd.
     """
 
@@ -73,7 +73,7 @@ class Session(msgspec.Struct):
     sequence: int = 0
     settled: int = 0
     finished: set[int] = {}  # type: ignore[assignment]  # Sequence numbers above `settled`.
-    told: int = 0
+    acknowledged: int = 0
     telling: bool = False
     # True if the session is unusable because etcd lost it or an outcome remained unknown.
     unsettled: bool = False
@@ -199,7 +199,7 @@ class Commits:
     # Transactions
 
     def request(
-        self, session: Session, sequence: int, commit: Commit, told: int, term: int
+        self, session: Session, sequence: int, commit: Commit, acknowledged: int, term: int
     ) -> dict[str, Any]:
         """Build the transaction for a commit.
 
@@ -218,10 +218,10 @@ class Commits:
         changes = [delete(layout.data(key)) for key in commit.delete]
         changes += [put(layout.data(p.key), p.value) for p in commit.put]
         changes += [put(layout.head, FORMAT), put(answer, b"", session.lease.id)]
-        if told:
+        if acknowledged:
             changes += [
-                put(mark, number(told), session.lease.id),
-                delete(layout.answer(session.id, 0), layout.answer(session.id, told + 1)),
+                put(mark, number(acknowledged), session.lease.id),
+                delete(layout.answer(session.id, 0), layout.answer(session.id, acknowledged + 1)),
             ]
         return {"compare": checks, "success": grouped(changes, len(looks)), "failure": looks}
 
@@ -256,10 +256,10 @@ class _Attempts:
         self._term = term
         self._deadline = deadline
         # Only one transaction at a time may raise the session's mark, so that it never decreases.
-        self._told = (
-            session.settled if session.settled > session.told and not session.telling else 0
+        self._acknowledged = (
+            session.settled if session.settled > session.acknowledged and not session.telling else 0
         )
-        session.telling = session.telling or bool(self._told)
+        session.telling = session.telling or bool(self._acknowledged)
         self._unknown = ""  # Why an earlier attempt may have been applied, or may still be.
 
     async def run(self) -> Result | None:
@@ -285,14 +285,14 @@ class _Attempts:
             session.finish(self._sequence)
         else:
             session.unsettled = True
-        if self._told:
+        if self._acknowledged:
             session.telling = False
-            session.told = self._told if done else session.told
+            session.acknowledged = self._acknowledged if done else session.acknowledged
 
     async def _result(self) -> Result | None:
         commits = self._commits
         request = commits.request(
-            self._session, self._sequence, self._commit, self._told, self._term
+            self._session, self._sequence, self._commit, self._acknowledged, self._term
         )
         result = self._outcome(await self._deliver(request))
         if result is not None and result.outcome == "conflict" and self._unknown:

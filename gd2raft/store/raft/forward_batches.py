@@ -12,13 +12,13 @@ from collections.abc import Callable
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import forwarding
 from gd2raft.store.raft.callbacks import Forward
-from gd2raft.store.raft.client import Answer, Request
+from gd2raft.store.raft.client import ProposalAnswer, Request
 from gd2raft.store.raft.forwarding import LeaderClock
 
 BUNCH_BYTES_MAX = 256 * 1024
 LEAST_S = 0.001
 
-Waiting = tuple[Request, float, "asyncio.Future[Answer]"]  # (request, deadline, waiter)
+Waiting = tuple[Request, float, "asyncio.Future[ProposalAnswer]"]  # (request, deadline, waiter)
 
 
 class ForwardBatches:
@@ -35,7 +35,7 @@ class ForwardBatches:
         # A dict preserves the order, so that simulations replay exactly.
         self._tasks: dict[asyncio.Task[None], None] = {}
 
-    def add(self, leader: str, operation: bytes, deadline: float) -> asyncio.Future[Answer]:
+    def add(self, leader: str, operation: bytes, deadline: float) -> asyncio.Future[ProposalAnswer]:
         """Queue an operation and return a future for the leader's answer.
 
         Without an answer, the future raises TimeoutError, OSError or StoreError. The operation may
@@ -44,7 +44,7 @@ class ForwardBatches:
         loop = asyncio.get_running_loop()
         if not self._gathered:
             loop.call_soon(self._depart)
-        answer: asyncio.Future[Answer] = loop.create_future()
+        answer: asyncio.Future[ProposalAnswer] = loop.create_future()
         request = self._clock.request(leader, operation, deadline, self._now())
         self._gathered.setdefault(leader, []).append((request, deadline, answer))
         return answer

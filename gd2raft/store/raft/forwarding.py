@@ -18,7 +18,7 @@ from gd2raft.core.kv import Result
 from gd2raft.store.interface import StoreError
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.callbacks import Forward
-from gd2raft.store.raft.client import Answer, Request
+from gd2raft.store.raft.client import ProposalAnswer, Request
 from gd2raft.store.raft.proposer import Lost, NotProposed, Waiting
 
 READ_INDEX = b""
@@ -35,8 +35,8 @@ BUNCH_MAX = 1024
 """Maximum number of operations in one request."""
 
 _requests = msgspec.msgpack.Decoder(list[Request])
-_answers = msgspec.msgpack.Decoder(list[Answer])
-_answer = msgspec.msgpack.Decoder(Answer)
+_answers = msgspec.msgpack.Decoder(list[ProposalAnswer])
+_answer = msgspec.msgpack.Decoder(ProposalAnswer)
 _encoder = msgspec.msgpack.Encoder()
 
 
@@ -66,7 +66,7 @@ class LeaderClock:
         self._ahead = 0.0
         self._at = 0.0
 
-    def note(self, leader: str, answer: Answer, now: float) -> None:
+    def note(self, leader: str, answer: ProposalAnswer, now: float) -> None:
         """Update the estimate from an answer, unless the old one minus its drift is better."""
         if answer.clock is None:
             return
@@ -118,7 +118,7 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
         reply(
             encode_answers(
                 [
-                    Answer(
+                    ProposalAnswer(
                         "bad",
                         f"the leader cannot decode the operations that a peer forwarded: {error}",
                     )
@@ -130,7 +130,7 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
         reply(
             encode_answers(
                 [
-                    Answer(
+                    ProposalAnswer(
                         "bad",
                         f"the forwarded request has {len(requests)} operations, but the leader "
                         f"accepts 1 to {BUNCH_MAX}",
@@ -145,11 +145,13 @@ def answer_operations(store: Answering, data: bytes, timeout_s: float, reply: Re
         _offer(store, requests, timeout_s, _Answers(store, len(requests), reply))
 
 
-def _refusal(store: Answering) -> Answer | None:
+def _refusal(store: Answering) -> ProposalAnswer | None:
     if not store.leads():
-        return Answer("not-leader", "the contacted peer is not the leader")
+        return ProposalAnswer("not-leader", "the contacted peer is not the leader")
     if not store.has_quorum():
-        return Answer("no-quorum", "no quorum: the leader can't reach a majority of the voters")
+        return ProposalAnswer(
+            "no-quorum", "no quorum: the leader can't reach a majority of the voters"
+        )
     return None
 
 
@@ -161,7 +163,7 @@ def _offer(store: Answering, requests: list[Request], timeout_s: float, answers:
         except msgspec.DecodeError as error:
             answers.put(
                 number,
-                Answer(
+                ProposalAnswer(
                     "bad", f"the leader cannot decode the operation that a peer forwarded: {error}"
                 ),
             )
@@ -171,7 +173,7 @@ def _offer(store: Answering, requests: list[Request], timeout_s: float, answers:
             if request.term != term:
                 answers.put(
                     number,
-                    Answer(
+                    ProposalAnswer(
                         "not-leader",
                         "a new leader election took place while the change was forwarded",
                     ),
@@ -191,9 +193,9 @@ class _Answers:
         self._store = store
         self._missing = count
         self._reply = reply
-        self._answers: list[Answer] = [Answer("lost")] * count
+        self._answers: list[ProposalAnswer] = [ProposalAnswer("lost")] * count
 
-    def put(self, number: int, answer: Answer) -> None:
+    def put(self, number: int, answer: ProposalAnswer) -> None:
         self._answers[number] = answer
         self._missing -= 1
         if not self._missing:
@@ -212,15 +214,15 @@ class _Sink(msgspec.Struct, frozen=True):
         return False
 
     def set_result(self, result: Result) -> None:
-        self.answers.put(self.number, Answer("ok", "", result))
+        self.answers.put(self.number, ProposalAnswer("ok", "", result))
 
     def set_exception(self, error: Exception) -> None:
         status = "lost" if isinstance(error, Lost) else "not-leader"
-        self.answers.put(self.number, Answer(status, str(error)))
+        self.answers.put(self.number, ProposalAnswer(status, str(error)))
 
 
-def _stamped(store: Answering, answer: Answer) -> Answer:
-    return Answer(
+def _stamped(store: Answering, answer: ProposalAnswer) -> ProposalAnswer:
+    return ProposalAnswer(
         answer.status, answer.message, answer.result, answer.index, store.now(), store.term
     )
 
@@ -228,26 +230,28 @@ def _stamped(store: Answering, answer: Answer) -> Answer:
 async def answer_read(store: Answering, data: bytes, timeout_s: float) -> bytes:
     """Answer a forwarded request for a read index, or for this peer's clock (ASK_CLOCK)."""
     if not store.leads():
-        return encode_answer(Answer("not-leader"))
+        return encode_answer(ProposalAnswer("not-leader"))
     if data == ASK_CLOCK:
-        return encode_answer(_stamped(store, Answer("ok")))
+        return encode_answer(_stamped(store, ProposalAnswer("ok")))
     try:
         async with asyncio.timeout(timeout_s):
             index = await store.read_index()
     except TimeoutError:
         index = None
-    return encode_answer(Answer("ok", index=index) if index is not None else Answer("not-leader"))
+    return encode_answer(
+        ProposalAnswer("ok", index=index) if index is not None else ProposalAnswer("not-leader")
+    )
 
 
 def encode_requests(requests: Sequence[Request]) -> bytes:
     return _encoder.encode(requests)
 
 
-def encode_answers(answers: Sequence[Answer]) -> bytes:
+def encode_answers(answers: Sequence[ProposalAnswer]) -> bytes:
     return _encoder.encode(answers)
 
 
-def decode_answers(data: bytes, count: int) -> list[Answer]:
+def decode_answers(data: bytes, count: int) -> list[ProposalAnswer]:
     """Decode the answers to `count` operations. Raises StoreError.
 
     If the leader could not decode the request, its single answer applies to every operation.
@@ -267,11 +271,11 @@ def decode_answers(data: bytes, count: int) -> list[Answer]:
     )
 
 
-def encode_answer(answer: Answer) -> bytes:
+def encode_answer(answer: ProposalAnswer) -> bytes:
     return _encoder.encode(answer)
 
 
-def decode_answer(data: bytes) -> Answer:
+def decode_answer(data: bytes) -> ProposalAnswer:
     """Decode one answer. Raises StoreError if it is malformed."""
     try:
         return _answer.decode(data)

@@ -148,10 +148,10 @@ class Encoder:
 
     def encode(self, to: str, message: Message) -> bytes:
         if message is not self._last:
-            said = (_NUMBER[type(message)], *msgspec.structs.astuple(message))
+            values = (_NUMBER[type(message)], *msgspec.structs.astuple(message))
             self._last = message
-            self._count = bytes((ARRAY + 3 + len(said),))
-            self._body = cbor2.dumps(said)[1:]
+            self._count = bytes((ARRAY + 3 + len(values),))
+            self._body = cbor2.dumps(values)[1:]
         if (address := self._to.get(to)) is None:
             address = self._to[to] = cbor2.dumps(to)
         return self._count + self._pool + address + self._body

@@ -37,7 +37,7 @@ class Progress:
         self.state = State.PROBE
         self.probing = False  # A probe is in flight.
         self.round = 0
-        self.told = 0  # The commit index that was last sent to the peer.
+        self.commit_sent = 0  # The commit index that was last sent to the peer.
         self.heard = now
         self.had = 0  # The value of `match` when the last heartbeat was due.
         # (last index, bytes) of each message in flight.
@@ -173,7 +173,7 @@ class Sender:
             self._append(peer, progress, last, advance=True)
 
     def _append(self, peer: str, progress: Progress, last: int, *, advance: bool) -> None:
-        progress.told = self.commit
+        progress.commit_sent = self.commit
         message = self._message(progress.next - 1, last)
         self._send(peer, message)
         if advance and message.entries:
@@ -218,7 +218,7 @@ class Sender:
             progress.probing = False
             self.replicate(peer, progress, now)
         elif progress.state is State.REPLICATE and progress.next > self._log.base_index:
-            progress.told = self.commit
+            progress.commit_sent = self.commit
             self._send(peer, self._message(progress.next - 1, 0))
         else:
             self._send(peer, Append(self.term, 0, 0, (), 0, self.round, self.quorum))

@@ -435,7 +435,7 @@ class RaftCore:
         config = self.log.config.index
         for peer, progress in list(self.progress.items()):
             if progress.leaving_since is not None:
-                knows = progress.match >= config and progress.told >= config
+                knows = progress.match >= config and progress.commit_sent >= config
                 if knows or now - progress.leaving_since > LEAVING_S:
                     del self.progress[peer]
 
@@ -574,7 +574,7 @@ class RaftCore:
             or progress.next <= self.log.last_index
         ):
             return
-        if progress.told < self.commit_index:
+        if progress.commit_sent < self.commit_index:
             self._sender.heartbeat(peer, progress, now)
 
     # Voter changes (thesis 4)

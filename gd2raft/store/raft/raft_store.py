@@ -22,7 +22,7 @@ from gd2raft.store.interface import NoLeader, StoreError, StoreStatus
 from gd2raft.store.raft import adoption, forwarding, messages, wal
 from gd2raft.store.raft import read_index as reads
 from gd2raft.store.raft.callbacks import Links
-from gd2raft.store.raft.client import Answer, Client
+from gd2raft.store.raft.client import Client, ProposalAnswer
 from gd2raft.store.raft.clock import Clock, LoopClock
 from gd2raft.store.raft.disk import Disk
 from gd2raft.store.raft.errors import BadMessage, StorageError, WalCorrupt
@@ -374,7 +374,9 @@ class RaftStore:
         else:
             self._voter.do(lambda core, now: self._proposer.pump(core, now))
 
-    async def forward_operation(self, leader: str, operation: bytes, deadline: float) -> Answer:
+    async def forward_operation(
+        self, leader: str, operation: bytes, deadline: float
+    ) -> ProposalAnswer:
         await self._leader_clock.refresh(leader, self.links.forward_read, deadline, self.now)
         async with asyncio.timeout(max(0.0, deadline - self.now())):
             return await self._forward_batches.add(leader, operation, deadline)

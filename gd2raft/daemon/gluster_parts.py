@@ -1,0 +1,117 @@
+"""Creates the parts that run GlusterFS on this peer, and that answer queries about it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import structlog
+
+from gd2raft.certificates.volume_tls import VolumeTls
+from gd2raft.config import Config
+from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.daemon.controllers import rolled_back_bricks
+from gd2raft.daemon.feature_context import DaemonFeatureContext
+from gd2raft.daemon.peer_parts import PeerParts
+from gd2raft.daemon.registry import Registry
+from gd2raft.daemon.volume_queries import VolumeQueries
+from gd2raft.gluster.generations.counter import Counter
+from gd2raft.gluster.generations.exchange import Exchange
+from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.heal_trigger import HealTrigger
+from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.gluster.server_quorum import ServerQuorum
+from gd2raft.gluster.services import FeatureServices
+from gd2raft.gluster.volfile_watch import VolfileWatch
+from gd2raft.peers.membership.pool_membership import PoolMembership
+from gd2raft.process import ProcessManager
+from gd2raft.process.mount import MountPlace
+from gd2raft.sunrpc.brickop import BrickOpClient
+
+
+class GlusterParts:
+    """`process_changed` receives the key of a process that came online or went offline."""
+
+    def __init__(
+        self,
+        config: Config,
+        pool: PoolMembership,
+        registry: Registry,
+        network: PeerParts,
+        *,
+        process_changed: Callable[[str], None],
+        wake_controller: Callable[[str], None],
+    ) -> None:
+        self._registry = registry
+        self._network = network
+        self._process_changed = process_changed
+        self._wake_controller = wake_controller
+        self._make_gluster(config, pool)
+        self._make_generations()
+
+    def _make_gluster(self, config: Config, pool: PoolMembership) -> None:
+        rundir, logdir = Path(config.rundir), Path(config.logdir)
+        client_host = config.client_host or "127.0.0.1"  # For local GlusterFS processes.
+        self.processes = ProcessManager(
+            rundir=config.rundir,
+            logdir=config.logdir,
+            log=structlog.get_logger("process"),
+            terminate=terminate,
+            on_change=self._process_changed,
+            base_port=config.baseport,
+            max_port=config.maxport,
+        )
+        self.mounts = MountPlace(
+            host=client_host, port=config.client_port, rundir=rundir, logdir=logdir
+        )
+        self.quorum = ServerQuorum(
+            membership=pool,
+            running=lambda path: self.processes.status(path).online,
+            ping=self._network.peers.ping,
+            on_change=lambda: self.gluster.changed(None),
+        )
+        registry = self._registry
+        self.context = DaemonFeatureContext(
+            pool,
+            processes=self.processes,
+            mounts=self.mounts,
+            state_dir=config.state,
+            glusterd_workdir=Path(config.glusterdworkdir or WORKDIR),
+            services=registry.services,
+            bind_address=config.client_host,
+        )
+        self.features = FeatureServices(self.context, registry.feature_services, registry.volfiles)
+        self.gluster = Reconciler(
+            membership=pool,
+            host=client_host,
+            port=config.client_port,
+            bind_address=config.client_host,
+            workdir=config.state,
+            processes=self.processes,
+            features=self.features,
+            misplaced=lambda: self._network.mover.misplaced() or pool.member.superseded,
+            stale=self.context.instance(Gate).holds,
+            quorum=self.quorum,
+            certificates=VolumeTls(config.state, pool),
+            global_threading=config.globalthreading,
+        )
+        self.volfiles = VolfileWatch(
+            pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
+        )
+        self.healing = HealTrigger(pool, self.processes)
+        self.queries = VolumeQueries(pool, self._network.peers, self.gluster, self.context)
+        self.queries.add(*registry.queries.values())
+        self.context.connect(self.gluster, self.queries)
+
+    def _make_generations(self) -> None:
+        """Create the parts that keep a rolled-back brick offline."""
+        gate = self.context.instance(Gate)
+        gate.exchange = Exchange(gate.bricks, self.queries.ask_peer)
+        gate.bricks.on_verdict = lambda: self._wake_controller(rolled_back_bricks.NAME)
+        self.generations = Counter(self.context, gate.bricks, gate.exchange)
+        self.queries.add(gate.exchange.query)
+        self.processes.admit_with(gate.admit)
+
+
+async def terminate(socket_path: str, brick_path: str, timeout_s: float) -> None:
+    await BrickOpClient(socket_path, timeout_s=timeout_s).terminate(brick_path)
