@@ -1,4 +1,4 @@
-"""What a run of `bench chaos` came to, for people, for programs and for docs/benchmarks.md.
+"""What a run of `bench chaos` came to, for people, for programs and for bench/RESULTS.md.
 
 This file must not know how it was found.
 """
@@ -115,12 +115,12 @@ def write_docs(
         f"{', and the daemons at a raised scheduling priority' if first else ''}.",
         f"{outcome.minutes:g} minutes, {outcome.faults.total()} faults, {outcome.acknowledged} acknowledged writes{_with_keys(outcome)}: "
         f"**{outcome.lost} lost, {len(outcome.violations)} violations**; {_recoveries(outcome)}all peers had the same state at the end.",
-        "[The design note](design/chaos.md) describes the faults and the checks.",
+        "[The design note](../docs/design/chaos.md) describes the faults and the checks.",
         f"Repeat: `./dev bench chaos {repeat} --write-docs`.",
     ]
     table = ["", report.markdown(restart_rows(outcome.restarts))] if outcome.restarts else []
     body = "\n".join([f"## {title}", "", *(f"- {line}" for line in lines), *table])
-    report.replace_section(report.DOCS / "benchmarks.md", f"chaos-{kind}", body)
+    report.replace_section(report.PAGE, f"chaos-{kind}", body)
 
 
 def _with_keys(outcome: Outcome) -> str:

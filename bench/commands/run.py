@@ -40,7 +40,7 @@ IN_THE_MANUAL = (
     "add-brick", "rebalance start", "remove-brick commit", "replace-brick", "reset-brick commit",
     "heal V info summary, by gluster", "quota enable", "quota limit, after a pause",
 )  # fmt: skip
-"""The commands that docs/benchmarks.md shows. The benchmark itself prints all of them."""
+"""The commands that bench/RESULTS.md shows. The benchmark itself prints all of them."""
 ROUNDS, ROUNDS_ALL = 20, 3
 REPEATS = 2
 # before a side's turn: the kernel is still taking the other side's processes, sockets and folders

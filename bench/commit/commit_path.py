@@ -187,7 +187,7 @@ def main(words: list[str]) -> int:
             "commit-path",
             "Where one commit spends its time",
             facts,
-            "![The parts of a commit in time](plots/commit-path.svg)",
+            "![The parts of a commit in time](../docs/plots/commit-path.svg)",
         )
     if options.json:
         print(json.dumps({"name": "commit-path", "parts_us": parts, "over_floor": total / least}))

@@ -110,7 +110,7 @@ def _options(words: list[str]) -> argparse.Namespace:
         default=None,
         help="where the data goes (default: the folder for temporary files)",
     )
-    arguments.output(parser, "write the section of docs/benchmarks.md, and its plot")
+    arguments.output(parser, "write the section of bench/RESULTS.md, and its plot")
     return parser.parse_args(words)
 
 
@@ -346,10 +346,10 @@ def _write_docs(
         "",
         report.markdown(_rows(numbers, ratios)),
         "",
-        "![Commits a second](plots/commit.svg)",
+        "![Commits a second](../docs/plots/commit.svg)",
     ]
     _plot(numbers)
-    report.replace_section(report.DOCS / "benchmarks.md", "commit", "\n".join(lines))
+    report.replace_section(report.PAGE, "commit", "\n".join(lines))
 
 
 def _plot(numbers: Numbers) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 
 def output(
-    parser: argparse.ArgumentParser, docs: str = "write the section of docs/benchmarks.md"
+    parser: argparse.ArgumentParser, docs: str = "write the section of bench/RESULTS.md"
 ) -> None:
     """--json and --write-docs, whose help is `docs` ("" for a benchmark without)."""
     parser.add_argument("--json", action="store_true", help="the last line is one JSON object")

@@ -1,5 +1,5 @@
 """What benchmarks say: statistics over samples, a table, a plot, and a marked section of
-docs/benchmarks.md.
+bench/RESULTS.md.
 
 This file must not know what was measured. Samples are seconds; everything shown is milliseconds.
 """
@@ -24,7 +24,8 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 RESULTS = ROOT / "bench" / "results"
-HEADING = "# Benchmarks\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
+PAGE = ROOT / "bench" / "RESULTS.md"
+HEADING = "# Benchmark results\n\nWritten by `./dev bench NAME --write-docs`; every section says how to repeat it.\n"
 
 
 class Samples:
@@ -162,14 +163,14 @@ def file_system(path: Path) -> str:
 
 
 def commit() -> str:
-    """What runs. (Results that another run has just written into docs/ are no change of it.)"""
+    """Name the running commit. Results that another run has just written are not a change."""
     if shutil.which("git") is None:
         return "unknown"
     known = subprocess.run(
         ["git", "describe", "--always"], cwd=ROOT, capture_output=True, text=True, timeout=10
     ).stdout.strip()
     changed = subprocess.run(
-        ["git", "diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs"],
+        ["git", "diff", "--quiet", "HEAD", "--", ".", ":(exclude)docs", ":(exclude)bench/*.md"],
         cwd=ROOT,
         capture_output=True,
         timeout=10,
@@ -180,18 +181,18 @@ def commit() -> str:
 def write_docs(
     name: str, title: str, measured: Comparison, facts: Sequence[str], *, repeat: str = ""
 ) -> None:
-    """Replace (or append) the section `name` in docs/benchmarks.md, and its plot
+    """Replace (or append) the section `name` in bench/RESULTS.md, and its plot
     docs/plots/<name>.svg. `repeat`: the benchmark, when it is called otherwise."""
     plot(name, title, measured)
     note = "The middle half is the range from the 25th to the 75th percentile of the n samples."
-    body = f"{markdown(measured.table())}\n\n{note}\n\n![{title}](plots/{name}.svg)"
+    body = f"{markdown(measured.table())}\n\n{note}\n\n![{title}](../docs/plots/{name}.svg)"
     write_section(name, title, facts, body, repeat=repeat)
 
 
 def write_section(
     name: str, title: str, facts: Sequence[str], body: str, *, repeat: str = ""
 ) -> None:
-    """Of docs/benchmarks.md: on what it was measured, how, and what was found."""
+    """Of bench/RESULTS.md: on what it was measured, how, and what was found."""
     about = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {commit()}.",
         f"{machine()}.",
@@ -199,7 +200,7 @@ def write_section(
         f"Repeat: `./dev bench {repeat or name} --write-docs`.",
     ]
     lines = [f"## {title}", "", *(f"- {line}" for line in about), "", body]
-    replace_section(DOCS / "benchmarks.md", name, "\n".join(lines))
+    replace_section(PAGE, name, "\n".join(lines))
 
 
 def replace_section(page: Path, name: str, body: str) -> None:

@@ -1,4 +1,4 @@
-"""What a run of `bench life` came to, for people, for programs and for docs/benchmarks.md.
+"""What a run of `bench life` came to, for people, for programs and for bench/RESULTS.md.
 
 This file must not know how it was found.
 """
@@ -112,7 +112,7 @@ def as_json(outcome: Outcome) -> dict[str, object]:
 
 
 def write_docs(outcome: Outcome, repeat: str) -> None:
-    """The section of docs/benchmarks.md. `repeat`: the arguments that make it again."""
+    """The section of bench/RESULTS.md. `repeat`: the arguments that make it again."""
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}.",
         f"{report.machine()}; five peers in network namespaces on this one machine, all bricks on one disk.",
@@ -132,4 +132,4 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
             report.markdown(rows(outcome)),
         ]
     )
-    report.replace_section(report.DOCS / "benchmarks.md", "life", body)
+    report.replace_section(report.PAGE, "life", body)

@@ -186,9 +186,9 @@ def main(words: list[str]) -> int:
             "One pool grows step by step. Five voters, one learner and the joining peers are real daemons. The other peers are **simulated**. "
             "Each has a record in the store, and 28 per voter really follow that voter over TLS and hold leases for the rest.",
             f"Medians of {ROUNDS} rounds, at 50 commits per second. Byte counts exclude TLS overhead. The last row is a model of the tree, with 0.2 to 2 ms per hop and idle processors.",
-            "The last column is the growth between the last two sizes, where n^0 is constant and n^1 is linear. [The design note](design/many-peers.md) draws the conclusions.",
+            "The last column is the growth between the last two sizes, where n^0 is constant and n^1 is linear. [The design note](../docs/design/many-peers.md) draws the conclusions.",
         ]
-        body = f"{report.markdown(rows)}\n\n![Growth with the number of peers](plots/growth.svg)"
+        body = f"{report.markdown(rows)}\n\n![Growth with the number of peers](../docs/plots/growth.svg)"
         report.write_section("growth", "From ten to ten thousand peers", facts, body)
     if options.json:
         print(json.dumps({"name": "growth", "simulated": True, "by_peers": found}))

@@ -1,4 +1,4 @@
-"""The section of docs/benchmarks.md about many peers and its plot, from the results that are kept
+"""The section of bench/RESULTS.md about many peers and its plot, from the results that are kept
 in bench/results. Measures nothing.
 """
 
@@ -60,22 +60,22 @@ def keep(found: Result) -> None:
 
 
 def write_docs() -> None:
-    """Write the section of docs/benchmarks.md from all kept results."""
+    """Write the section of bench/RESULTS.md from all kept results."""
     kept, rivals = _results("peers"), _results("glusterd")
     series = _series(kept, "commit", "machine", "per_process")
     plot(max(series, key=len, default=[]), max(_series(rivals, "machine"), key=len, default=[]))
     lines = [
         "## Many peers", "",
         "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
-        "- The voters, the volume's peers and the client have a raised scheduling priority, as if they had their own machines. [The design note](design/many-peers.md) explains the set-up.",
+        "- The voters, the volume's peers and the client have a raised scheduling priority, as if they had their own machines. [The design note](../docs/design/many-peers.md) explains the set-up.",
         "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
         "- Each table comes from one commit on one machine. Do not compare times between the tables.",
         "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",
         *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
         *(_beside(rivals) if rivals else []),
-        "The plot shows the longest series of each daemon. Dashed lines are extrapolations.", "", "![Many peers](plots/peers.svg)",
+        "The plot shows the longest series of each daemon. Dashed lines are extrapolations.", "", "![Many peers](../docs/plots/peers.svg)",
     ]  # fmt: skip
-    report.replace_section(report.DOCS / "benchmarks.md", "peers", "\n".join(lines))
+    report.replace_section(report.PAGE, "peers", "\n".join(lines))
 
 
 def _results(name: str) -> list[Result]:

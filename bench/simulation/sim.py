@@ -253,4 +253,4 @@ def _write_docs(
             "",
             report.markdown(_planted_rows(found)),
         ]
-    report.replace_section(report.DOCS / "benchmarks.md", "sim", "\n".join(lines))
+    report.replace_section(report.PAGE, "sim", "\n".join(lines))

@@ -1,4 +1,4 @@
-"""What a run of `bench space` came to, for people, for programs and for docs/benchmarks.md.
+"""What a run of `bench space` came to, for people, for programs and for bench/RESULTS.md.
 
 This file must not know how it was found.
 """
@@ -97,7 +97,7 @@ def as_json(outcome: Outcome) -> dict[str, object]:
 
 
 def write_docs(outcome: Outcome, repeat: str) -> None:
-    """The section of docs/benchmarks.md. `repeat`: the arguments that make it again."""
+    """The section of bench/RESULTS.md. `repeat`: the arguments that make it again."""
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}; {outcome.seconds:.0f} s.",
         f"{report.machine()}; three peers in network namespaces on this one machine, {outcome.devices} devices (directories with XFS images on loop devices) of "
@@ -120,4 +120,4 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
             report.markdown(rows(outcome)),
         ]
     )
-    report.replace_section(report.DOCS / "benchmarks.md", "space", body)
+    report.replace_section(report.PAGE, "space", body)

@@ -100,8 +100,9 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
     }
     assert wanted.items() <= told.items()
     monkeypatch.setattr(report, "DOCS", tmp_path)
+    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     tables.write_docs(OUTCOME, "disk", "abc1234", "--kill-all --seed 7")
-    text = (tmp_path / "benchmarks.md").read_text()
+    text = (tmp_path / "RESULTS.md").read_text()
     assert "`./dev bench chaos --kill-all --seed 7 --write-docs`" in text
     assert (
         "<!-- bench:chaos-kill-all -->" in text

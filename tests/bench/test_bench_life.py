@@ -126,8 +126,9 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
     }
     assert wanted.items() <= tables.as_json(OUTCOME).items()
     monkeypatch.setattr(report, "DOCS", tmp_path)
+    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     tables.write_docs(OUTCOME, "--files 100 --seed 7")
-    text = (tmp_path / "benchmarks.md").read_text()
+    text = (tmp_path / "RESULTS.md").read_text()
     assert (
         "<!-- bench:life -->" in text
         and "`./dev bench life --files 100 --seed 7 --write-docs`" in text

@@ -196,6 +196,7 @@ def test_a_kernel_limit_is_restored_when_the_last_benchmark_that_needs_it_exits(
 def published(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Create a manual with a full run of 30 peers and a partial run of 2,000."""
     monkeypatch.setattr(report, "DOCS", tmp_path)
+    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     monkeypatch.setattr(report, "RESULTS", tmp_path)
     peers_report.result_path("peers", 30).write_text("{}")
     peers_report.result_path("peers", 2000).write_text('{"left_out": ["fast", "thirty"]}')
@@ -276,6 +277,7 @@ def test_the_report_lists_glusterd_after_gd2raft_and_labels_extrapolated_figures
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(report, "DOCS", tmp_path)
+    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     monkeypatch.setattr(report, "RESULTS", tmp_path)
     for name, sizes in (("peers", (3, 1000)), ("glusterd", (3, 8, 32))):
         for n in sizes:
@@ -296,7 +298,7 @@ def test_the_report_lists_glusterd_after_gd2raft_and_labels_extrapolated_figures
             }
             peers_report.result_path(name, n).write_text(json.dumps(found))
     peers_report.write_docs()
-    page = (tmp_path / "benchmarks.md").read_text()
+    page = (tmp_path / "RESULTS.md").read_text()
     assert (
         page.index("| create, ms | 29 | 1000020 |")
         < page.index("glusterd 10.3")

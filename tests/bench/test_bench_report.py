@@ -1,4 +1,4 @@
-"""Statistics, tables and the marked sections of docs/benchmarks.md."""
+"""Statistics, tables and the marked sections of bench/RESULTS.md."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_the_json_object_has_the_promised_shape() -> None:
 
 
 def test_a_section_is_replaced_and_the_rest_of_the_page_is_kept(tmp_path: Path) -> None:
-    page = tmp_path / "docs" / "benchmarks.md"
+    page = tmp_path / "bench" / "RESULTS.md"
     replace_section(page, "a", "first")
     replace_section(page, "b", r"other \1")
     page.write_text(page.read_text() + "\nby hand\n")

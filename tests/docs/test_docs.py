@@ -35,7 +35,9 @@ PAGES = [
     DOCS / "install-bundle.md",
     DOCS / "deploy" / "README.md",
     *sorted(DOCS.glob("operate/*.md")),
+    *sorted(DOCS.glob("reference/details/*.md")),
 ]
+LINKED = [*ROOT.glob("*.md"), ROOT / "bench" / "RESULTS.md", *DOCS.rglob("*.md")]
 RUN = (
     "pool",
     "pool-file",
@@ -85,9 +87,7 @@ def test_every_command_in_the_docs_parses(line: str, monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.fast
-@pytest.mark.parametrize(
-    "path", [ROOT / "README.md", *DOCS.rglob("*.md")], ids=lambda path: path.name
-)
+@pytest.mark.parametrize("path", LINKED, ids=lambda path: path.name)
 def test_every_link_between_our_docs_resolves(path: Path) -> None:
     targets = re.findall(r"\]\((?!https?:)([^)#]+)", path.read_text())
     assert [target for target in targets if not (path.parent / target).exists()] == []
@@ -101,7 +101,7 @@ def test_every_link_to_a_heading_resolves() -> None:
 
     broken = [
         f"{page.name}: {target}#{anchor}"
-        for page in (ROOT / "README.md", *DOCS.rglob("*.md"))
+        for page in LINKED
         for target, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#([^)]+)\)", page.read_text())
         if anchor not in anchors(page.parent / target if target else page)
     ]
