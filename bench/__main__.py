@@ -55,6 +55,10 @@ BENCHMARKS = {
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
     ),
+    "check": (
+        "bench.check.run",
+        "Compare volume checks with xxhsum and getfattr, and measure their cost to clients.",
+    ),
     "georep": (
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",

@@ -101,6 +101,8 @@ TREE = {
             "heal": Leaf(
                 "heal_commands:heal", "Start or inspect self-heal, or resolve split-brain."
             ),
+            "check": Leaf("check_commands:check", "Compare the bricks, and list what is damaged."),
+            "repair": Leaf("check_commands:repair", "Repair the problems that a check has found."),
             "profile": Leaf(
                 "inspect_commands:profile", "Record call counts and latencies on the bricks."
             ),
@@ -126,7 +128,8 @@ TREE = {
             "reset": Leaf("option_commands:reset", "Reset volume options to their defaults."),
             "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
-        {"expand": "add-brick", "g": "get", "t": "top"},  # The letters were unambiguous in 0.1.0.
+        # The abbreviations were unambiguous in earlier releases.
+        {"expand": "add-brick", "g": "get", "t": "top", "rep": "replace-brick"},
     ),
     "snapshot": Branch(
         "Take, mount, restore and schedule volume snapshots.",

@@ -28,10 +28,13 @@ WAIT = Word(
 FIRST_S, EVERY_S_MAX = 0.25, 5.0
 PATIENCE_S = 60.0
 """How long a daemon or a brick may be unreachable before the wait fails, as during a restart."""
+CHECK_PATIENCE_S = 300.0
 UNFINISHED = ("waiting", "in progress", "unknown")
 EXACT_BELOW = 1000
 """With fewer entries than this, the exact but much slower heal info is used."""
 TRIGGER_EVERY_S = 30.0
+STALLED_S = 10.0
+"""After this long without progress, a heal is examined for a cause that waiting cannot remove."""
 
 
 def check_waitable(words: Parsed, waitable: bool, forms: str) -> None:
@@ -125,7 +128,7 @@ def check_completed(job: dict[str, Any]) -> None:
 
 def until_check_ends(session: Session, *path: str) -> Answer:
     """Return the report at `path` once its check or repair has ended."""
-    poll = _Poll(session)
+    poll, working_at = _Poll(session), time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():
             if (answer := poll.get(*path)) is None:
@@ -133,6 +136,13 @@ def until_check_ends(session: Session, *path: str) -> Answer:
             poll.fine()
             if answer.data["result"] != "running":
                 return answer
+            if not (obstacle := answer.data["waiting"]):
+                working_at = time.monotonic()
+            elif time.monotonic() > working_at + CHECK_PATIENCE_S:
+                raise Problem(
+                    f"stopped waiting, because the work is held up by {obstacle}",
+                    hint="it continues when that is back; see `gd2 health`",
+                )
             bar.show(progress_text(answer.data), answer.data["fraction"])
     raise AssertionError
 
@@ -141,6 +151,7 @@ def until_healed(session: Session, volume: str) -> Answer:
     """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
     session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
     poll, most, triggered_at = _Poll(session), 1, -math.inf
+    least, progress_at = math.inf, time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
@@ -160,10 +171,29 @@ def until_healed(session: Session, volume: str) -> Answer:
             # Self-heal would otherwise return to the remaining files only after ten minutes.
             if time.monotonic() > triggered_at + TRIGGER_EVERY_S and _trigger(session, volume):
                 triggered_at = time.monotonic()
+            if down or left < least:
+                least, progress_at = left, time.monotonic()
+            elif time.monotonic() > progress_at + STALLED_S:
+                _require_no_blocker(session, volume)
+                least, progress_at = left, time.monotonic()
             most = max(most, left)
             text = f"waiting for a brick on {down[0]}" if down else f"entries left: {left}"
             bar.show(f"heal of {volume}: {text}", None if down else 1 - left / most)
     raise AssertionError
+
+
+def _require_no_blocker(session: Session, volume: str) -> None:
+    try:
+        blockers = session.client.get("volumes", volume, "heal-blockers").data
+    except Problem:  # An older daemon does not know the route.
+        return
+    # One large file can take long to heal while others are in split-brain.
+    if blockers := [each for each in blockers if each["cause"] != "split-brain"]:
+        raise Problem(
+            "the heal makes no progress, and waiting will not help: "
+            + "; ".join(each["what"] for each in blockers),
+            hint=" ".join(dict.fromkeys(each["do"] for each in blockers)),
+        )
 
 
 def _healable(volume: str, bricks: list[dict[str, Any]]) -> int:
@@ -173,8 +203,8 @@ def _healable(volume: str, bricks: list[dict[str, Any]]) -> int:
     if split and left <= 0:
         raise Problem(
             "self-heal has finished, except for files that are in split-brain",
-            hint=f"list them with `gd2 volume heal {volume} info split-brain`, and choose the "
-            "good copy of each",
+            hint=f"waiting will not help; `gd2 volume repair {volume}` lists the copies of each "
+            "file, so that you can choose the good one",
         )
     return left
 

@@ -411,7 +411,7 @@ COMPARE_BRICKS = StepKind(
     "brick.compare",
     CompareBricks,
     undoable=True,
-    timeout_s=60,
+    timeout_s=3600,
     left="directories that were meant for volume {volume} may still be marked as needing self-heal",
 )
 BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)

@@ -10,13 +10,14 @@ from functools import partial
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.call import Call, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.gluster_cli.words import SHD_OFF
 from gd2raft.rest.schemas import BrickStatus
-from gd2raft.rest.v1.self_heal import SHD_OPTIONS, HealCount, HealStatistics
+from gd2raft.rest.v1.self_heal import HealCount, HealStatistics
 
 
 async def heal(call: Call) -> Values:
@@ -32,7 +33,7 @@ async def heal(call: Call) -> Values:
 
 def check_crawled(volume: model.Volume) -> None:
     """Refuse, as glusterd does, unless the volume is replicated and has a self-heal daemon."""
-    option = SHD_OPTIONS.get(volume.kind)
+    option = SELF_HEAL_OPTIONS.get(volume.kind)
     if option is None or not truth(volume.options.get(option, "on")):
         raise Refusal(SHD_OFF.format(volname=volume.name))
     if volume.kind != "replicate":
@@ -49,7 +50,7 @@ async def launch(kind: str, call: Call) -> Values:
 
 async def switch(value: str, call: Call) -> Values:
     volume = lookup.volume(call.view(), call.text("volname"))
-    if (option := SHD_OPTIONS.get(volume.kind)) is None:
+    if (option := SELF_HEAL_OPTIONS.get(volume.kind)) is None:
         raise Refusal("operation failed", 0)
     return await change(call, "options", {"options": {option: value}})
 

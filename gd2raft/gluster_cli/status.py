@@ -10,6 +10,7 @@ from typing import Any
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_services import SELF_HEAL, VolumeService
 from gd2raft.gluster_cli.brick_words import place
@@ -21,7 +22,6 @@ from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import BrickStatus
 from gd2raft.rest.v1.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.v1.jobs import JobInfo
-from gd2raft.rest.v1.self_heal import SHD_OPTIONS
 
 DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
 TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
@@ -81,7 +81,7 @@ async def volume_status(call: Call) -> Values:
 def why_not(service: VolumeService, volume: model.Volume) -> str:
     """Return the reason why the volume does not have this service, or "" if it does."""
     if service is SELF_HEAL:
-        if (option := SHD_OPTIONS.get(volume.kind)) is None:
+        if (option := SELF_HEAL_OPTIONS.get(volume.kind)) is None:
             return f"Volume {volume.name} is not Self-heal compatible"
         on = truth(volume.options.get(option, "on"))
         return "" if on else f"Self-heal Daemon is disabled for volume {volume.name}"

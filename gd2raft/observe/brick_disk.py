@@ -23,6 +23,7 @@ FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
 """A full disk is cleared only below this share, so that it does not flap at the threshold."""
 INDEX_READ_MAX = 1000
+NAMELESS_MAX = 3
 CHANGE_S = 0.2
 """Time for which a change that reaches all bricks may keep a file in the index."""
 LOCK_S = 20.0
@@ -55,6 +56,8 @@ class Disk(NamedTuple):
     `percent` is the used space, or 0 unless the disk is nearly full. `due` maps the first files in
     the index to the time from which each is considered pending heal. `split` is true if a file with
     a reported split-brain is in the index. `failure` is the error with which the disk fails.
+    `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
+    files have no name, so that self-heal cannot finish.
     """
 
     percent: int = 0
@@ -62,6 +65,8 @@ class Disk(NamedTuple):
     due: Mapping[str, float] = {}
     split: bool = False
     failure: str = ""
+    inodes: bool = False
+    nameless: tuple[str, ...] = ()
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -69,7 +74,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     if failure := failure_of(brick.path):
         return Disk(failure=failure)
     try:
-        percent = percent_if_full(brick.path, before)
+        percent, inodes = percent_if_full(brick.path, before)
     except OSError:
         return before._replace(due={}, failure="")
     comparable = 0 < len(before.due) < INDEX_READ_MAX  # No names are known after a restart.
@@ -89,14 +94,30 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         and not heal_index.is_obsolete(brick.path, gfid, brick.members)
         for gfid in brick.reported
     )
-    return Disk(percent, any(at <= now for at in due.values()), due, split)
+    pending = sorted(gfid for gfid, at in due.items() if at <= now)
+    nameless = itertools.islice((g for g in pending if _is_nameless(brick, g)), NAMELESS_MAX)
+    return Disk(percent, bool(pending), due, split, inodes=inodes, nameless=tuple(nameless))
 
 
-def percent_if_full(path: str, before: Disk) -> int:
-    """Return the percentage used if the disk is nearly full, or else 0. Raises OSError."""
+def percent_if_full(path: str, before: Disk) -> tuple[int, bool]:
+    """Return the percentage used if the disk is nearly full, or else 0. Raises OSError.
+
+    The second value is true if the percentage is that of the inodes.
+    """
     found = os.statvfs(path)
-    share = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
-    return round(share * 100) if share >= (SPACE_SHARE if before.percent else FULL_SHARE) else 0
+    space = 1 - found.f_bavail / max(1, found.f_blocks - found.f_bfree + found.f_bavail)
+    inodes = 1 - found.f_favail / found.f_files if found.f_files else 0.0  # btrfs has no limit.
+    if (share := max(space, inodes)) < (SPACE_SHARE if before.percent else FULL_SHARE):
+        return 0, False
+    return round(share * 100), inodes > space
+
+
+def _is_nameless(brick: WatchedBrick, gfid: str) -> bool:
+    try:
+        found = os.lstat(f"{brick.path}/{handle_of(gfid)}")
+    except OSError:
+        return False
+    return stat.S_ISREG(found.st_mode) and found.st_nlink == 1
 
 
 def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:

@@ -14,6 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from gd2raft.core.volumes.brick_layout import INDEX
+from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_full
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.file_watch import DirectoryWatch, WriteWatch
@@ -102,11 +103,11 @@ class DiskWatch:
             writes.watch_once(brick.path, ignored=f"{brick.path}/.glusterfs")
             before = self.disks.get(brick.path, Disk())
             with contextlib.suppress(OSError):
-                crossed |= bool(percent_if_full(brick.path, before)) != bool(before.percent)
+                crossed |= _level(percent_if_full(brick.path, before)[0]) != _level(before.percent)
         return crossed, time.thread_time() - began
 
     def _summary(self) -> object:
-        disks = {path: (d.percent, d.heals, d.split, d.failure) for path, d in self.disks.items()}
+        disks = {path: d._replace(due={}) for path, d in self.disks.items()}
         hanging = {path for path, pulse in self.pulses.items() if pulse.hangs}
         return disks, hanging, self.ending, self.notices
 
@@ -139,3 +140,8 @@ class DiskWatch:
                 ending[name] = f"it expires on {time.strftime('%Y-%m-%d', time.gmtime(ends))}"
         self.ending = ending
         return time.monotonic() + next_s
+
+
+def _level(percent: int) -> tuple[bool, bool]:
+    """Return whether a disk is nearly full, and whether it is too full for self-heal."""
+    return percent > 0, percent >= NO_ROOM_PERCENT

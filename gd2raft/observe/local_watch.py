@@ -155,7 +155,7 @@ class LocalWatch:
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
                 percent = known.percent or older_messages.percent_used(known.why)
-                disks[known.name] = disk._replace(percent=percent)
+                disks[known.name] = disk._replace(percent=percent, inodes=known.reason == "inodes")
 
     def _all(
         self, bricks: list[tuple[model.Volume, model.Brick]]
@@ -182,14 +182,21 @@ class LocalWatch:
             if (disk := self._files.disks.get(key)) is not None:
                 # The heal index of a rolled-back brick describes the past.
                 heals = disk.heals and suspect_copies.find(self._membership.view(), brick) is None
-                used = f"{disk.percent} % used"
+                used = f"{disk.percent} % {'of its inodes are ' * disk.inodes}used"
                 full = msgspec.structs.replace(
-                    plain, code="BRICK_FULL", why=used, percent=disk.percent
+                    plain,
+                    code="BRICK_FULL",
+                    why=used,
+                    percent=disk.percent,
+                    reason="inodes" * disk.inodes,
                 )
                 yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
+                if heals and disk.nameless:
+                    files = ", ".join(f"<gfid:{gfid}>" for gfid in disk.nameless)
+                    yield msgspec.structs.replace(plain, code="HEAL_STUCK", why=files), True
                 if disk.split:
                     yield msgspec.structs.replace(plain, code="SPLIT_BRAIN"), True
         for notice in self._files.notices:

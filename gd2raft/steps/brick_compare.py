@@ -1,15 +1,13 @@
 """brick.compare: refuse a brick that enters a set with stale files.
 
-The step compares the bricks page by page (core/volumes/copy_comparison.py). A command cannot wait
-for millions of files, so it stops after COMPARE_S and accepts the bricks if all was well so far.
+The step compares the bricks page by page (core/volumes/copy_comparison.py) to their last file. If
+that takes longer than the step may, the command fails, so no brick is accepted on a partial look.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
-import time
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Any
@@ -21,7 +19,6 @@ from gd2raft.core.volumes import copy_comparison
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
-COMPARE_S = 20.0
 CONFIRM_PATHS_MAX = 100
 
 Read = Callable[..., Awaitable[Listings]]
@@ -55,26 +52,23 @@ async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
 async def _first_difference(
     context: StepContext, arguments: CompareBricks, pages: dict[Member, Listing]
 ) -> Difference | None:
-    deadline = time.monotonic() + COMPARE_S
     while len(pages) > 1 and any(member.returning for member in pages):
         read = partial(_read, context, arguments, pages)
-        if (difference := await difference_in(read, pages, deadline)) is not None:
+        if (difference := await difference_in(read, pages)) is not None:
             return difference
         end = copy_comparison.common_end(pages)
-        if end is None or time.monotonic() > deadline:
+        if end is None:
             return None
         pages = await read(after=end)
     return None
 
 
-async def difference_in(
-    read: Read, pages: Listings, deadline: float = math.inf
-) -> Difference | None:
+async def difference_in(read: Read, pages: Listings) -> Difference | None:
     """Return the first confirmed difference among the paths that all pages cover."""
     suspects = copy_comparison.suspects(pages)
     for start in range(0, len(suspects), CONFIRM_PATHS_MAX):
         difference = await confirm(read, suspects[start : start + CONFIRM_PATHS_MAX])
-        if difference is not None or time.monotonic() > deadline:
+        if difference is not None:
             return difference
     return None
 

@@ -25,7 +25,7 @@ PROSE = re.compile(
 SAMPLES = {
     word: ["v", "on", "node1:/b"]
     for word in ("...", "BRICK", "BRICK...", "DEVICE", "{}", "{}:{}", "{name}")
-} | {"ROLE": ["viewer"]}
+} | {"ROLE": ["viewer"], "PATH": ["/file"], "{path}": ["/file"]}
 """One of these values must fit each placeholder in the advice."""
 
 

@@ -131,16 +131,8 @@ def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
 
 def a_bad_copy_is_mended_as_the_guide_says(pool: Pool, mount: Mount, name: str) -> None:
     brick = pool[1].brick_folder("v1")
-    gfid = node_of(pool, 1)["corrupted-objects"][0]["gfid"]
-    (brick / "d" / name).unlink()
-    (brick / ".glusterfs" / gfid[:2] / gfid[2:4] / gfid).unlink()
-    os.stat(mount.path / "d" / name)
-    pool[0].gd2_done("volume", "heal", "v1", "full")
-    until(
-        lambda: (brick / "d" / name).read_bytes() == GOOD,
-        "the good copy is healed to the brick",
-        SCRUB_S,
-    )
+    assert "bitrot" in pool[0].gd2_done("volume", "repair", "v1", "--wait").out
+    assert (brick / "d" / name).read_bytes() == GOOD
 
     def clean() -> bool:
         pool[0].gd2("volume", "bitrot", "v1", "scrub", "ondemand")

@@ -77,12 +77,16 @@ def test_marks_against_removed_bricks_are_ignored(
     assert (disk.heals, disk.split) == (heals, heals)
 
 
+@pytest.mark.parametrize("inodes", [False, True])
 def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, inodes: bool
 ) -> None:
     def used(share: float) -> None:
         free = round(1000 * (1 - share))
-        disk = SimpleNamespace(f_blocks=1000, f_bfree=free, f_bavail=free)
+        blocks, files = (1000, free) if inodes else (free, 1000)
+        disk = SimpleNamespace(
+            f_blocks=1000, f_bfree=blocks, f_bavail=blocks, f_files=1000, f_favail=files
+        )
         monkeypatch.setattr(
             brick_disk, "os", SimpleNamespace(statvfs=lambda _: disk, scandir=os.scandir)
         )

@@ -187,6 +187,8 @@ SNAPSHOT = ("snapshot-create", {"volname": "v1", "snapname": "s1"})
 S1 = {"snapshot": "s1"}
 ACTIVATING = ("snapshot-config", {"activate-on-create": True})
 SCHEDULED = ("snapshot-schedule", {"volume": "v1", "daily": 7})
+CHECKING = ("volume-check", {"volume": "v1", "deep": True})
+CHECK_SCHEDULED = ("check-schedule", {"volume": "v1", "deep": "monthly"})
 QUOTA = ("quota-enable", {"volume": "v1"})
 DIRECTORY = "8f1274b3-fe82-4b68-abd1-f5ce10f68c2b"
 LIMITED = ("quota-limit", {"volume": "v1", "path": "/d", "size": "10MB", "gfid": DIRECTORY})
@@ -269,6 +271,11 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "snapshot-config": (Example(ACTIVATING[1], (all_features,)),),
     "snapshot-schedule": (Example(SCHEDULED[1], SNAPSHOT_READY),),
     "snapshot-unschedule": (Example({"volume": "v1"}, (*SNAPSHOT_READY, SCHEDULED)),),
+    "volume-check": (Example(CHECKING[1], SNAPSHOT_READY),),
+    "volume-repair": (Example({"volume": "v1", "paths": ["/file"]}, SNAPSHOT_READY),),
+    "volume-check-stop": (Example({"volume": "v1"}, (*SNAPSHOT_READY, CHECKING)),),
+    "check-schedule": (Example(CHECK_SCHEDULED[1], SNAPSHOT_READY),),
+    "check-unschedule": (Example({"volume": "v1"}, (*SNAPSHOT_READY, CHECK_SCHEDULED)),),
     "quota-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),
     "quota-inodes-enable": (
         Example({"volume": "v1"}, (CREATED, STARTED, quota_of_an_old_cluster)),

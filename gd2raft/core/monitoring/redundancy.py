@@ -53,6 +53,7 @@ VOLUME_DEGRADED = Code(
         "PEER_OFFLINE",
         "BRICK_HANGS",
         "SPLIT_BRAIN",
+        "HEAL_STUCK",
         "SERVICE_OFFLINE",
         "BRICK_UNREACHABLE",
         "CLIENT_CUT_OFF",

@@ -8,6 +8,8 @@ STAMP = ".glusterfs/gd2raft-generation"
 """The brick's generation (generations.py). GlusterFS ignores this file."""
 SET_ASIDE_DIRECTORY = ".glusterfs/stale"
 """Has a directory with the brick's former files for each time that the brick was refilled."""
+KEPT = ".glusterfs/gd2-kept"
+"""Contains a directory for each repair, with whatever the repair removed or had overwritten."""
 
 
 def is_entry(name: str) -> bool:

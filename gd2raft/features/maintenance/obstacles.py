@@ -9,17 +9,11 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import conditions
-from gd2raft.core.volumes import availability
+from gd2raft.core.volumes import availability, heal_blockers
 from gd2raft.core.volumes.availability import Copy, Reason, Shortage
 from gd2raft.core.volumes.brick_survey import Fault, copies_of
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
-SELF_HEAL_OPTIONS = {
-    "replicate": "cluster.self-heal-daemon",
-    "disperse": "cluster.disperse-self-heal-daemon",
-}
 CONSEQUENCES: Mapping[Reason, str] = {
     Reason.CLIENT_QUORUM: "is needed for client quorum",
     Reason.DISPERSE_REDUNDANCY: "is needed, because its disperse set cannot lose another brick",
@@ -82,15 +76,8 @@ def described(view: model.View, brick: model.Brick, fault: Fault) -> str:
 
 def heal_blocker(view: model.View, volume: model.Volume) -> str:
     """Return what an administrator must do before self-heal can finish, or "" if nothing."""
-    option = SELF_HEAL_OPTIONS.get(volume.kind, "")
-    if not truth(volume.options.get(option, "on")):
-        return f"Self-heal is disabled. Run `gd2 volume set {volume.name} {option} on`."
-    for peer_id in volume.peer_ids():
-        for found in conditions.stored(view, peer_id).found:
-            if (found.code, found.volume) == ("SPLIT_BRAIN", volume.name):
-                listing = f"gd2 volume heal {volume.name} info split-brain"
-                return f"Resolve the files that `{listing}` lists."
-    return ""
+    blockers = heal_blockers.of_volume(view, volume)[:3]
+    return " ".join(f"{each.what[0].upper()}{each.what[1:]}. {each.do}" for each in blockers)
 
 
 def _layout(volume: model.Volume, shortage: Shortage) -> str:
@@ -116,17 +103,18 @@ def _prospect(
     leaving: AbstractSet[str],
 ) -> tuple[bool, str]:
     """Return whether waiting helps, and the advice. It helps if the lasting faults are tolerable."""
-    blocker = heal_blocker(view, volume)
+    alone = msgspec.structs.replace(volume, subvols=(shortage.subvol,))
+    blocker = heal_blocker(view, alone)
     lasting = {
         brick: fault
         for brick, fault in faults.items()
         if not fault.passing or (blocker and fault.copy is Copy.STALE)
     }
-    alone = msgspec.structs.replace(volume, subvols=(shortage.subvol,))
     remaining = next(availability.shortages(alone, copies_of(lasting), leaving), None)
     if remaining is not None:
         if remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
-            return False, blocker or "Repair the stale brick first. See `gd2 health`."
+            stuck = blocker and f"Waiting will not help. {blocker}"
+            return False, stuck or "Repair the stale brick first. See `gd2 health`."
         return False, "Bring the other bricks and their peers back first. See `gd2 health`."
     for brick in shortage.lacking:
         if (peer := view.peer(brick.peer_id)) is not None and peer.in_maintenance:

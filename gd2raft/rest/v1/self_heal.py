@@ -13,6 +13,8 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.plan import Failed, Refused
+from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS, HealBlocker
 from gd2raft.queries import built_in
 from gd2raft.queries.built_in import PendingOnBrick
 from gd2raft.queries.kind import A, QueryKind, R
@@ -35,10 +37,6 @@ INFO_OPS = {
     "info": "",
     "info-summary": "info-summary",
     "split-brain-info": "split-brain-info",
-}
-SHD_OPTIONS = {
-    "replicate": "cluster.self-heal-daemon",
-    "disperse": "cluster.disperse-self-heal-daemon",
 }
 TYPE = Parameter(
     "type",
@@ -256,6 +254,19 @@ async def get_count(call: Call) -> Reply:
     )
 
 
+@ROUTES.add(
+    "GET /v1/volumes/{volume}/heal-blockers",
+    "heal-blockers",
+    list[HealBlocker],
+    parameters=READ,
+    errors=(404,),
+)
+async def get_blockers(call: Call) -> Reply:
+    """List the known reasons why self-heal cannot finish without an administrator."""
+    view = call.view()
+    return Reply(body=heal_blockers.of_volume(view, lookup.volume(view, call.fields["volume"])))
+
+
 @ROUTES.read(
     "GET /v1/volumes/{volume}/heal-statistics",
     "heal-statistics",
@@ -296,7 +307,7 @@ async def launch(call: Call) -> Reply:
         raise Refused(
             f"unknown heal type {kind[:40]!r}", hint="use index or full", code="bad-parameter"
         )
-    option = SHD_OPTIONS[volume.kind]
+    option = SELF_HEAL_OPTIONS[volume.kind]
     if volume.options.get(option, "on").lower() in ("off", "disable", "no", "false", "0"):
         raise Refused(
             f"the self-heal daemon of volume {volume.name} is disabled",

@@ -58,6 +58,8 @@ async def settle(call: Call) -> Reply:
             "volume",
             code="not-replicate",
         )
+    if request.filename.startswith("<gfid:"):  # This is how heal info lists it.
+        request = msgspec.structs.replace(request, filename=request.filename.strip("<>"))
     await call.look_up(request.hostname)
     words = words_of(call, volume, request)
     newest = await newest_copy(call, volume, request) if words[0] == "latest-mtime" else None
@@ -69,8 +71,8 @@ async def settle(call: Call) -> Reply:
     if not found["done"]:
         raise Failed(
             f"not healed: {found['message'][:1000]}",
-            hint=f"list the files with `gd2 volume heal {volume.name} info split-brain`, then "
-            "choose the correct copy with `split-brain source-brick PEER:/path FILE`",
+            hint=f"run `gd2 volume check {volume.name}`; its status names the files that conflict, "
+            "also inside a listed directory, and shows the command for each",
             code="not-healed",
         )
     return Reply(body=Settled(message=found["message"]))

@@ -69,7 +69,7 @@ BRICK_HANGS = Code(
 BRICK_FULL = Code(
     "BRICK_FULL",
     Severity.WARNING,
-    "A brick's disk is at least 90 % full.",
+    "At least 90 % of the space or of the inodes of a brick's disk are used.",
     "Delete files through a mount of the volume, or enlarge the brick's file system. You can also "
     "add bricks with `gd2 volume add-brick` and then run `gd2 volume rebalance VOLUME start`.",
     "gd2 volume status {volume} detail",

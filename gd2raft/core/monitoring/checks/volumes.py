@@ -15,6 +15,7 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.conditions import POOL
 from gd2raft.core.monitoring.observations import Facts
+from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.wording import counted
 
@@ -46,12 +47,20 @@ SPLIT_BRAIN = Code(
     "The copies of a file contradict each other. Clients cannot read the file, and self-heal "
     "cannot repair it. The finding appears when the copies blame each other or GlusterFS reports "
     "the file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
-    "List the files with the command below, and choose the correct copy of each one. `gd2 volume "
-    "heal VOLUME split-brain latest-mtime FILE` keeps the newer copy, and `gd2 volume heal VOLUME "
-    "split-brain source-brick HOST:/PATH FILE` keeps that brick's copy. The other copy is "
-    "overwritten.",
+    "Run `gd2 volume repair VOLUME`, which shows the size, time and digest of each copy. Then "
+    "choose the correct one with `gd2 volume repair VOLUME PATH --source HOST:/PATH`.",
     "gd2 volume heal {volume} info split-brain",
     state=Serving.SPLIT_BRAIN,
+)
+HEAL_STUCK = Code(
+    "HEAL_STUCK",
+    Severity.WARNING,
+    "Self-heal cannot finish, and waiting will not help. A brick has no free space or inodes, or "
+    "it lists a file that no longer exists "
+    "([my heal does not finish](../operate/check.md#my-heal-does-not-finish)).",
+    "Make room on a full brick. For any other cause, repair the volume.",
+    "gd2 volume repair {volume} --wait",
+    followed=True,
 )
 
 
@@ -65,6 +74,8 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield from _of_unknown_bricks(volume, facts)
         copies = redundancy.copies_of(volume, facts.down.keys(), facts.seen.online, sources)
         yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
+        if any(brick.id in sources for brick in volume.bricks()):
+            yield from _of_stuck_heals(view, volume)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
 
@@ -94,3 +105,13 @@ def _of_split_brains(facts: Facts) -> Iterator[Finding]:
     for volume, at in sorted(since.items()):
         what = f"volume {volume}: some files are in split-brain and cannot be read"
         yield Finding(SPLIT_BRAIN.name, what, About.VOLUME, volume, volume=volume, since=at)
+
+
+def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:
+    """Yield one finding for the blockers of self-heal that have no code of their own."""
+    blockers = heal_blockers.of_volume(view, volume)
+    if blockers := [each for each in blockers if each.cause in ("brick-full", "orphan")][:3]:
+        causes = "; ".join(each.what for each in blockers)
+        what = f"self-heal of volume {volume.name} cannot finish: {causes}"
+        do = " ".join(dict.fromkeys(("Waiting will not help.", *(each.do for each in blockers))))
+        yield Finding(HEAL_STUCK.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)

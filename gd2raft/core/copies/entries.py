@@ -1,0 +1,153 @@
+"""What one brick holds under a name, and the shape of the set that the brick belongs to.
+
+File names can be any bytes, so paths are exchanged as Latin-1 text. They begin with a slash.
+"""
+
+from __future__ import annotations
+
+import re
+import stat
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core import model
+
+RANGE_BYTES = 1 << 20
+"""Contents are compared in ranges of this size."""
+UNREADABLE = "!"
+"""The digest of a range that the disk cannot read."""
+DATA, METADATA, NAMES = range(3)
+"""The positions of the three counters in a pending mark."""
+DIRTY = "dirty"
+"""The mark of a change that is in progress or that missed an unnamed brick."""
+_SHARD = re.compile(r"/\.shard/([0-9a-f-]{36})\.([0-9]+)")
+
+Fault = Literal["", "no-handle", "other-handle", "bad-file"]
+Marks = dict[str, tuple[int, int, int]]
+
+
+class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """One brick's copy of a file or directory, without anything that may differ between copies.
+
+    gfid: Empty for a file that GlusterFS did not create.
+    size: 0 for a directory.
+    attributes: A digest of the owner and of the extended attributes that clients can see.
+    version: The versions and the size that a dispersed volume records on a fragment.
+    digest: In a deep check, the digest of a file of at most one range, or of a link's target.
+    placement: The subvolume that a link file points to, or a directory's hash range in hex.
+    accuses: Whether the copy has marked another one for self-heal.
+    """
+
+    path: str
+    mode: int
+    gfid: str = ""
+    size: int = 0
+    attributes: str = ""
+    version: str = ""
+    digest: str = ""
+    placement: str = ""
+    fault: Fault = ""
+    accuses: bool = False
+
+    @property
+    def identity(self) -> tuple[int, str]:
+        return stat.S_IFMT(self.mode), self.gfid
+
+    @property
+    def is_directory(self) -> bool:
+        return stat.S_ISDIR(self.mode)
+
+    @property
+    def is_link_file(self) -> bool:
+        """Whether this is a pointer of the distribute layer to a file in another subvolume."""
+        return self.mode == stat.S_IFREG | stat.S_ISVTX and bool(self.placement)
+
+
+class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Everything that one brick knows about a path.
+
+    parent: The gfid of the directory, or "" if the brick lacks it.
+    marks, parent_marks: The pending marks that are not zero, by client name or DIRTY.
+    indexed: Whether self-heal has the file on its list.
+    served: Whether the file shows traces of GlusterFS, even if it has no gfid.
+    shards: How many further pieces a sharded file can have.
+    """
+
+    entry: Entry | None = None
+    parent: str = ""
+    parent_version: str = ""
+    marks: Marks = {}
+    parent_marks: Marks = {}
+    indexed: bool = False
+    served: bool = False
+    owner: str = ""
+    inode: int = 0
+    modified: float = 0.0
+    changed_ns: int = 0
+    shards: int = 0
+
+
+class SetShape(msgspec.Struct, frozen=True, kw_only=True):
+    """A subvolume. Its bricks are identified by their position.
+
+    `clients` has each brick's name in pending marks. `fragments` is the number of bricks that are
+    needed to read a dispersed file.
+    """
+
+    kind: model.VolumeType
+    clients: tuple[str, ...]
+    arbiter: int | None = None
+    fragments: int = 1
+
+    @property
+    def data_bricks(self) -> list[int]:
+        return [number for number in range(len(self.clients)) if number != self.arbiter]
+
+    def quorum(self, *, data: bool = False) -> int:
+        """Return how many bricks must agree for a proof. An arbiter has no vote on data."""
+        if self.kind == "disperse":
+            return self.fragments
+        return len(self.data_bricks if data else self.clients) // 2 + 1
+
+
+def shape_of(volume: model.Volume, bricks: tuple[model.Brick, ...]) -> SetShape:
+    arbiters = (n for n, brick in enumerate(bricks) if brick.type is model.BrickType.ARBITER)
+    return SetShape(
+        kind=volume.kind,
+        clients=tuple(map(volume.pending_name, bricks)),
+        arbiter=next(arbiters, None),
+        fragments=volume.subvols[0].data_count,
+    )
+
+
+def position(path: str) -> str:
+    """Return the sort key of a path, which puts a directory right before its contents."""
+    return path.replace("/", "\0")
+
+
+def is_within(path: str, top: str) -> bool:
+    """
+    >>> is_within("/a/b", "/a"), is_within("/ab", "/a"), is_within("/a", "/")
+    (True, False, True)
+    """
+    return path == top or path.startswith(top.rstrip("/") + "/")
+
+
+def shard_of(path: str) -> tuple[str, int] | None:
+    """Return the gfid of the file that a shard belongs to and its number, if the path is a shard."""
+    return (match[1], int(match[2])) if (match := _SHARD.fullmatch(path)) else None
+
+
+def readable(path: str) -> str:
+    r"""Convert a path to the text that users see.
+
+    >>> readable(exchanged("/é")), readable("/\xff")
+    ('/é', '/\\xff')
+    """
+    return path.encode("latin-1").decode(errors="backslashreplace")
+
+
+def exchanged(text: str) -> str:
+    """Convert a path that a user typed to the form in which paths are exchanged."""
+    return text.encode(errors="replace").decode("latin-1")

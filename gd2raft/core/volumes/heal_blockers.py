@@ -1,0 +1,74 @@
+"""Finds what keeps self-heal from finishing, however long one waits. This module performs no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.volumes.option_values import truth
+
+SELF_HEAL_OPTIONS = {
+    "replicate": "cluster.self-heal-daemon",
+    "disperse": "cluster.disperse-self-heal-daemon",
+}
+NO_ROOM_PERCENT = 99
+"""By default, a brick refuses writes once only 1 % of its space is free (storage.reserve)."""
+
+
+class HealBlocker(msgspec.Struct, frozen=True):
+    """A reason why self-heal cannot finish. `do` says what an administrator must do."""
+
+    cause: Literal["disabled", "brick-full", "orphan", "split-brain"]
+    what: str
+    do: str
+
+
+def disabling_option(volume: model.Volume) -> str:
+    """Return the option that has switched the volume's self-heal off, or "" if it is on."""
+    option = SELF_HEAL_OPTIONS.get(volume.kind, "")
+    return "" if truth(volume.options.get(option, "on")) else option
+
+
+def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
+    """Return the blockers that the volume's peers have reported."""
+    found = []
+    if option := disabling_option(volume):
+        do = f"Run `gd2 volume set {volume.name} {option} on`."
+        found.append(HealBlocker("disabled", "self-heal is disabled", do))
+    reported = {
+        (condition.code, condition.brick): condition
+        for peer_id in volume.peer_ids()
+        for condition in conditions.stored(view, peer_id).found
+        if condition.volume == volume.name
+    }
+    for subvol in volume.subvols:
+        found += _of_set(view, volume.name, subvol, reported)
+    return list(dict.fromkeys(found))
+
+
+def _of_set(
+    view: model.View,
+    volume: str,
+    subvol: model.Subvolume,
+    reported: dict[tuple[str, str], conditions.Condition],
+) -> Iterator[HealBlocker]:
+    repair = f"`gd2 volume repair {volume} --wait`"
+    sources = {brick.id for brick in subvol.bricks if ("HEAL_PENDING", brick.id) in reported}
+    for brick in subvol.bricks:
+        name, full = brick_name(view, brick), reported.get(("BRICK_FULL", brick.id))
+        if sources - {brick.id} and full and full.percent >= NO_ROOM_PERCENT:
+            lacking = full.reason or "space"
+            do = "Delete files or enlarge the brick's file system, or move the brick with "
+            do += "`gd2 volume replace-brick`."
+            yield HealBlocker("brick-full", f"brick {name} has no free {lacking} ({full.why})", do)
+        if files := reported.get(("HEAL_STUCK", brick.id)):
+            what = f"brick {name} lists files for healing that have no name any more: {files.why}"
+            yield HealBlocker("orphan", what, f"Run {repair}.")
+        if ("SPLIT_BRAIN", brick.id) in reported:
+            do = f"Run {repair}, which lists the copies of each file to choose from."
+            yield HealBlocker("split-brain", "some files are in split-brain", do)

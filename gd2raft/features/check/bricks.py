@@ -1,0 +1,189 @@
+"""A run's access to the bricks of its volume, on whichever peers they are."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import AsyncIterator, Iterable, Mapping
+from typing import Any, TypeVar
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.copies.entries import Look, SetShape, shape_of
+from gd2raft.core.findings import brick_name
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import local_bricks
+from gd2raft.features.check.records import Run
+from gd2raft.gluster.scan import requests, workers
+from gd2raft.gluster.scan.merge import all_of
+from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible, Reply
+from gd2raft.sunrpc.brick_locks import Lock
+
+T = TypeVar("T")
+QUERY_S, CLOSE_S = workers.ANSWER_S + 10, 10.0
+FILE_BYTES = 16 << 10
+"""What examining one file counts as for the rate limit."""
+
+
+class Unavailable(Exception):
+    """A brick cannot be read. `peer_answers` means that only the brick is down."""
+
+    def __init__(self, brick: model.Brick, why: str, *, peer_answers: bool) -> None:
+        super().__init__(why)
+        self.brick, self.peer_answers = brick, peer_answers
+
+
+class BrickSet(msgspec.Struct, frozen=True):
+    """A subvolume. `xlator` is its name in the client graph, and `online` lists positions."""
+
+    number: int
+    xlator: str
+    shape: SetShape
+    bricks: tuple[model.Brick, ...]
+    online: tuple[int, ...]
+
+    @property
+    def has_locks(self) -> bool:
+        return self.shape.kind != "distribute"
+
+    @property
+    def is_whole(self) -> bool:
+        return len(self.online) == len(self.bricks)
+
+
+def sets_of(volume: model.Volume, absent: Iterable[str]) -> list[BrickSet]:
+    groups = [(f"{volume.kind}-{n}", subvol.bricks) for n, subvol in enumerate(volume.subvols)]
+    if volume.kind == "distribute":
+        groups = [(f"client-{brick.index}", (brick,)) for brick in volume.bricks()]
+    return [
+        BrickSet(
+            number,
+            f"{volume.name}-{name}",
+            shape_of(volume, bricks),
+            bricks,
+            tuple(at for at, brick in enumerate(bricks) if brick.id not in absent),
+        )
+        for number, (name, bricks) in enumerate(groups)
+    ]
+
+
+class Bricks:
+    """Its methods raise Unavailable, Busy and Impossible."""
+
+    def __init__(self, context: FeatureContext, volume: model.Volume, run: Run) -> None:
+        self.context, self.volume, self._run = context, volume, run
+        self.sets = sets_of(volume, run.absent)
+        self.online = [each.bricks[at] for each in self.sets for at in each.online]
+        self.is_whole = all(each.is_whole for each in self.sets)
+        self.is_limited = bool(run.rate)
+        self._free_at: dict[str, float] = {}
+
+    def name(self, brick: model.Brick) -> str:
+        return brick_name(self.context.view(), brick)
+
+    async def ask(self, brick: model.Brick, request: requests.Request, type_: type[T]) -> T:
+        text = await self._send(brick, msgspec.json.encode(request).decode(), QUERY_S)
+        reply = msgspec.json.decode(text, type=Reply)
+        if reply.offline:
+            raise Unavailable(brick, reply.error, peer_answers=True)
+        if reply.error:
+            raise (Busy if reply.busy else Impossible)(f"brick {self.name(brick)}: {reply.error}")
+        return msgspec.json.decode(reply.value, type=type_)
+
+    async def _send(self, brick: model.Brick, request: str, timeout_s: float) -> str:
+        question = local_bricks.Question(brick.id, self._run.id, request)
+        replies = await local_bricks.QUERY.send(
+            self.context, self.volume, question, peers=[brick.peer_id], timeout_s=timeout_s
+        )
+        if brick.peer_id in replies.failures:
+            raise Unavailable(brick, replies.errors[brick.peer_id], peer_answers=False)
+        return replies.values[brick.peer_id].reply
+
+    async def ask_set(
+        self,
+        bricks: BrickSet,
+        request: requests.Request,
+        type_: type[T],
+        positions: Iterable[int] | None = None,
+    ) -> dict[int, T]:
+        """Send a request to the online bricks of a set, or to those at `positions`."""
+        chosen = list(bricks.online if positions is None else positions)
+        answers = await all_of(self.ask(bricks.bricks[at], request, type_) for at in chosen)
+        return dict(zip(chosen, answers, strict=True))
+
+    async def pace(self, brick: model.Brick, *, files: int = 0, size: int = 0) -> None:
+        """Account for work on a brick, and wait as long as the rate limit requires."""
+        if self._run.rate:
+            now = time.monotonic()
+            since = max(self._free_at.get(brick.id, now), now - 1.0)
+            self._free_at[brick.id] = since + (files * FILE_BYTES + size) / self._run.rate
+            await asyncio.sleep(max(0.0, self._free_at[brick.id] - now))
+
+    async def look(
+        self, bricks: BrickSet, path: str, *, deep: bool, locked: bool = False
+    ) -> dict[int, Look]:
+        request = requests.LookAt(paths=[path], deep=deep, locked=locked and bricks.has_locks)
+        answers = await self.ask_set(bricks, request, list[Look])
+        return {at: looks[0] for at, looks in answers.items()}
+
+    @contextlib.asynccontextmanager
+    async def locked_path(
+        self, bricks: BrickSet, path: str, *, deep: bool
+    ) -> AsyncIterator[dict[int, Look]]:
+        """Keep clients from changing a name and its file, and yield what the bricks hold then."""
+        locks = _locks(bricks, path, await self.look(bricks, path, deep=False))
+        async with self.locked(bricks, locks):
+            looks = await self.look(bricks, path, deep=deep, locked=bool(locks))
+            if not set(_locks(bricks, path, looks)).issubset(locks):
+                raise Busy(CHANGED)
+            yield looks
+
+    @contextlib.asynccontextmanager
+    async def locked(self, bricks: BrickSet, locks: list[Lock]) -> AsyncIterator[None]:
+        """Take locks brick by brick, in the order in which clients wait for them."""
+        if not bricks.has_locks:
+            yield
+            return
+        try:
+            for lock in locks:
+                for at in bricks.online:
+                    await self.ask(bricks.bricks[at], requests.Acquire(lock=lock), type(None))
+            yield
+        finally:
+            with contextlib.suppress(Unavailable):  # Its worker gives the locks up by itself.
+                await self.ask_set(bricks, requests.Release(), type(None))
+
+    async def resolve(self, gfids: list[str]) -> dict[str, dict[str, requests.Resolved]]:
+        """Return what each brick knows about these gfids, by gfid and brick id."""
+        request, found = requests.Resolve(gfids=gfids), dict[str, Any]()
+        answers = await all_of(
+            self.ask(b, request, dict[str, requests.Resolved]) for b in self.online
+        )
+        for brick, answer in zip(self.online, answers, strict=True):
+            for gfid, resolved in answer.items():
+                found.setdefault(gfid, {})[brick.id] = resolved
+        return found
+
+    async def path_of(self, gfid: str) -> str:
+        """Return a path of the file with this gfid, or "" if none is known."""
+        known = (await self.resolve([gfid])).get(gfid, {})
+        return next((each.path for each in known.values() if each.path), "")
+
+    async def close(self) -> None:
+        with contextlib.suppress(Unavailable):
+            await all_of(self._send(brick, "", CLOSE_S) for brick in self.online)
+
+
+def _locks(bricks: BrickSet, path: str, looks: Mapping[int, Look]) -> list[Lock]:
+    """Return the locks that clients take to change the name `path`, or the files behind it."""
+    if not bricks.has_locks:
+        return []
+    parents = {look.parent for look in looks.values() if look.parent and path != "/"}
+    files = {look.entry.gfid for look in looks.values() if look.entry and look.entry.gfid}
+    if bricks.shape.kind == "disperse":
+        return [Lock(bricks.xlator, gfid) for gfid in sorted(parents | files)]
+    name = path.rpartition("/")[2].encode("latin-1")
+    names = [Lock(bricks.xlator, gfid, name) for gfid in sorted(parents)]
+    return names + [Lock(bricks.xlator, gfid) for gfid in sorted(files)]

@@ -1,0 +1,131 @@
+"""What an examination has found at one place, and how that is explained to the administrator."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from gd2raft.core.copies.entries import Look
+from gd2raft.core.copies.verdicts import Verdict
+from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
+from gd2raft.features.check.bricks import Bricks, BrickSet
+from gd2raft.features.check.file_exam import FileExam
+
+PLANS = {
+    "link": "Restore the link to the file.",
+    "rebuild": "Move the bad copy aside and let self-heal copy the file from {good}, because {proof}.",
+    "missing": "Let self-heal copy it from {good}, because {proof}.",
+    "data": "Keep the ranges that differ and let self-heal rewrite them from {good}, because {proof}.",
+    "metadata": "Record the attributes and let self-heal copy them from {good}, because {proof}.",
+    "index": "Put it on self-heal's list, which then follows the existing marks.",
+    "remove": "Move it aside, because no client can reach it.",
+    "foreign": "Move it aside, because it is not part of the volume. To add it to the volume, "
+    "copy it in through a mount.",
+    "directory": "Let the distribute layer create the directory and assign its hash ranges.",
+    "layout": "Let the distribute layer assign the hash ranges again.",
+    "link-file": "Let the distribute layer correct the link file, which holds no data.",
+}
+CHOOSE = (
+    "No copy is provably good. Choose one with `gd2 volume repair {volume} {path} --source BRICK`."
+)
+RESTORE = "The bricks do not hold enough to tell which data is right. Restore it from a backup."
+ADOPT = "Run `stat` on it through a mount to add it to the volume, or delete it from the brick."
+OFFLINE = "Bring all bricks of its set online, and check again."
+CHOOSABLE = ("missing", "gfid", "size", "contents", "metadata", "split-brain")
+
+
+class Case(msgspec.Struct, kw_only=True):
+    """The verdicts about a path or a gfid.
+
+    With `subvol`, the verdicts' numbers are positions in that set, and otherwise they are numbers of
+    sets. `stamp` stays the same for as long as the same files have the same damage.
+    """
+
+    place: str
+    verdicts: list[Verdict]
+    stamp: str
+    subvol: BrickSet | None = None
+    exam: FileExam | None = None
+    looks: dict[int, dict[int, Look]] = {}
+    healing: bool = False
+
+    @property
+    def is_actionable(self) -> bool:
+        whole = self.subvol is None or self.subvol.is_whole
+        return whole and any(verdict.remedy for verdict in self.verdicts)
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """A line of a run's list. `place` is the path on the bricks, or <gfid:GFID>."""
+
+    place: str
+    problem: CheckProblem
+    stamp: str = ""
+
+
+def findings(bricks: Bricks, case: Case, path: str, prefix: str = "") -> Iterator[Finding]:
+    """Describe a case. `path` is the user's file, and `prefix` says which of its shards is meant."""
+    for verdict in case.verdicts:
+        repairable = case.is_actionable and bool(verdict.remedy)
+        problem = CheckProblem(
+            kind="bitrot" if verdict.kind == "bad-file" else verdict.kind,
+            path=path,
+            bricks=_names(bricks, case, verdict.bad),
+            repairable=repairable,
+            detail=prefix + verdict.detail,
+            plan=_plan(bricks, case, verdict)
+            if repairable
+            else _advice(bricks, case, verdict, path),
+            copies=() if repairable else tuple(_copies(bricks, case)),
+        )
+        yield Finding(case.place, problem, case.stamp)
+
+
+def _names(bricks: Bricks, case: Case, numbers: Iterable[int]) -> tuple[str, ...]:
+    if case.subvol is not None:
+        return tuple(bricks.name(case.subvol.bricks[at]) for at in numbers)
+    return tuple(bricks.name(brick) for number in numbers for brick in bricks.sets[number].bricks)
+
+
+def _plan(bricks: Bricks, case: Case, verdict: Verdict) -> str:
+    text = PLANS.get(verdict.kind) or PLANS[verdict.remedy]
+    return text.format(good=" and ".join(_names(bricks, case, verdict.good)), proof=verdict.proof)
+
+
+def _advice(bricks: Bricks, case: Case, verdict: Verdict, path: str) -> str:
+    if case.subvol is not None and not case.subvol.is_whole:
+        return OFFLINE
+    if verdict.kind == "foreign":
+        return ADOPT
+    choosable = bricks.volume.kind == "replicate" and verdict.kind in CHOOSABLE
+    entries = [look.entry for looks in case.looks.values() for look in looks.values() if look.entry]
+    if choosable or (verdict.kind == "duplicate" and not any(e.is_directory for e in entries)):
+        return CHOOSE.format(volume=bricks.volume.name, path=shlex.quote(path))
+    return RESTORE
+
+
+def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
+    sums = case.exam.sums if case.exam else {}
+    for number, looks in case.looks.items():
+        subvol = bricks.sets[number]
+        for at, look in looks.items():
+            name = bricks.name(subvol.bricks[at])
+            if look.entry is None:
+                if case.subvol is not None:
+                    yield FileCopy(brick=name, exists=False)
+                continue
+            notes = (
+                "arbiter, without data" * (at == subvol.shape.arbiter),
+                "directory" * look.entry.is_directory,
+                look.owner,
+                f"gfid {look.entry.gfid or 'missing'}",
+            )
+            yield FileCopy(
+                brick=name,
+                size=look.entry.size,
+                modified=look.modified,
+                digest=sums[at].digest if at in sums else "",
+                note=", ".join(filter(None, notes)),
+            )

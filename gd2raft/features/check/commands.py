@@ -1,0 +1,335 @@
+"""The commands that start, stop and schedule checks and repairs. runner.py carries them out."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from typing import Any
+
+from msgspec.structs import replace
+
+from gd2raft.commands import layout, lookup, refusals
+from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.core import model, plan, schedules
+from gd2raft.core.findings import brick_name
+from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import heal_blockers, jobs
+from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.features.check import records
+from gd2raft.features.check.records import DEFAULT_RATE, Run, Schedule
+
+PATHS_MAX, ALL_PATHS_BYTES_MAX = 200, 32 << 10
+RATE_MIN, RATE_MAX = 1 << 20, 1 << 50
+STOPPED = "it was stopped"
+GFID_PATH = re.compile(r"<?gfid:([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})>?")
+
+
+class VolumeCheck(Request, frozen=True, kw_only=True):
+    """A quick check compares names and attributes, and a `deep` check also compares contents.
+
+    `paths` limits the check to these files and directories. `rate-limit` is in bytes per second for
+    each brick, where 0 means no limit.
+    """
+
+    volume: str
+    deep: bool = False
+    paths: tuple[str, ...] = ()
+    rate_limit: int = DEFAULT_RATE
+
+
+class VolumeRepair(Request, frozen=True, kw_only=True):
+    """Repairs the problems of the last check, or only those at and below `paths`.
+
+    If no such problem is known, or with `check` (quick or deep), the volume is checked first.
+    `source` is a brick as PEER:/path, whose copies of `paths` are declared to be the good ones.
+    """
+
+    volume: str
+    paths: tuple[str, ...] = ()
+    source: str = ""
+    check: str = ""
+    rate_limit: int = DEFAULT_RATE
+
+
+class VolumeCheckStop(Request, frozen=True, kw_only=True):
+    volume: str
+
+
+class CheckSchedule(Request, frozen=True, kw_only=True):
+    """`quick` and `deep` are hourly, daily, weekly, monthly or empty. `at` is HH:MM in UTC.
+
+    With `repair`, each check is followed by a repair of whatever has a proven good copy.
+    """
+
+    volume: str
+    quick: str = ""
+    deep: str = ""
+    at: str = "00:00"
+    repair: bool = False
+    rate_limit: int = DEFAULT_RATE
+
+
+class CheckUnschedule(Request, frozen=True, kw_only=True):
+    volume: str
+
+
+def plan_check(view: View, request: VolumeCheck, ids: Ids) -> Plan:
+    run = _new_run(view, _idle_volume(view, request.volume), request, ids)
+    return _stored(view, replace(run, progress=replace(run.progress, deep=request.deep)))
+
+
+def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
+    volume = _idle_volume(view, request.volume)
+    if request.check not in ("", "quick", "deep"):
+        raise Refused("check must be quick or deep", code="bad-check")
+    if option := heal_blockers.disabling_option(volume):
+        raise Refused(
+            f"volume {volume.name} cannot be repaired, because self-heal is disabled",
+            hint=f"run `gd2 volume set {volume.name} {option} on`",
+            code="shd-off",
+        )
+    run = replace(_new_run(view, volume, request, ids), source=_source(view, volume, request))
+    if request.check or not _knows_problems(run):
+        deep = request.check == "deep" or (bool(run.paths) and not request.check)
+        return _stored(
+            view, replace(run, then_repair=True, progress=replace(run.progress, deep=deep))
+        )
+    return _stored(view, as_repair(run))
+
+
+def as_repair(run: Run) -> Run:
+    """Turn a run that has not begun into a repair of its predecessor's problems."""
+    assert run.earlier is not None
+    progress = replace(run.progress, action="repair", deep=run.earlier.progress.deep)
+    return replace(run, stage="repair", progress=progress)
+
+
+def _knows_problems(run: Run) -> bool:
+    if run.earlier is None:
+        return False
+    listed = {problem.path for problem in run.earlier.progress.problems}
+    return bool(listed) and listed.issuperset(run.paths)
+
+
+def _idle_volume(view: View, name: str) -> model.Volume:
+    feature_levels.require(view, "volume-check", "some peers run a daemon that cannot check bricks")
+    volume = lookup.started_volume(view, name)
+    if (run := records.run_of(view, volume.name)) is not None and run.is_running:
+        raise Refused(
+            f"a {run.progress.action} of volume {volume.name} is already running",
+            hint=f"wait for it with `gd2 volume check {volume.name} status --wait`, or stop it "
+            f"with `gd2 volume check {volume.name} stop`",
+            code="check-running",
+            http=409,
+        )
+    if jobs.under_way(view, volume) is not None:
+        raise Refused(
+            f"volume {volume.name} cannot be checked while files are being moved between its bricks",
+            hint="wait until `gd2 job list` shows that the job has ended",
+            code="job-running",
+            http=409,
+        )
+    return volume
+
+
+def _new_run(
+    view: View, volume: model.Volume, request: VolumeCheck | VolumeRepair, ids: Ids
+) -> Run:
+    old = records.run_of(view, volume.name)
+    online = [peer for peer in volume.peer_ids() if peer in view.online]
+    if not online:
+        refusals.check_online(view, volume.peer_ids()[0], f"a peer of volume {volume.name}")
+    progress = CheckProgress(started=ids.now)
+    absent = [brick for brick in volume.bricks() if brick.peer_id not in online]
+    for brick in absent:
+        progress = progress.with_gap(f"brick {brick_name(view, brick)}: its peer is offline")
+    return Run(
+        volume=volume.name,
+        id=ids.uuid(),
+        peer_id=old.peer_id if old and old.peer_id in online else online[0],
+        layout=records.layout_of(volume),
+        progress=progress,
+        paths=_paths(request.paths),
+        rate=_rate(request.rate_limit),
+        absent=tuple(brick.id for brick in absent),
+        earlier=old.as_earlier() if old else None,
+        checked=old.checked if old else 0.0,
+        deep_checked=old.deep_checked if old else 0.0,
+    )
+
+
+def _paths(given: tuple[str, ...]) -> tuple[str, ...]:
+    """Normalise paths, and leave out those that another one contains.
+
+    >>> _paths(("/a/b/", "/a", "//c/."))
+    ('/a', '/c')
+    """
+    if len(given) > PATHS_MAX or len("".join(given).encode()) > ALL_PATHS_BYTES_MAX:
+        raise Refused(
+            f"too many paths were given; the limit is {PATHS_MAX} paths and 32 KiB",
+            hint="name a directory that contains them",
+            code="bad-path",
+        )
+    paths = set(map(_path, given))
+    return tuple(
+        sorted(p for p in paths if not any(p.startswith(f"{q.rstrip('/')}/") for q in paths - {p}))
+    )
+
+
+def _path(text: str) -> str:
+    if match := GFID_PATH.fullmatch(text):
+        return f"<gfid:{match[1]}>"
+    if not text.startswith("/") or "\0" in text or ".." in text.split("/"):
+        raise Refused(
+            f"{text[:100]!r} is not a path within the volume",
+            hint="give the path from the volume's root, such as /images/a.img, or <gfid:GFID>",
+            code="bad-path",
+        )
+    return posixpath.normpath("/" + text.lstrip("/"))
+
+
+def _rate(rate: int) -> int:
+    if rate and not RATE_MIN <= rate <= RATE_MAX:
+        raise Refused(
+            "the rate limit must be at least 1 MiB per second",
+            hint="give a size such as 100MiB, or switch the limit off with 0",
+            code="bad-rate",
+        )
+    return rate
+
+
+def _source(view: View, volume: model.Volume, request: VolumeRepair) -> str:
+    if not request.source:
+        return ""
+    if not request.paths:
+        raise Refused(
+            "a source brick can be chosen only for certain files",
+            hint=f"name them, as in `gd2 volume repair {volume.name} PATH --source BRICK`",
+            code="bad-path",
+        )
+    place = layout.parse_brick(request.source)
+    peer = view.find_owner(place.peer)
+    for brick in volume.bricks():
+        if peer is not None and (brick.peer_id, brick.path) == (peer.id, place.path):
+            return brick.id
+    raise NotFound(
+        f"{request.source[:200]} is not a brick of volume {volume.name}",
+        hint=f"`gd2 volume info {volume.name}` lists its bricks",
+        code="brick-not-found",
+    )
+
+
+def plan_stop(view: View, request: VolumeCheckStop, ids: Ids) -> Plan:
+    name = lookup.volume(view, request.volume).name
+    if (run := records.run_of(view, name)) is None or not run.is_running:
+        raise refusals.already_so(f"no check or repair of volume {name} is running")
+    run = replace(run, stopping=STOPPED)
+    if run.peer_id not in view.online:
+        progress = replace(run.progress.with_gap(STOPPED), ended=ids.now, waiting="")
+        run = replace(run, progress=progress)
+    return _stored(view, run)
+
+
+def _stored(view: View, run: Run) -> Plan:
+    change = plan.put(view, records.RUNS + run.volume, run)
+    return Plan(changes=(change,), result={"volume": run.volume})
+
+
+def plan_schedule(view: View, request: CheckSchedule, ids: Ids) -> Plan:
+    feature_levels.require(view, "volume-check", "some peers run a daemon that cannot check bricks")
+    name = lookup.volume(view, request.volume).name
+    periods = {request.quick, request.deep} - {""}
+    if not periods or not periods.issubset(schedules.PERIODS):
+        raise Refused(
+            "a schedule needs hourly, daily, weekly or monthly for its quick or its deep checks",
+            hint=f"for example `gd2 volume check {name} schedule quick weekly deep monthly`",
+            code="bad-schedule",
+        )
+    old = records.schedule_of(view, name)
+    schedule = Schedule(
+        volume=name,
+        quick=request.quick,
+        deep=request.deep,
+        repair=request.repair,
+        rate=_rate(request.rate_limit),
+        offset_s=schedules.offset_of(request.at),
+        changed=ids.now,
+        # A check is expensive, so the first one waits for the beginning of the next period.
+        taken={period: (old.taken if old else {}).get(period, ids.now) for period in periods},
+    )
+    change = plan.put(view, records.SCHEDULES + name, schedule)
+    return Plan(changes=(change,), result={"volume": name})
+
+
+def plan_unschedule(view: View, request: CheckUnschedule, ids: Ids) -> Plan:
+    name = lookup.volume(view, request.volume).name
+    if records.schedule_of(view, name) is None:
+        raise no_schedule(name)
+    return Plan(changes=(plan.delete(records.SCHEDULES + name),), result={"volume": name})
+
+
+def no_schedule(volume: str) -> NotFound:
+    return NotFound(
+        f"volume {volume} has no check schedule",
+        hint=f"set one, for example with `gd2 volume check {volume} schedule deep monthly`",
+        code="schedule-not-found",
+    )
+
+
+def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
+    keys = (prefix + planned.result["volume"] for prefix in (records.RUNS, records.SCHEDULES))
+    deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
+    return replace(planned, changes=(*planned.changes, *deletions))
+
+
+PATH = "/v1/volumes/{volume}/check"
+CHECK = Command(
+    name="volume-check",
+    request=VolumeCheck,
+    role="operator",
+    plan=plan_check,
+    route=Route("POST", PATH, 202, "volume-check"),
+    summary="Start comparing the bricks of a volume. A check changes nothing.",
+    event="CHECK_STARTED",
+    audited=("deep", "paths"),
+)
+REPAIR = Command(
+    name="volume-repair",
+    request=VolumeRepair,
+    role="admin",
+    plan=plan_repair,
+    route=Route("POST", "/v1/volumes/{volume}/repair", 202, "volume-check"),
+    summary="Start repairing the problems of a volume that have a proven or a chosen good copy.",
+    event="REPAIR_STARTED",
+    audited=("paths", "source"),
+)
+STOP = Command(
+    name="volume-check-stop",
+    request=VolumeCheckStop,
+    role="operator",
+    plan=plan_stop,
+    route=Route("POST", f"{PATH}/stop", 200, "volume-check"),
+    summary="Stop the check or the repair of a volume.",
+    event="CHECK_STOPPED",
+)
+SCHEDULE = Command(
+    name="check-schedule",
+    request=CheckSchedule,
+    role="admin",
+    plan=plan_schedule,
+    route=Route("POST", f"{PATH}-schedule", 200, "check-schedule"),
+    summary="Check a volume regularly.",
+    event="CHECK_SCHEDULE_SET",
+    audited=("quick", "deep", "at", "repair"),
+)
+UNSCHEDULE = Command(
+    name="check-unschedule",
+    request=CheckUnschedule,
+    role="admin",
+    plan=plan_unschedule,
+    route=Route("DELETE", f"{PATH}-schedule", 204, "none"),
+    summary="Remove the check schedule of a volume.",
+    event="CHECK_SCHEDULE_REMOVED",
+)
+COMMANDS: tuple[Command[Any], ...] = (CHECK, REPAIR, STOP, SCHEDULE, UNSCHEDULE)

@@ -1,0 +1,83 @@
+"""Answers a run's requests for the bricks on this peer, by passing them to worker processes."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import tls_files
+from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.scan import workers
+from gd2raft.gluster.scan.requests import Setup
+from gd2raft.sunrpc.brick_locks import Login
+
+
+class Question(msgspec.Struct, frozen=True):
+    """An encoded request for a brick's worker. An empty one stops the worker."""
+
+    brick: str
+    run: str
+    request: str = ""
+
+
+class Answer(msgspec.Struct, frozen=True):
+    reply: str = ""
+
+
+class LocalBricks:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._workers: dict[tuple[str, str], workers.Worker] = {}
+
+    async def answer(self, volume: model.Volume, question: Question) -> Answer:
+        self._workers = {key: w for key, w in self._workers.items() if not w.has_exited}
+        key = question.brick, question.run
+        brick = next((b for b in self._context.bricks(volume) if b.id == question.brick), None)
+        status = self._context.processes.status(brick.path) if brick else None
+        usable = bool(question.request and status and status.online and status.port)
+        if (old := self._workers.get(key)) and not (
+            usable and status and old.setup.pid == status.pid
+        ):
+            await self._workers.pop(key).close()
+        if not usable or brick is None or status is None:
+            return Answer(workers.refusal("it is offline"))
+        if key not in self._workers:
+            setup = Setup(
+                path=brick.path,
+                dispersed=volume.kind == "disperse",
+                login=await self._login(volume, brick, status.port),
+                pid=status.pid,
+            )
+            self._workers.setdefault(key, workers.Worker(setup))
+        return Answer(await self._workers[key].ask(question.request))
+
+    async def _login(self, volume: model.Volume, brick: model.Brick, port: int) -> Login:
+        """Log in as the volume's trusted clients on this peer do."""
+        block = self._context.volfile(volume).partition(f"-client-{brick.index}\n")[2]
+        found = re.findall(
+            r"option transport\.socket\.ssl-(\S+) (.*)", block.partition("end-volume")[0]
+        )
+        options = {f"ssl.{name}": value for name, value in found}
+        tls = {}
+        if truth(options.get("ssl.enabled", "")):
+            tls = await asyncio.to_thread(tls_files.paths_of, options)
+        return Login(
+            host=self._context.bind_address or self._context.mounts.host,
+            port=port,
+            brick=brick.path,
+            username=volume.username,
+            password=volume.password,
+            tls=tuple(tls.values()),
+        )
+
+
+async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> Answer:
+    return await context.instance(LocalBricks).answer(volume, question)
+
+
+QUERY = Query("check-brick", _answer, Question, members_only=True)

@@ -1,0 +1,87 @@
+"""Looks paths up as a new client of one xlator, which makes that xlator create what is missing.
+
+The client's graph ends at that xlator. So it also reaches shards and link files, and has no caches.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import os
+import re
+import time
+from collections.abc import Iterable
+
+from gd2raft.core import model
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.scan.requests import Impossible
+from gd2raft.gluster.services import Volfiles
+from gd2raft.process.mount import MountFailed
+
+PREFIX = "gd2-repair/"
+MOUNT_S, NAME_HEAL_S, PAUSE_S = 20.0, 5.0, 0.1
+TRUSTED_CLIENT = -4
+"""The client pid that GlusterFS exempts from root squashing, without any other privilege."""
+OPTIONS = (
+    "--attribute-timeout=0",
+    "--entry-timeout=0",
+    "--xlator-option=*-dht.lookup-optimize=off",
+)
+
+
+async def look_up(
+    context: FeatureContext, volume: model.Volume, xlator: str, paths: Iterable[str]
+) -> None:
+    mount = context.mounts.mounted(
+        volume.name,
+        client_pid=TRUSTED_CLIENT,
+        timeout_s=MOUNT_S,
+        volfile_id=f"{PREFIX}{volume.name}/{xlator}",
+        options=OPTIONS,
+    )
+    dispersed = volume.kind == "disperse" and not xlator.endswith("-dht")
+    try:
+        async with mount as root:
+            for path in paths:
+                await asyncio.to_thread(
+                    _touch, os.fsencode(root) + path.encode("latin-1"), dispersed
+                )
+    except MountFailed as error:
+        raise Impossible(str(error)) from error
+
+
+def _touch(file: bytes, dispersed: bool) -> None:
+    """Look a file up. Errors are ignored, because the next examination shows the outcome."""
+    deadline = time.monotonic() + NAME_HEAL_S
+    with contextlib.suppress(OSError):
+        os.lstat(file)
+    while dispersed:  # The disperse xlator creates the name in the background.
+        try:
+            os.getxattr(file, "trusted.ec.heal", follow_symlinks=False)
+            return
+        except OSError as error:
+            if error.errno != errno.ENOTCONN or time.monotonic() > deadline:
+                return
+        time.sleep(PAUSE_S)
+
+
+def _render(context: FeatureContext, key: str, is_local: bool) -> str | None:
+    name, _, top = key.removeprefix(PREFIX).partition("/")
+    if not is_local or (volume := context.view().volume(name)) is None:
+        return None
+    return graph_below(context.volfile(volume), top) or None
+
+
+def graph_below(volfile: str, top: str) -> str:
+    """Return the blocks of a volfile that `top` consists of."""
+    blocks = re.findall(r"^(volume (\S+)\n.*?^end-volume\n)", volfile, re.MULTILINE | re.DOTALL)
+    needed, kept = {top}, []
+    for block, name in reversed(blocks):
+        if name in needed:
+            kept.append(block)
+            needed.update(" ".join(re.findall(r"^\s*subvolumes (.*)", block, re.MULTILINE)).split())
+    return "\n".join(reversed(kept))
+
+
+VOLFILES = Volfiles(prefix=PREFIX, render=_render)

@@ -1,0 +1,32 @@
+"""Lists what volume checks and repairs add to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.check import (
+    commands,
+    local_bricks,
+    lookups,
+    monitoring,
+    pool_file,
+    problem_lists,
+    records,
+    rest,
+    runner,
+    upkeep,
+)
+
+FEATURE = Feature(
+    name="check",
+    records=records.KEY_SPACES,
+    commands=commands.COMMANDS,
+    amend={"volume-delete": commands.delete_volume},
+    health=monitoring.CHECKS,
+    pool_file=(pool_file.SECTION,),
+    routes=rest.ROUTES,
+    replies=rest.REPLIES,
+    queries=(local_bricks.QUERY, problem_lists.QUERY),
+    volfiles=(lookups.VOLFILES,),
+    controllers=(runner.CONTROLLER, upkeep.CHECKS.controller(), upkeep.EXPIRY),
+    metrics=(monitoring.collect,),
+)

@@ -1,0 +1,76 @@
+"""The health findings and the metrics of volume checks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from gd2raft.core import model
+from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.monitoring.exposition import Families
+from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.wording import counted, listed
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import records
+from gd2raft.features.check.commands import STOPPED
+
+DAMAGED = Code(
+    "VOLUME_DAMAGED",
+    Severity.ERROR,
+    "A check has found files that are damaged or that differ between bricks. Self-heal does not "
+    "repair them, and clients may read wrong data. See [checks](../operate/check.md).",
+    "Run a repair. It shows which copies it will trust before it changes anything.",
+    "gd2 volume repair {volume} --wait",
+    remark="has damaged files",
+)
+MISSED = Code(
+    "CHECK_MISSED",
+    Severity.WARNING,
+    "A scheduled check did not start on time, or could not compare everything. The finding's time "
+    "is that of the last complete check, if there was one.",
+    "Fix the cause that the finding names, and check the volume again.",
+    "gd2 volume check {volume} --wait",
+)
+HELP = {
+    "problems": "Number of problems that checks of the volume have found and that still exist.",
+    "running": "1 while a check or a repair of the volume is running.",
+    "last_complete_timestamp_seconds": "When the last complete check of this depth ended, or 0.",
+}
+
+
+def _damaged(view: model.View) -> Iterator[Finding]:
+    for run in records.all_runs(view):
+        if count := (progress := run.standing).problem_count:
+            examples = [f"{each.path[:100]} ({each.kind})" for each in progress.problems[:3]]
+            what = f"volume {run.volume} has {counted(count, 'problem')}: {listed(examples, 3)}"
+            what += " and more" if count > len(examples) else ""
+            yield Finding(
+                DAMAGED.name, what, About.VOLUME, run.volume, "", run.volume, progress.started
+            )
+
+
+def _missed(view: model.View) -> Iterator[Finding]:
+    for schedule in records.all_schedules(view):
+        name, run = schedule.volume, records.run_of(view, schedule.volume)
+        checked = run.checked if run else 0.0
+        gaps = run.progress.incomplete if run and not run.is_running and not run.paths else ()
+        if schedule.missed and checked < schedule.missed_at:
+            what = f"a scheduled check of volume {name} was missed: {schedule.missed}"
+        elif gaps and STOPPED not in gaps:
+            what = f"the last check of volume {name} was incomplete: {gaps[0]}"
+        else:
+            continue
+        yield Finding(MISSED.name, what, About.VOLUME, name, "", name, checked or schedule.changed)
+
+
+CHECKS = (HealthCheck(DAMAGED, _damaged), HealthCheck(MISSED, _missed))
+
+
+async def collect(context: FeatureContext) -> Iterable[str]:
+    found = Families("gd2raft_check_", HELP)
+    for run in records.all_runs(context.view()):
+        if run.peer_id == context.peer_id:
+            found.add("problems", run.standing.problem_count, volume=run.volume)
+            found.add("running", int(run.is_running), volume=run.volume)
+            for depth, at in (("quick", run.checked), ("deep", run.deep_checked)):
+                found.add("last_complete_timestamp_seconds", at, volume=run.volume, depth=depth)
+    return found.lines()

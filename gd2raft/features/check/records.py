@@ -1,0 +1,128 @@
+"""The stored runs and schedules of volume checks.
+
+Keys, below features/check/:
+    runs/VOLUME         Run, the latest check or repair
+    schedules/VOLUME    Schedule
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection
+from typing import Literal
+
+from gd2raft.core import model, schedules
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.volumes.check_results import CheckProgress
+
+RUNS = f"{model.FEATURES}check/runs/"
+SCHEDULES = f"{model.FEATURES}check/schedules/"
+
+DEFAULT_RATE = 64 << 20
+"""The bytes per second that a check reads from each brick."""
+KEPT_DAYS = 14
+
+Stage = Literal["files", "nameless", "earlier", "repair"]
+
+
+class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The run before the current one. Its problems stand until they have been examined again."""
+
+    id: str
+    peer_id: str
+    progress: CheckProgress
+    whole: bool = False
+
+
+class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A check or a repair, and the point from which it continues after a restart.
+
+    peer_id: The peer that carries it out, and that keeps the full list of its problems.
+    layout: Identifies the bricks that the volume had when the run began.
+    paths: The files and directories that it is limited to, as the user typed them.
+    source: The id of the brick whose copies the administrator has declared to be good.
+    rate: The limit in bytes per second for each brick, or 0.
+    then_repair: A repair begins when this check ends.
+    stopping: Why the run must end early.
+    absent: The ids of the bricks that are left out because they are offline.
+    stage, item, after: The phase, the index of the path, brick or problem, and the last path or
+        gfid that is done.
+    offsets: How far large files have been found equal, by path.
+    healing, healing_path: The number of files that were left to self-heal, and the first of them.
+    checked, deep_checked: When the last complete check and the last complete deep check ended.
+    """
+
+    volume: str
+    id: str
+    peer_id: str
+    layout: str
+    progress: CheckProgress
+    paths: tuple[str, ...] = ()
+    source: str = ""
+    rate: int = 0
+    then_repair: bool = False
+    stopping: str = ""
+    absent: tuple[str, ...] = ()
+    stage: Stage = "files"
+    item: int = 0
+    after: str = ""
+    offsets: dict[str, int] = {}
+    healing: int = 0
+    healing_path: str = ""
+    earlier: Earlier | None = None
+    checked: float = 0.0
+    deep_checked: float = 0.0
+
+    @property
+    def is_running(self) -> bool:
+        return not self.progress.ended
+
+    @property
+    def standing(self) -> CheckProgress:
+        """Return the progress that has the volume's known problems."""
+        if self.earlier and self.earlier.progress.problem_count > self.progress.problem_count:
+            return self.earlier.progress
+        return self.progress
+
+    def as_earlier(self) -> Earlier:
+        """Describe this run for its successor. One that was cut off passes on its predecessor."""
+        if self.earlier and self.standing is not self.progress:
+            return self.earlier
+        whole = not self.paths and not self.absent and not self.stopping
+        return Earlier(id=self.id, peer_id=self.peer_id, progress=self.progress, whole=whole)
+
+
+class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True):
+    """`quick` and `deep` are periods, or empty. With `repair`, each check is followed by a repair."""
+
+    quick: str = ""
+    deep: str = ""
+    repair: bool = False
+    rate: int = DEFAULT_RATE
+
+    def periods(self) -> Collection[str]:
+        return {self.quick, self.deep} - {""}
+
+
+KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
+
+
+def run_of(view: model.View, volume: str) -> Run | None:
+    return model.read(view.reader, RUNS + volume, Run)
+
+
+def all_runs(view: model.View) -> list[Run]:
+    return model.read_all(view.reader, RUNS, Run)
+
+
+def schedule_of(view: model.View, volume: str) -> Schedule | None:
+    return model.read(view.reader, SCHEDULES + volume, Schedule)
+
+
+def all_schedules(view: model.View) -> list[Schedule]:
+    return model.read_all(view.reader, SCHEDULES, Schedule)
+
+
+def layout_of(volume: model.Volume) -> str:
+    bricks = " ".join(f"{brick.id}:{brick.path}" for brick in volume.with_joining().bricks())
+    return hashlib.sha256(bricks.encode()).hexdigest()[:16]

@@ -1,0 +1,231 @@
+"""Carries out the checks and repairs that are assigned to this peer, and stores their progress."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+import uuid
+from functools import partial
+
+import structlog
+from msgspec.structs import replace
+
+from gd2raft.core import model, plan
+from gd2raft.core.kv import Expect
+from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.wording import counted
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import commands, problem_lists, records
+from gd2raft.features.check.bricks import Bricks, Unavailable
+from gd2raft.features.check.records import Run
+from gd2raft.features.check.stages import Stages
+from gd2raft.gluster.scan.requests import Impossible
+from gd2raft.store.interface import StoreError
+from gd2raft.tasks import cancel_tasks, start_supervised
+
+WATCH_S, SAVE_S, COMMIT_S, RETRY_S = 0.2, 3.0, 5.0, 1.0
+NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
+"""How long a run waits for a brick that is offline at its start, for one that goes offline later,
+and for a peer, before it continues without the brick.
+"""
+OFFSETS_MAX = 20
+HEALING = "self-heal has not finished with"
+
+log = structlog.get_logger("check")
+
+
+class Runner:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+
+    async def reconcile(self) -> None:
+        context = self._context
+        self._tasks = {run: task for run, task in self._tasks.items() if not task.done()}
+        for run in records.all_runs(context.view()):
+            if run.is_running and run.peer_id == context.peer_id and run.id not in self._tasks:
+                work = partial(_carry_out, context, run.volume, run.id)
+                self._tasks[run.id] = start_supervised("volume check", work)
+
+    async def stop(self) -> None:
+        await cancel_tasks(*self._tasks.values())
+
+
+async def _carry_out(context: FeatureContext, name: str, run_id: str) -> None:
+    run, volume = records.run_of(context.view(), name), context.view().volume(name)
+    if run is None or volume is None or run.id != run_id or not run.is_running:
+        return
+    count, earlier = run.progress.problem_count, []
+    findings = await asyncio.to_thread(problem_lists.read, context, run.id, 0, count)
+    if len(findings) < count:  # The list is lost, for example with a restored state directory.
+        blank = replace(run.progress, counts={}, problems=(), repairable=0, files=0, size=0)
+        stage = "repair" if run.stage == "repair" else "files"
+        run, findings = replace(run, progress=blank, stage=stage, item=0, after=""), []
+    if (old := run.earlier) is not None:
+        earlier = await problem_lists.fetch(context, volume, old.peer_id, old.id, old.progress)
+    await Execution(context, volume, Stages(run, findings, earlier)).run()
+
+
+class Execution:
+    def __init__(self, context: FeatureContext, volume: model.Volume, stages: Stages) -> None:
+        self._context, self._volume, self._stages = context, volume, stages
+        self._bricks = Bricks(context, volume, stages.run)
+        self._written = self._written_bytes = 0
+        self._saving = asyncio.Lock()
+
+    async def run(self) -> None:
+        stages, saved_at = self._stages, time.monotonic()
+        work = None if self._reason_to_stop() else asyncio.create_task(self._work())
+        try:
+            while work and not (work.done() or self._reason_to_stop()):
+                await asyncio.wait([work], timeout=WATCH_S)
+                if time.monotonic() > saved_at + SAVE_S and not work.done():
+                    await self._save(self._snapshot())
+                    saved_at = time.monotonic()
+            finished = work is not None and work.done() and not work.result()
+        finally:
+            await cancel_tasks(work)
+            await self._bricks.close()
+        if not finished:
+            reason = self._reason_to_stop() or (work and work.result()) or commands.STOPPED
+            stages.keep_earlier()
+            stages.note_gap(reason)
+            stages.run = replace(stages.run, stopping=reason)
+        await self._end()
+
+    async def _work(self) -> str:
+        """Run the stages, and return the reason if they cannot finish."""
+        stages, failing = self._stages, dict[str, float]()
+        while True:
+            before = stages.run
+            try:
+                await stages.proceed(self._bricks)
+                return ""
+            except Impossible as error:
+                return str(error)
+            except Unavailable as error:
+                if (stages.run.item, stages.run.after) != (before.item, before.after):
+                    failing.clear()
+                since = failing.setdefault(error.brick.id, time.monotonic())
+                await self._wait_for(error, time.monotonic() - since)
+
+    async def _wait_for(self, error: Unavailable, waited_s: float) -> None:
+        stages, name = self._stages, self._bricks.name(error.brick)
+        patience_s = BRICK_PATIENCE_S if error.peer_answers else PEER_PATIENCE_S
+        is_new = time.time() - waited_s < stages.run.progress.started + RETRY_S
+        if error.peer_answers and is_new and not stages.run.progress.files:
+            patience_s = NEW_RUN_S
+        if waited_s < patience_s:
+            stages.update(waiting=f"brick {name} ({error})")
+            await self._save(self._snapshot())
+            await asyncio.sleep(RETRY_S)
+        else:
+            stages.note_gap(f"brick {name}: {error}")
+            stages.run = replace(stages.run, absent=(*stages.run.absent, error.brick.id))
+            self._bricks = Bricks(self._context, self._volume, stages.run)
+        stages.update(waiting="")
+
+    def _reason_to_stop(self) -> str:
+        view, own = self._context.view(), self._stages.run
+        run, volume = records.run_of(view, own.volume), view.volume(own.volume)
+        if run is None or volume is None or run.id != own.id:
+            return commands.STOPPED
+        if volume.state is not model.VolumeState.STARTED:
+            return "the volume was stopped"
+        if records.layout_of(volume) != own.layout:
+            return "the bricks of the volume were changed"
+        return (
+            "a rebalance or a brick removal began" if jobs.under_way(view, volume) else run.stopping
+        )
+
+    def _snapshot(self) -> Run:
+        latest = list(self._stages.offsets.items())[-OFFSETS_MAX:]
+        return replace(self._stages.run, offsets={p: at for p, at in latest if len(p) < 1000})
+
+    async def _save(self, run: Run, successor: Run | None = None) -> bool:
+        """Store the run or its successor after its list, and return False if that must be retried."""
+        async with self._saving:
+            try:
+                await self._write_list(run.progress.problem_count)
+            except OSError as error:
+                log.warning("cannot store the list of a check's problems", why=error.strerror)
+            view, key = self._context.view(), records.RUNS + run.volume
+            if (item := view.reader.get(key)) is None:
+                return True
+            stored = model.load(key, item.value, Run)
+            if stored.id != run.id or not stored.is_running:
+                return True
+            run = replace(run, stopping=run.stopping or stored.stopping)
+            if (new := run if successor is None or run.stopping else successor) == stored:
+                return True
+            commit = plan.make_commit(
+                view.reader, (Expect(key, item.modified),), (plan.put(view, key, new),)
+            )
+            with contextlib.suppress(StoreError):
+                await self._context.store.commit(commit, timeout_s=COMMIT_S)
+            return False
+
+    async def _write_list(self, count: int) -> None:
+        if new := self._stages.findings[self._written : count]:
+            write = partial(problem_lists.write, self._context, self._stages.run.id)
+            self._written_bytes = await asyncio.to_thread(write, new, self._written_bytes)
+            self._written = count
+
+    async def _end(self) -> None:
+        run = _ended(self._stages.run, time.time())
+        successor = None
+        if run.then_repair and run.progress.counts and (run.progress.repairable or run.source):
+            successor = _repair_after(run)
+        pause_s = 0.01
+        while not await self._save(run, successor):
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, RETRY_S)
+        progress = run.progress
+        log.info(f"the {progress.action} has ended", volume=run.volume, result=progress.result)
+
+
+def _ended(run: Run, now: float) -> Run:
+    progress = run.progress
+    if run.healing:
+        progress = progress.with_gap(
+            f"{HEALING} {counted(run.healing, 'file')}, such as {run.healing_path}; wait for it "
+            f"with `gd2 volume heal {run.volume} --wait`"
+        )
+    if progress.action == "repair" and run.earlier is not None and not run.paths:
+        for reason in run.earlier.progress.incomplete:
+            progress = progress if reason.startswith(HEALING) else progress.with_gap(reason)
+    complete = progress.action == "check" and not run.paths and not progress.incomplete
+    return replace(
+        run,
+        progress=replace(progress, ended=now, waiting="", fraction=None),
+        offsets={},
+        after="",
+        earlier=None,
+        checked=now if complete else run.checked,
+        deep_checked=now if complete and progress.deep else run.deep_checked,
+    )
+
+
+def _repair_after(check: Run) -> Run:
+    fresh = replace(
+        check,
+        id=str(uuid.uuid4()),
+        progress=CheckProgress(started=time.time()),
+        then_repair=False,
+        item=0,
+        healing=0,
+        healing_path="",
+        earlier=check.as_earlier(),
+    )
+    return commands.as_repair(fresh)
+
+
+CONTROLLER = Controller(
+    name="volume checks",
+    reconcile=lambda context: context.instance(Runner).reconcile(),
+    watches=(records.RUNS,),
+    stop=lambda context: context.instance(Runner).stop(),
+)

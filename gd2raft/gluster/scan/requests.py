@@ -1,0 +1,160 @@
+"""The requests that a brick's worker answers, and its replies."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from gd2raft.core.copies.entries import Entry
+from gd2raft.sunrpc.brick_locks import Lock, Login
+
+CHANGED = "the file was renamed or replaced while it was being examined"
+
+
+class Setup(msgspec.Struct, frozen=True, kw_only=True):
+    """The brick that a worker serves. `login` and `pid` describe its process, if it has one."""
+
+    path: str
+    dispersed: bool = False
+    login: Login | None = None
+    pid: int = 0
+
+
+class Request(msgspec.Struct, frozen=True, kw_only=True, tag=True):
+    """A request with `locked` fails as busy unless the worker has held its locks without a break."""
+
+    locked: bool = False
+
+
+class ListPage(Request, frozen=True, kw_only=True):
+    """Returns the Page of `top` and its contents that follows the path `after`."""
+
+    top: str = "/"
+    after: str = ""
+    deep: bool = False
+
+
+class Page(msgspec.Struct, frozen=True, kw_only=True):
+    """`more` means that further entries follow. `errors` describes what could not be read."""
+
+    entries: list[Entry] = []
+    more: bool = False
+    fraction: float = 0.0
+    bytes_read: int = 0
+    errors: list[str] = []
+
+
+class LookAt(Request, frozen=True, kw_only=True):
+    """Returns a Look for each path."""
+
+    paths: list[str]
+    deep: bool = False
+
+
+class Digest(Request, frozen=True, kw_only=True):
+    """Returns the Digests of consecutive ranges."""
+
+    gfid: str
+    path: str
+    offset: int
+    count: int = 1
+
+
+class Digests(msgspec.Struct, frozen=True):
+    values: list[str]
+    bytes_read: int
+
+
+class Sum(Request, frozen=True, kw_only=True):
+    """Continues the SHA-256 of a whole file, and returns a Summed. Repeat it until that is done."""
+
+    gfid: str
+    path: str
+    restart: bool
+
+
+class Summed(msgspec.Struct, frozen=True):
+    """`digest` is empty until the end. `matches` is None without a current bitrot signature."""
+
+    digest: str = ""
+    matches: bool | None = None
+    bytes_read: int = 0
+
+
+class Resolve(Request, frozen=True, kw_only=True):
+    """Returns a Resolved for each of the gfids that the brick has."""
+
+    gfids: list[str]
+
+
+class Resolved(msgspec.Struct, frozen=True):
+    """`path` is empty if it is unknown. A file that is not `named` exists only in .glusterfs."""
+
+    named: bool
+    path: str = ""
+
+
+class ListNameless(Request, frozen=True, kw_only=True):
+    """Returns the Nameless among self-heal's entries, or with `everything` among all files."""
+
+    after: str = ""
+    everything: bool = False
+
+
+class Nameless(msgspec.Struct, frozen=True):
+    """`after` continues the search, and is empty at the end."""
+
+    gfids: list[str]
+    after: str = ""
+    examined: int = 0
+
+
+class Acquire(Request, frozen=True, kw_only=True):
+    lock: Lock
+
+
+class Release(Request, frozen=True, kw_only=True):
+    pass
+
+
+class Mark(Request, frozen=True, kw_only=True):
+    """Adds to the counters of self-heal through the brick process."""
+
+    gfid: str
+    deltas: dict[str, list[int]]
+
+
+class Change(Request, frozen=True, kw_only=True):
+    """Changes the brick's disk (see changes.py). `kept` names the directory for what it replaces."""
+
+    action: Literal[
+        "keep-range", "keep-attributes", "link", "remove", "make-room", "remove-nameless"
+    ]
+    kept: str
+    path: str = ""
+    gfid: str = ""
+    inode: int = 0
+    offset: int = 0
+
+
+AnyRequest = (
+    ListPage | LookAt | Digest | Sum | Resolve | ListNameless | Acquire | Release | Mark | Change
+)
+
+
+class Reply(msgspec.Struct, frozen=True, omit_defaults=True):
+    """`busy` means that the request may succeed later, and `offline` that the brick is down."""
+
+    value: msgspec.Raw = msgspec.Raw(b"null")
+    error: str = ""
+    busy: bool = False
+    offline: bool = False
+
+
+class Busy(Exception):
+    """A lock was not granted or was lost, or a client is using the file."""
+
+
+class Impossible(Exception):
+    """The request cannot be carried out. The text says why."""

@@ -1,0 +1,148 @@
+"""Finds files on a brick without following users' symbolic links or changing access times.
+
+Everything here runs in the worker, which has one thread and so may change its working directory.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+from collections.abc import Iterator
+
+from gd2raft.core.volumes.brick_layout import handle_of, is_internal
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+
+NAMES_IN_MEMORY = 50_000
+"""A larger directory is read several times, so that memory does not grow with its size."""
+DEPTH_MAX = 2048
+GFID = "trusted.gfid"
+GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
+_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NOATIME
+
+
+def attribute(file: bytes | int, name: str) -> bytes:
+    """Return an extended attribute, or b"" if it is not set."""
+    try:
+        return os.getxattr(file, name, follow_symlinks=isinstance(file, int))
+    except OSError as error:
+        if error.errno != errno.ENODATA:
+            raise
+        return b""
+
+
+def gfid_of(file: bytes | int) -> str:
+    if len(text := attribute(file, GFID).hex()) != 32:
+        return ""
+    return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
+
+
+def status_of(file: bytes | str, directory: int | None = None) -> os.stat_result | None:
+    try:
+        return os.lstat(file, dir_fd=directory)
+    except OSError as error:
+        if error.errno not in GONE:
+            raise
+        return None
+
+
+@contextlib.contextmanager
+def opened(directory: int, name: bytes) -> Iterator[int | None]:
+    """Open a subdirectory, and yield None if there is none."""
+    try:
+        descriptor = os.open(name, _DIRECTORY, dir_fd=directory)
+    except OSError as error:
+        if error.errno not in GONE:
+            raise
+        yield None
+        return
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def sorted_names(directory: int, after: str = "") -> Iterator[tuple[str, float, float]]:
+    """Yield a directory's names after `after` in order, each with its place and share from 0 to 1."""
+    while True:
+        names, passed, total, limit = list[str](), 0, 0, ""
+        with os.scandir(directory) as found:
+            for child in found:
+                name = child.name
+                name = name if name.isascii() else os.fsencode(name).decode("latin-1")
+                total += 1
+                if name <= after:
+                    passed += 1
+                elif not limit or name < limit:
+                    names.append(name)
+                    if len(names) > NAMES_IN_MEMORY * 5 // 4:
+                        names.sort()
+                        limit = names[NAMES_IN_MEMORY]
+                        del names[NAMES_IN_MEMORY:]
+        names.sort()
+        for number, name in enumerate(names, passed):
+            yield name, number / total, 1 / total
+        if not limit:
+            return
+        after = names[-1]
+
+
+class Tree:
+    def __init__(self, path: str) -> None:
+        self.path = os.fsencode(path)
+        self.root = os.open(path, _DIRECTORY & ~os.O_NOFOLLOW)
+
+    def handle(self, gfid: str) -> bytes:
+        return self.path + b"/" + handle_of(gfid).encode()
+
+    @contextlib.contextmanager
+    def parent_of(self, path: str) -> Iterator[tuple[int | None, bytes]]:
+        """Enter a path's directory. Yield it, or None if it is missing, and the name within it."""
+        if path == "/":
+            os.fchdir(self.root)
+            yield self.root, b"."
+            return
+        *above, name = parts = path.encode("latin-1").split(b"/")[1:]
+        if {b"", b".", b".."}.intersection(parts) or is_internal(parts[0].decode("latin-1")):
+            yield None, name
+            return
+        with contextlib.ExitStack() as stack:
+            directory: int | None = self.root
+            for part in above:
+                if directory is not None:
+                    directory = stack.enter_context(opened(directory, part))
+            if directory is not None:
+                os.fchdir(directory)
+            yield directory, name
+
+    def directory_path(self, gfid: str) -> str | None:
+        """Follow a directory's handle up to the root, and return None if the chain is broken."""
+        path = ""
+        for _ in range(DEPTH_MAX):
+            if gfid == ROOT_GFID:
+                return path or "/"
+            try:
+                *_, gfid, name = os.readlink(self.handle(gfid)).decode("latin-1").split("/")
+            except (FileNotFoundError, ValueError):
+                return None
+            path = f"/{name}{path}"
+        return None
+
+    def names_of(self, file: bytes) -> list[str]:
+        """Return the paths that GlusterFS has recorded on a file, which need not exist."""
+        paths = []
+        for key in os.listxattr(file, follow_symlinks=False):
+            if key.startswith("trusted.gfid2path."):
+                parent, _, name = attribute(file, key).decode("latin-1").partition("/")
+                if len(parent) == len(ROOT_GFID) and (above := self.directory_path(parent)):
+                    paths.append(f"{above.rstrip('/')}/{name.rstrip(chr(0))}")
+        return sorted(paths)
+
+    def gfid_at(self, path: str) -> str:
+        with self.parent_of(path) as (directory, name):
+            return gfid_of(name) if directory is not None and status_of(name) else ""
+
+
+def directory_link(parent_gfid: str, name: bytes) -> bytes:
+    """Return what the handle of a directory points to."""
+    return handle_of(parent_gfid).replace(".glusterfs", "../..").encode() + b"/" + name

@@ -1,0 +1,170 @@
+"""The process that reads and repairs one brick. It answers one line of JSON with another.
+
+It exits when the daemon closes its input or stops asking. It also gives up its locks by itself, so
+that a daemon that hangs cannot keep clients waiting.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import select
+import sys
+import time
+
+import msgspec
+import psutil
+
+from gd2raft.core.copies.entries import RANGE_BYTES
+from gd2raft.gluster.scan import digests, handles, requests
+from gd2raft.gluster.scan.changes import Changes
+from gd2raft.gluster.scan.reader import Reader
+from gd2raft.gluster.scan.requests import Busy, Impossible, Reply, Setup
+from gd2raft.gluster.scan.tree import Tree
+from gd2raft.sunrpc.brick_locks import BrickLocks, Lock
+
+IDLE_S = 60.0
+LOCK_WAIT_S, LOCK_HOLD_S = 6.0, 15.0
+NICENESS, IO_PRIORITY = 10, 7
+DEPTH_MAX = 5000
+
+
+class Offline(Exception):
+    """The brick process cannot be reached."""
+
+
+class Session:
+    """The connection to the brick process, and the locks that it holds."""
+
+    def __init__(self, setup: Setup) -> None:
+        self._login = setup.login
+        self._connection: BrickLocks | None = None
+        self._held: list[Lock] = []
+        self.deadline = 0.0
+        """When the locks expire on the monotonic clock, or 0 if none was requested."""
+
+    def connection(self) -> BrickLocks:
+        if self._login is None:
+            raise Offline("its process is not running")
+        try:
+            self._connection = self._connection or BrickLocks(self._login, LOCK_WAIT_S)
+        except OSError as error:
+            raise Offline(f"its process does not accept the connection ({error})") from error
+        return self._connection
+
+    def acquire(self, lock: Lock) -> None:
+        try:
+            self.connection().lock(lock)
+            self._held.append(lock)
+        except OSError as error:
+            # If the brick cannot find the file, no client can lock or change it there either.
+            if error.errno not in (errno.ENOENT, errno.ESTALE):
+                self.drop()
+                raise Busy(f"its lock was not granted ({error.strerror or error})") from error
+        self.deadline = self.deadline or time.monotonic() + LOCK_HOLD_S
+
+    def release(self) -> None:
+        try:
+            while self._held:
+                self.connection().unlock(self._held.pop())
+        except OSError:
+            self.drop()
+        self.deadline = 0.0
+
+    def drop(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+        self._connection, self._held, self.deadline = None, [], 0.0
+
+    def require_locks(self) -> None:
+        if time.monotonic() > self.deadline:
+            raise Busy("its lock has expired")
+
+
+class Worker:
+    def __init__(self, setup: Setup) -> None:
+        self._setup, self._tree = setup, Tree(setup.path)
+        self._reader, self._changes = Reader(self._tree, setup), Changes(self._tree, setup)
+        self._whole = digests.WholeFile()
+        self.session = Session(setup)
+
+    def reply(self, request: requests.AnyRequest) -> Reply:
+        try:
+            if request.locked:
+                self.session.require_locks()
+            return Reply(msgspec.Raw(msgspec.json.encode(self._answer(request))))
+        except Busy as error:
+            return Reply(error=str(error), busy=True)
+        except Offline as error:
+            return Reply(error=str(error), offline=True)
+        except Impossible as error:
+            return Reply(error=str(error))
+        except OSError as error:
+            return Reply(error=error.strerror or str(error))
+
+    def _answer(self, request: requests.AnyRequest) -> object:
+        match request:
+            case requests.ListPage():
+                return self._reader.page(request)
+            case requests.LookAt():
+                return [self._reader.look(path, deep=request.deep) for path in request.paths]
+            case requests.Digest():
+                return self._digests(request)
+            case requests.Sum():
+                return self._sum(request)
+            case requests.Resolve():
+                found = {gfid: handles.resolve(self._tree, gfid) for gfid in request.gfids}
+                return {gfid: each for gfid, each in found.items() if each is not None}
+            case requests.ListNameless():
+                return handles.nameless(self._tree, request)
+            case requests.Acquire():
+                self.session.acquire(request.lock)
+            case requests.Release():
+                self.session.release()
+            case requests.Mark():
+                wide = self._setup.dispersed
+                self.session.connection().add_to_counters(request.gfid, request.deltas, wide=wide)
+            case requests.Change():
+                return self._changes.apply(request)
+        return None
+
+    def _digests(self, request: requests.Digest) -> requests.Digests:
+        with self._reader.file(request.path, request.gfid) as file:
+            offsets = range(
+                request.offset, request.offset + request.count * RANGE_BYTES, RANGE_BYTES
+            )
+            read = sum(not digests.is_hole(file, at) for at in offsets) * RANGE_BYTES
+            values = [digests.of_range(file, at, fragment=self._setup.dispersed) for at in offsets]
+            return requests.Digests(values, min(read, os.fstat(file).st_size))
+
+    def _sum(self, request: requests.Sum) -> requests.Summed:
+        if request.restart:
+            self._whole = digests.WholeFile()
+        with self._reader.file(request.path, request.gfid) as file:
+            return self._whole.advance(file)
+
+
+def main() -> None:
+    with contextlib.suppress(OSError, psutil.Error):
+        os.nice(NICENESS)
+        psutil.Process().ionice(psutil.IOPRIO_CLASS_BE, IO_PRIORITY)
+    sys.setrecursionlimit(DEPTH_MAX)
+    source, sink = sys.stdin.buffer, sys.stdout.buffer
+    worker = Worker(msgspec.json.decode(source.readline(), type=Setup))
+    decoder = msgspec.json.Decoder(requests.AnyRequest)
+    reply = Reply()
+    while True:
+        sink.write(msgspec.json.encode(reply) + b"\n")
+        sink.flush()
+        left_s = max(0.0, worker.session.deadline - time.monotonic())
+        if worker.session.deadline and not select.select([source], [], [], left_s)[0]:
+            worker.session.drop()
+        if not select.select([source], [], [], IDLE_S)[0] or not (line := source.readline()):
+            return
+        reply = worker.reply(decoder.decode(line))
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(BrokenPipeError):
+        main()

@@ -1,0 +1,57 @@
+// The card of a volume's page that shows its latest check, and starts checks and repairs.
+
+import { part } from "./api.js";
+import { h } from "./dom.js";
+import { ago, clock, count, size } from "./format.js";
+import { may } from "./me.js";
+import { act, action, bar, card, loading, prose, status, table, wrapped } from "./parts.js";
+
+const SHOWN = 10;
+const STATES = { consistent: ["ok", "consistent"], inconsistent: ["bad", "damaged"], incomplete: ["warn", "incomplete"], running: ["", "running"], "never-checked": ["", "never checked"] };
+const path = (volume, more) => `/v1/volumes/${part(volume.name)}/${more}`;
+
+export const sources = (volume) => ({ check: path(volume, "check") });
+
+export function show(volume, { check }) {
+  if (!check) return card("Check", check === undefined ? loading() : h("p", { class: "empty" }, "The latest check could not be loaded."));
+  const rows = check.problems.slice(0, SHOWN).map((p, key) => ({
+    key,
+    cells: [
+      [h("strong", {}, wrapped(p.path)), h("div", { class: "quiet" }, prose(p.detail))],
+      status(p.repairable ? "warn" : "bad", p.kind),
+      [p.bricks.map((brick) => h("div", {}, wrapped(brick))), h("div", { class: "quiet" }, prose(p.plan))],
+    ],
+  }));
+  return card(["Check", volume.state === "Started" && buttons(volume, check)],
+    h("p", {}, status(...STATES[check.result]), " ", summary(check)),
+    check.result === "running" && bar(check.fraction ?? 0, 1, "Progress"),
+    check.incomplete.map((reason) => h("p", { class: "advice" }, prose(reason))),
+    rows.length > 0 && table(["File", "Problem", "Bad copies"], rows, ""),
+    check["problem-count"] > rows.length && h("p", { class: "quiet" }, prose(`\`gd2 volume check ${volume.name} status\` lists all ${count(check["problem-count"], "problem")}`)),
+    check.result !== "never-checked" && h("p", { class: "quiet" }, `Last complete check: ${age(check.checked)}. Last complete deep check: ${age(check["deep-checked"])}.`),
+    check.schedule && h("p", { class: "quiet" }, `The next scheduled check is due on ${clock(check.schedule["next-run"])}.`));
+}
+
+const age = (moment) => (moment ? ago(moment) : "never");
+
+function summary(check) {
+  if (check.result === "never-checked") return "A check shows whether the copies on the bricks are equal.";
+  const waiting = check.waiting ? ` It is waiting for ${check.waiting}.` : "";
+  if (check.action === "repair") return `The repair has fixed ${count(check["repaired-count"], "problem")} and left ${check["problem-count"]}.${waiting}`;
+  const scope = check.paths.length ? ` in ${check.paths.join(", ")}` : "";
+  return `The ${check.deep ? "deep" : "quick"} check has examined ${count(check.files, "file")}${check.size ? ` (${size(check.size)})` : ""}${scope} and found ${count(check["problem-count"], "problem")}.${waiting}`;
+}
+
+function buttons(volume, check) {
+  if (!may("operator")) return false;
+  if (check.result === "running") return action("Stop", { title: `Stop the ${check.action} of ${volume.name}`, verb: "Stop", text: "The problems that were found so far stay listed.", run: () => act(path(volume, "check/stop")) });
+  return [
+    action("Quick check", { title: `Check ${volume.name}`, verb: "Check", text: "This compares the names and attributes of all files, and changes nothing.", run: () => act(path(volume, "check")) }),
+    action("Deep check", { title: `Check the contents of ${volume.name}`, verb: "Check", text: "This reads all data at up to 64 MiB/s per brick, and changes nothing.", run: () => act(path(volume, "check"), { deep: true }) }),
+    may("admin") && check["repairable-count"] > 0 && action("Repair", {
+      title: `Repair ${count(check["repairable-count"], "problem")} of ${volume.name}`, verb: "Repair",
+      text: `Each is repaired as the list describes. Whatever is replaced is kept on its brick for ${check["kept-days"]} days.`,
+      run: () => act(path(volume, "repair")),
+    }),
+  ];
+}

@@ -1,0 +1,61 @@
+"""Creates volumes of every type, and runs checks and repairs of them through gd2."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from kit import damage
+from kit.damage import Vandal
+from kit.pool import Pool
+
+SEED = int(os.environ.get("GD2_SEED", "1"))
+SIX = (0, 1, 2, 0, 1, 2)
+LAYOUTS: dict[str, dict[str, Any]] = {
+    "replica3": {"replica": 3},
+    "replica2": {"peers": (0, 1), "replica": 2},
+    "arbiter": {"replica": 3, "arbiter": 1},
+    "distribute": {},
+    "disperse21": {"disperse": 3, "disperse_redundancy": 1},
+    "disperse42": {"peers": SIX, "disperse": 6, "disperse_redundancy": 2},
+    "sharded-distribute": {},
+    "sharded-2x3": {"peers": SIX, "replica": 3},
+    "sharded-disperse42": {"peers": SIX, "disperse": 6, "disperse_redundancy": 2},
+}
+
+
+def make(pool: Pool, layout: str, name: str = "") -> Vandal:
+    name = name or layout
+    pool.made(name, **LAYOUTS[layout])
+    if layout.startswith("sharded"):
+        pool[0].gd2_done("volume", "set", name, "features.shard", "on")
+        pool[0].gd2_done("volume", "set", name, "features.shard-block-size", "4MB")
+    pool.online(name)
+    fragments = LAYOUTS[layout].get("disperse", 1) - LAYOUTS[layout].get("disperse_redundancy", 0)
+    return Vandal(name, damage.sets_of(pool, name), fragments, SEED)
+
+
+def run(pool: Pool, *words: str) -> dict[str, Any]:
+    """Run a check or a repair to its end, and return its report."""
+    ran = pool[1].gd2("--json", "volume", *words, "--wait", timeout_s=300)
+    assert ran.out, ran.err
+    report: dict[str, Any] = json.loads(ran.out)
+    assert ran.code == (report["result"] != "consistent"), ran.err
+    return report
+
+
+def listed(report: dict[str, Any]) -> list[tuple[str, str, list[str], bool]]:
+    print(json.dumps(report["problems"], indent=1))  # A failed test then shows the details.
+    assert report["incomplete"] == []
+    return sorted(
+        (p["kind"], p["path"], sorted(p["bricks"]), p["repairable"]) for p in report["problems"]
+    )
+
+
+def through_fresh_mount(pool: Pool, volume: str) -> dict[str, Any]:
+    mount = pool.mount(volume, 2)
+    try:
+        return damage.contents_of(mount.path)
+    finally:
+        mount.detach()

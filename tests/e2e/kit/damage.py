@@ -1,0 +1,281 @@
+"""Damages the bricks of a volume behind GlusterFS's back, and compares them without gd2raft."""
+
+from __future__ import annotations
+
+import os
+import random
+import shutil
+import stat
+import struct
+import uuid
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from kit.pool import Pool
+
+MIB = 1 << 20
+SHARD_BYTES = 4 * MIB
+
+
+class Brick(NamedTuple):
+    name: str
+    root: Path
+    arbiter: bool
+
+    def __truediv__(self, path: str) -> Path:
+        return self.root / path.lstrip("/")
+
+    def handle(self, gfid: str) -> Path:
+        return self.root / ".glusterfs" / gfid[:2] / gfid[2:4] / gfid
+
+
+class Expected(NamedTuple):
+    """A problem that a check must report. `choice` is a good brick, if only a choice can repair it."""
+
+    kind: str
+    path: str
+    bricks: frozenset[str]
+    choice: str | None = None
+
+
+def sets_of(pool: Pool, volume: str) -> list[list[Brick]]:
+    info = pool[0].get(f"/v1/volumes/{volume}")
+    sets = [
+        [
+            Brick(f"{b['host']}:{b['path']}", Path(b["path"]), b["type"] == "Arbiter")
+            for b in s["bricks"]
+        ]
+        for s in info["subvols"]
+    ]
+    return [[brick] for each in sets for brick in each] if info["type"] == "Distribute" else sets
+
+
+def gfid_of(file: Path) -> str:
+    return str(uuid.UUID(bytes=os.getxattr(file, "trusted.gfid", follow_symlinks=False)))
+
+
+def flip(file: Path, offset: int) -> None:
+    with file.open("r+b") as opened:
+        opened.seek(offset)
+        changed = bytes(byte ^ 0x5A for byte in opened.read(4))
+        opened.seek(offset)
+        opened.write(changed)
+
+
+def contents_of(root: Path) -> dict[str, Any]:
+    """Return the mode and the data of everything in a mount or a brick, by path."""
+    found: dict[str, Any] = {}
+    for directory, subdirectories, files in os.walk(root):
+        subdirectories[:] = [
+            d for d in subdirectories if not d.startswith((".glusterfs", ".trash"))
+        ]
+        for file in (Path(directory, name) for name in (*subdirectories, *files)):
+            mode = file.lstat().st_mode
+            data = file.read_bytes() if stat.S_ISREG(mode) else None
+            found[str(file.relative_to(root))] = (
+                mode,
+                os.readlink(file) if file.is_symlink() else data,
+            )
+    return found
+
+
+def assert_bricks_agree(sets: list[list[Brick]], *, dispersed: bool) -> None:
+    """Fragments differ by design, so only their sizes are compared here."""
+    for bricks in sets:
+        first = contents_of(bricks[0].root)
+        for brick in bricks:
+            own = contents_of(brick.root)
+            assert own.keys() == first.keys(), brick.name
+            for path, (mode, data) in own.items():
+                assert (mode, gfid_of(brick / path)) == (first[path][0], gfid_of(bricks[0] / path))
+                handle = brick.handle(gfid_of(brick / path))
+                assert (handle.stat() if stat.S_ISDIR(mode) else handle.lstat()).st_ino == (
+                    brick / path
+                ).lstat().st_ino
+                if dispersed and isinstance(data, bytes):
+                    assert len(data) == len(first[path][1]), (brick.name, path)
+                elif not brick.arbiter:
+                    assert data == first[path][1], (brick.name, path)
+
+
+class Vandal:
+    """Each method damages the file of its own name, and returns what a check must then report."""
+
+    FILES = ("missing", "size", "mode", "xattr", "contents", "bitrot", "no_link", "gfid", "orphan")
+
+    def __init__(self, volume: str, sets: list[list[Brick]], fragments: int, seed: int) -> None:
+        self.volume, self.sets, self.fragments = volume, sets, fragments
+        self.random = random.Random(seed)
+        self.copies = len(sets[0])
+        self.data_copies = sum(not brick.arbiter for brick in sets[0])
+
+    def fill(self, mount: Path, *, sharded: bool) -> None:
+        for name in ("d", "lost_directory/inner", "unlinked_directory", "lacking", "holed"):
+            (mount / name).mkdir(parents=True)
+        for name in (*self.FILES, "sound", "moved", os.fsdecode(b"not utf-8 \xff")):
+            (mount / "d" / name).write_bytes(
+                self.random.randbytes(self.random.randrange(9000, 90000))
+            )
+        (mount / "d/large").write_bytes(
+            self.random.randbytes(3 * SHARD_BYTES + 5 if sharded else 5 * MIB)
+        )
+        with (mount / "d/large").open("rb") as large:  # Closing a file does not flush its shards.
+            os.fsync(large.fileno())
+        (mount / "lost_directory/inner/file").write_bytes(b"inside")
+        (mount / "unlinked_directory/file").write_bytes(b"below")
+        (mount / "d/empty").touch()
+        (mount / "d/link").symlink_to("sound")
+        os.link(mount / "d/bitrot", mount / "second_name")
+        os.setxattr(mount / "d/xattr", "user.colour", b"green")
+        for number in range(6):  # In a distributed volume, some of these leave link files.
+            (mount / f"d/before{number}").write_bytes(b"renamed")
+            (mount / f"d/before{number}").rename(mount / f"d/after{number}")
+
+    def everything(self, *, sharded: bool) -> list[Expected]:
+        methods: list[Callable[[], Expected]] = [self.no_link, self.no_directory_link]
+        methods += [self.orphan, self.foreign]
+        if self.copies > 1:
+            methods += [self.missing, self.size, self.mode, self.xattr, self.contents, self.gfid]
+            methods += [self.lost_directory, self.large_shard if sharded else self.large]
+        if len(self.sets) > 1:
+            methods += [self.lacking, self.holed, self.stale_link]
+        if sharded:
+            methods += [self.orphaned_shard, *[self.missing_shard] * (self.copies > 1)]
+        return [method() for method in methods] + (self.bitrot() if self.copies > 1 else [])
+
+    def _set_of(self, path: str) -> list[Brick]:
+        def holds(file: Path) -> bool:
+            return file.exists() and stat.S_IMODE(file.stat().st_mode) != stat.S_ISVTX
+
+        return next(bricks for bricks in self.sets if holds(bricks[0] / path))
+
+    def _victim(self, path: str) -> Brick:
+        return self.random.choice([brick for brick in self._set_of(path) if not brick.arbiter])
+
+    def _outvoted(self, kind: str, path: str, victim: Brick, *, data: bool = False) -> Expected:
+        bricks = next(bricks for bricks in self.sets if victim in bricks)
+        voters = [brick for brick in bricks if not (data and brick.arbiter)]
+        if len(voters) > (self.fragments + 1 if kind == "fragment" else 2):
+            return Expected(kind, path, frozenset({victim.name}))
+        good = next(brick.name for brick in voters if brick != victim)
+        named = [victim] if kind == "missing" else voters
+        return Expected(kind, path, frozenset(brick.name for brick in named), good)
+
+    def _remove(self, brick: Brick, path: str) -> None:
+        for directory, subdirectories, files in os.walk(brick / path):
+            for name in (*subdirectories, *files):
+                brick.handle(gfid_of(Path(directory, name))).unlink()
+        brick.handle(gfid_of(brick / path)).unlink()
+        shutil.rmtree(brick / path) if (brick / path).is_dir() else (brick / path).unlink()
+
+    def missing(self, path: str = "/d/missing") -> Expected:
+        self._remove(victim := self._victim(path), path)
+        return self._outvoted("missing", path, victim)
+
+    def lost_directory(self) -> Expected:
+        return self.missing("/lost_directory")
+
+    def size(self) -> Expected:
+        os.truncate((victim := self._victim("/d/size")) / "/d/size", 1024)
+        return self._outvoted("size", "/d/size", victim, data=True)
+
+    def mode(self) -> Expected:
+        ((victim := self._victim("/d/mode")) / "/d/mode").chmod(0o777)
+        return self._outvoted("metadata", "/d/mode", victim)
+
+    def xattr(self) -> Expected:
+        os.setxattr((victim := self._victim("/d/xattr")) / "/d/xattr", "user.colour", b"red")
+        return self._outvoted("metadata", "/d/xattr", victim)
+
+    def contents(self, path: str = "/d/contents") -> Expected:
+        file = (victim := self._victim(path)) / path
+        flip(file, self.random.randrange(file.stat().st_size - 4))
+        return self._outvoted(
+            "fragment" if self.fragments > 1 else "contents", path, victim, data=True
+        )
+
+    def large(self) -> Expected:
+        return self.contents("/d/large")
+
+    def _shard(self, number: int) -> str:
+        return f"/.shard/{gfid_of(self._set_of('/d/large')[0] / '/d/large')}.{number}"
+
+    def large_shard(self) -> Expected:
+        return self.contents(self._shard(1))._replace(path="/d/large")
+
+    def missing_shard(self) -> Expected:
+        return self.missing(self._shard(2))._replace(path="/d/large")
+
+    def orphaned_shard(self) -> Expected:
+        path = f"/.shard/{uuid.UUID(int=self.random.getrandbits(128))}.1"
+        self._plant(bricks := self._set_of(self._shard(3)), path, 0o644)
+        return Expected("shard", path, frozenset(brick.name for brick in bricks))
+
+    def _plant(self, bricks: list[Brick], path: str, mode: int) -> None:
+        gfid = uuid.UUID(int=self.random.getrandbits(128))
+        for brick in bricks:
+            (brick / path).touch()
+            (brick / path).chmod(mode)
+            os.setxattr(brick / path, "trusted.gfid", gfid.bytes)
+            brick.handle(str(gfid)).parent.mkdir(parents=True, exist_ok=True)
+            os.link(brick / path, brick.handle(str(gfid)))
+
+    def bitrot(self) -> list[Expected]:
+        flip(file := (victim := self._victim("/d/bitrot")) / "/d/bitrot", 100)
+        os.setxattr(file, "trusted.bit-rot.bad-file", b"1\0")
+        return [
+            Expected("bitrot", p, frozenset({victim.name})) for p in ("/d/bitrot", "/second_name")
+        ]
+
+    def no_link(self, path: str = "/d/no_link") -> Expected:
+        (victim := self._victim(path)).handle(gfid_of(victim / path)).unlink()
+        return Expected("gfid-link", path, frozenset({victim.name}))
+
+    def no_directory_link(self) -> Expected:
+        return self.no_link("/unlinked_directory")
+
+    def gfid(self) -> Expected:
+        os.setxattr(
+            (victim := self._victim("/d/gfid")) / "/d/gfid",
+            "trusted.gfid",
+            self.random.randbytes(16),
+        )
+        return self._outvoted("gfid", "/d/gfid", victim)
+
+    def orphan(self) -> Expected:
+        bricks, victim = self._set_of("/d/orphan"), self._victim("/d/orphan")
+        gfid = gfid_of(victim / "/d/orphan")
+        for brick in bricks:
+            (brick / "/d/orphan").unlink() if brick == victim else self._remove(brick, "/d/orphan")
+        if self.fragments > 1:
+            os.setxattr(victim.handle(gfid), "trusted.ec.dirty", struct.pack(">QQ", 2, 2))
+        elif self.copies > 1:
+            other = [b for each in self.sets for b in each].index(
+                next(brick for brick in bricks if brick != victim)
+            )
+            mark = f"trusted.afr.{self.volume}-client-{other}"
+            os.setxattr(victim.handle(gfid), mark, struct.pack(">III", 1, 0, 0))
+        (victim / f".glusterfs/indices/xattrop/{gfid}").touch()
+        return Expected("orphan", f"<gfid:{gfid}>", frozenset({victim.name}))
+
+    def foreign(self) -> Expected:
+        ((victim := self._victim("/d/sound")) / "/d/foreign").write_bytes(b"written to the brick")
+        choice = victim.name if self.copies == 1 else None
+        return Expected("foreign", "/d/foreign", frozenset({victim.name}), choice)
+
+    def lacking(self) -> Expected:
+        for brick in (bricks := self.random.choice(self.sets)):
+            self._remove(brick, "/lacking")
+        return Expected("directory", "/lacking", frozenset(brick.name for brick in bricks))
+
+    def holed(self) -> Expected:
+        for brick in (bricks := self.random.choice(self.sets)):
+            os.removexattr(brick / "/holed", "trusted.glusterfs.dht")
+        return Expected("layout", "/holed", frozenset(brick.name for brick in bricks))
+
+    def stale_link(self) -> Expected:
+        self._plant(bricks := self.random.choice(self.sets), "/d/stale_link", stat.S_ISVTX)
+        for brick in bricks:
+            os.setxattr(brick / "/d/stale_link", "trusted.glusterfs.dht.linkto", b"elsewhere\0")
+        return Expected("link-file", "/d/stale_link", frozenset(brick.name for brick in bricks))

@@ -1,0 +1,82 @@
+"""Checks and repairs of real volumes, judged by the bytes on the bricks and in a fresh mount."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from kit import damage
+from kit.checks import LAYOUTS, listed, make, run, through_fresh_mount
+from kit.damage import Vandal
+from kit.pool import Pool
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
+
+USUAL = ("replica2", "disperse42", "sharded-2x3")
+
+
+@pytest.fixture(autouse=True)
+def _restored(pool: Pool) -> Iterator[None]:
+    yield
+    pool.restore()
+
+
+def wanted(expected: list[damage.Expected]) -> list[tuple[str, str, list[str], bool]]:
+    return sorted((e.kind, e.path, sorted(e.bricks), e.choice is None) for e in expected)
+
+
+def times_of(root: Path) -> dict[Path, tuple[int, int, int]]:
+    found = {
+        file: file.lstat()
+        for file in (root / "d", *(root / "d" / name for name in Vandal.FILES))
+        if file.exists()
+    }
+    return {file: (s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns) for file, s in found.items()}
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [name if name in USUAL else pytest.param(name, marks=pytest.mark.long) for name in LAYOUTS],
+)
+def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> None:
+    vandal, sharded = make(pool, layout), layout.startswith("sharded")
+    mount = pool.mount(layout)
+    vandal.fill(mount.path, sharded=sharded)
+    original = damage.contents_of(mount.path)
+    mount.detach()
+    assert run(pool, "check", layout, "--deep")["result"] == "consistent"
+
+    expected = vandal.everything(sharded=sharded)
+    del original["d/orphan"]
+    quick = [each for each in expected if each.kind not in ("contents", "fragment")]
+    assert listed(run(pool, "check", layout)) == wanted(quick)
+    for file in times_of(vandal.sets[0][0].root):
+        os.utime(file, (1, file.stat().st_mtime))
+    times = times_of(vandal.sets[0][0].root)
+    assert listed(run(pool, "check", layout, "--deep")) == wanted(expected)
+    assert times_of(vandal.sets[0][0].root) == times
+    assert "VOLUME_DAMAGED" in pool[2].gd2("health").out
+
+    choices = [each for each in expected if each.choice]
+    assert listed(run(pool, "repair", layout)) == wanted(choices)
+    if vandal.fragments > 1 and choices:  # One redundant fragment cannot tell which one is wrong.
+        assert listed(run(pool, "check", layout)) == wanted(choices)
+        return
+    if vandal.copies == 1:  # The only copy of a foreign file is never moved.
+        (foreign,) = (b / "d/foreign" for (b,) in vandal.sets if (b / "d/foreign").exists())
+        foreign.unlink()
+    for each in choices if vandal.copies > 1 else ():
+        assert listed(run(pool, "repair", layout, each.path, "--source", str(each.choice))) == []
+    damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
+    assert through_fresh_mount(pool, layout) == original
+    assert run(pool, "check", layout, "--deep")["result"] == "consistent"
+    assert "VOLUME_DAMAGED" not in pool[2].gd2("health").out
+    kept = [
+        file
+        for bricks in vandal.sets
+        for b in bricks
+        for file in (b / ".glusterfs/gd2-kept").rglob("foreign")
+    ]
+    assert [file.read_bytes() for file in kept] == [b"written to the brick"] * (vandal.copies > 1)

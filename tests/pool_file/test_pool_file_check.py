@@ -1,0 +1,32 @@
+"""The check schedule in a pool file."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from plans_kit import MINIMAL, Planner
+
+from gd2cli.tree import WordsCommand
+from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+
+pytestmark = pytest.mark.fast
+
+
+def test_a_schedule_is_applied_once_and_removed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
+    planner = Planner(tmp_path)
+    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    planner.apply(MINIMAL)
+
+    def schedule(value: str) -> list[str]:
+        return planner.apply(f"volumes: {{data: {{check-schedule: {value}}}}}")
+
+    assert schedule("{quick: weekly, deep: monthly, at: 2:30}") == [
+        "volume check data schedule quick weekly deep monthly --at 02:30 --rate-limit 64MiB"
+    ]
+    assert schedule("{quick: weekly, deep: monthly, at: 02:30}") == []
+    assert schedule("{}") == ["volume check data schedule off"]
