@@ -1,4 +1,4 @@
-"""Carries out a feature's schedules (core/schedules.py) on the leader.
+"""Carries out a feature's schedules (core/volumes/schedules.py) on the leader.
 
 A run that fails is retried until it succeeds. The reason is stored in the schedule, where the
 feature's health check finds it.
@@ -14,10 +14,11 @@ from typing import Generic, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core import model, plan, schedules
+from gd2raft.core import model, plan
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Failed, Refused
-from gd2raft.core.schedules import Schedule
+from gd2raft.core.volumes import schedules
+from gd2raft.core.volumes.schedules import Schedule
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 

@@ -14,9 +14,9 @@ import pytest
 from pool_kit import Pool
 from snapshot_kit import do, names, refusal, started, take
 
-from gd2raft.core import schedules
 from gd2raft.core.kv import Commit
 from gd2raft.core.plan import Ids, Request, make_commit
+from gd2raft.core.volumes import schedules
 from gd2raft.daemon.registry import commands
 from gd2raft.extension import scheduler
 from gd2raft.features.snapshot import admission, health, records

@@ -1,6 +1,6 @@
 """The progress and the problems of a check or a repair, whether of a volume or of a remote copy.
 
-rest/check_schemas.py shows them to clients. This module performs no I/O.
+rest/v1/check_schemas.py shows them to clients. This module performs no I/O.
 """
 
 from __future__ import annotations

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from gd2raft.commands import layout, lookup, refusals
 from gd2raft.commands.volume_delete import VolumeDelete
-from gd2raft.core import model, plan, schedules
+from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.volumes import heal_blockers, jobs
+from gd2raft.core.volumes import heal_blockers, jobs, schedules
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records
 from gd2raft.features.check.records import DEFAULT_RATE, Run, Schedule

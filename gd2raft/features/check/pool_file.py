@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, VolumeSection, described, located
-from gd2raft.core.schedules import offset_of, time_of
+from gd2raft.core.volumes.schedules import offset_of, time_of
 from gd2raft.features.check import records
 from gd2raft.features.check.commands import CheckSchedule, CheckUnschedule
 

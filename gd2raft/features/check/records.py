@@ -11,8 +11,9 @@ import hashlib
 from collections.abc import Collection
 from typing import Literal
 
-from gd2raft.core import model, schedules
+from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.check_results import CheckProgress
 
 RUNS = f"{model.FEATURES}check/runs/"

@@ -9,17 +9,18 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from gd2raft.commands import lookup
-from gd2raft.core import model, schedules
+from gd2raft.core import model
+from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import commands, problem_lists, records
 from gd2raft.features.check.records import KEPT_DAYS, Run, Schedule
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
-from gd2raft.rest.check_schemas import CheckReport, moment, report_fields
 from gd2raft.rest.command_routes import Gone, ReplyKind
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Parameter, Routes
 from gd2raft.rest.schemas import Shape
+from gd2raft.rest.v1.check_schemas import CheckReport, moment, report_fields
 
 ROUTES = Routes(parameters=READ, errors=(404,))
 OFFSET_MAX = 1_000_000

@@ -5,16 +5,17 @@ from __future__ import annotations
 import time
 from datetime import datetime
 
-from gd2raft.core import model, schedules
+from gd2raft.core import model
 from gd2raft.core.plan import View
+from gd2raft.core.volumes import schedules
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import common
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
-from gd2raft.rest.check_schemas import CheckReport, moment, report_fields
 from gd2raft.rest.command_routes import ReplyKind
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes
+from gd2raft.rest.v1.check_schemas import CheckReport, moment, report_fields
 
 ROUTES = Routes(parameters=READ, errors=(400, 404), path_reach={"secondary": "volume"})
 

@@ -17,8 +17,8 @@ from typing import Literal
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
-from gd2raft.core.schedules import Schedule
 from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.core.volumes.schedules import Schedule
 
 PREFIX = f"{model.FEATURES}georep/"
 SESSIONS, PROBLEMS, RESETS = f"{PREFIX}sessions/", f"{PREFIX}problems/", f"{PREFIX}resets/"

@@ -11,7 +11,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.plan import View
 from gd2raft.core.pool_file import Action, Entry, PoolSection, VolumeSection, described, located
-from gd2raft.core.schedules import PERIODS, offset_of, time_of
+from gd2raft.core.volumes.schedules import PERIODS, offset_of, time_of
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.commands.config import SnapshotConfig
 from gd2raft.features.snapshot.commands.schedule import (

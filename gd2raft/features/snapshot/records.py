@@ -12,13 +12,14 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from gd2raft.core import model, schedules
+from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.model import Record
 from gd2raft.core.plan import NotFound
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import hex_of
 from gd2raft.core.storage.disk_copies import DiskCopy
+from gd2raft.core.volumes import schedules
 
 PREFIX = f"{model.FEATURES}snapshot/"
 SNAPSHOTS = model.SNAPSHOTS

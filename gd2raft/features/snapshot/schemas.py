@@ -7,8 +7,9 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from gd2raft.core import model, schedules
+from gd2raft.core import model
 from gd2raft.core.findings import brick_name
+from gd2raft.core.volumes import schedules
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import Schedule, Snapshot
 from gd2raft.features.snapshot.volfiles import served

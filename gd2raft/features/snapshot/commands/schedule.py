@@ -8,8 +8,8 @@ from gd2raft.commands import lookup
 from gd2raft.core import plan
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.schedules import PERIODS, offset_of
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.volumes.schedules import PERIODS, offset_of
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.records import Schedule
 
