@@ -196,7 +196,7 @@ def test_a_schedule_checks_without_repairing(pool: Pool) -> None:
     vandal.contents("/f")
     soon = time.strftime("%H:%M", time.gmtime(time.time() + 65))
     pool[0].gd2_done(
-        "volume", "check", "v", "schedule", "quick", "weekly", "deep", "daily", "--at", soon
+        "volume", "check", "v", "schedule", "quick", "monthly", "deep", "daily", "--at", soon
     )
     until(lambda: pool[0].get("/v1/volumes/v/check")["ended"], "the check has run", 120, every=0.5)
     assert 'gd2raft_check_problems{volume="v"} 1' in pool[0].text("/metrics")
@@ -217,9 +217,35 @@ def test_signatures_decide_between_two_copies_of_a_volume_with_tls(pool: Pool) -
         os.setxattr(brick / "f", "trusted.bit-rot.signature", signature)
     vandal.contents("/f")
     pool[0].gd2_done("volume", "stop", "v")
-    pool[0].gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on")
+    pool[0].gd2_done("volume", "tls", "v", "on")
     pool[0].gd2_done("volume", "start", "v")
     (problem,) = run(pool, "check", "v", "--deep")["problems"]
     assert "bitrot signature" in problem["plan"]
     assert listed(run(pool, "repair", "v")) == []
     assert [(brick / "f").read_bytes() for brick in vandal.sets[0]] == [data, data]
+
+
+def test_a_brick_without_inodes_is_named_as_the_reason_why_a_heal_is_stuck(pool: Pool) -> None:
+    (disk := pool[2].bricks / "small").mkdir()
+    mounting = ["mount", "-t", "tmpfs", "-o", "nr_inodes=700", "tmpfs", str(disk)]
+    assert pool[2].machine.run(mounting).returncode == 0
+    bricks = [pool[0].brick("v"), pool[1].brick("v"), arbiter := pool[2].brick("small/v")]
+    try:
+        pool[0].gd2_done("volume", "create", "v", "replica", "2", "arbiter", "1", *bricks, "force")
+        pool[0].gd2_done("volume", "start", "v")
+        mount = pool.mount("v")
+        for number in range(300):
+            (mount.path / f"f{number}").touch()
+        mount.detach()
+        cause = f"{arbiter} has no free inodes"
+        until(lambda: cause in pool[1].gd2("health").out, "health names the brick", every=0.5)
+        for words in (("volume", "heal", "v", "--wait"), ("peer", "ok-to-stop", pool[0].address)):
+            ran = pool[1].gd2(*words)
+            assert (
+                ran.code == 1
+                and cause in ran.out + ran.err
+                and "will not help" in ran.out + ran.err
+            )
+        pool.remove("v")
+    finally:
+        pool[2].machine.run(["umount", "-l", str(disk)])

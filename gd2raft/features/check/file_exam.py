@@ -75,6 +75,14 @@ class FileExam:
         self.judgement = verdicts.judge(self.subvol.shape, looks, self.contents, self.source)
         return self.judgement
 
+    async def is_still_wrong(self) -> bool:
+        """Return whether the first wrong range is still wrong on the same bricks. Hold the lock."""
+        if (contents := self.contents) is None or not contents.digests:
+            return True
+        (digests,) = await self._digests(contents.offset, locked=True)
+        wrong = self._vote(digests, contents.wrong if contents.signed else frozenset())
+        return bool(wrong and wrong <= contents.wrong)
+
     def _is_accused(self) -> bool:
         marks = (name for look in self.looks.values() for name in (*look.marks, *look.parent_marks))
         return any(name in self.subvol.shape.clients for name in marks)
@@ -89,7 +97,7 @@ class FileExam:
         offset = 0 if self.judgement.verdicts else self._options.offset
         while offset < size and not self.contents.undecided and not self.judgement.healing:
             wanted = min(count, -((offset - size) // RANGE_BYTES))
-            for digests in await self.digests(offset, wanted):
+            for digests in await self._digests(offset, wanted):
                 if self._vote(digests, signed) != frozenset() or UNREADABLE in digests.values():
                     await self._settle(offset, digests, signed)
                 offset += RANGE_BYTES
@@ -99,7 +107,7 @@ class FileExam:
                 self._options.advance(min(offset, size))
         self.judge(self.looks)
 
-    async def digests(
+    async def _digests(
         self, offset: int, count: int = 1, *, locked: bool = False
     ) -> list[dict[int, str]]:
         request = requests.Digest(
@@ -136,11 +144,11 @@ class FileExam:
         if wrong is None or wrong - self.contents.wrong or unreadable - self.contents.unreadable:
             if (
                 not unreadable
-                and self._vote((await self.digests(offset))[0], signed) == frozenset()
+                and self._vote((await self._digests(offset))[0], signed) == frozenset()
             ):
                 return
             async with self._bricks.locked_path(self.subvol, self.path, deep=False) as looks:
-                (digests,) = await self.digests(offset, locked=True)
+                (digests,) = await self._digests(offset, locked=True)
             fresh = verdicts.judge(self.subvol.shape, looks, None, self.source)
             if not fresh.healing and fresh.comparable != self._copies:
                 raise Busy(CHANGED)

@@ -90,9 +90,7 @@ class Repairer:
             same = [k.inode for k in looks.values()] == [k.inode for k in before.values()]
             if contents is not None and contents.signed:
                 same = same and all(looks[at].changed_ns == before[at].changed_ns for at in looks)
-            if contents is not None and contents.digests:
-                (digests,) = await exam.digests(contents.offset, locked=True)
-                same = same and digests == contents.digests
+            same = same and await exam.is_still_wrong()
             if not same or _essence(exam.judge(looks).verdicts) != _essence(verdicts):
                 raise Busy("clients kept changing the file")
             # Without its link, a copy cannot be locked. Anything else waits for the next round.
