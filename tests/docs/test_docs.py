@@ -42,12 +42,13 @@ RUN = (
     "pool",
     "pool-file",
     "volumes",
+    "locks",
     "grow-and-shrink",
     "devices",
     "options",
     "monitoring",
     "replace",
-    "recovery",
+    "backup",
 )
 """Pages of docs/operate whose marked commands are run, in this order, in one pool."""
 PEERS = 3
