@@ -28,6 +28,7 @@ OBSERVED = (
         "Start or resume the session if it is not running. Otherwise check the bandwidth between "
         "the sites, or raise the limit with `gd2 georep config VOLUME lag-limit=SECONDS`.",
         STATUS,
+        caused_by=(status.FAULTY,),
     ),
     Code(
         status.INCOMPLETE,

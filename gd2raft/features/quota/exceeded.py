@@ -7,6 +7,7 @@ limits that are reached, so the state changes only when a directory crosses its 
 from __future__ import annotations
 
 import asyncio
+import shlex
 import contextlib
 import os
 from collections.abc import Iterator, Mapping
@@ -60,7 +61,14 @@ def find(view: model.View) -> Iterator[Finding]:
                 f"limit of {amount}"
             )
             name = f"{reached.volume}:{limit.path}"
-            yield Finding(CODE.name, what, About.VOLUME, name, volume=reached.volume)
+            quota = ("gd2", "volume", "quota", reached.volume)
+            kind, value = ("objects", "NUMBER") if reached.objects else ("usage", "SIZE")
+            raising = shlex.join((*quota, f"limit-{kind}", limit.path, value))
+            do = f"Delete files in that directory, or raise the limit with `{raising}`."
+            run = shlex.join((*quota, "list-objects" if reached.objects else "list"))
+            yield Finding(
+                CODE.name, what, About.VOLUME, name, volume=reached.volume, do=do, run=run
+            )
 
 
 async def reconcile(context: FeatureContext) -> float | None:

@@ -170,7 +170,7 @@ def _advice_without_disk(volume: model.Volume, name: str) -> Advice:
     reset = shlex.join(("gd2", "volume", "reset-brick", volume.name, name))
     return Advice(
         f"{mount} If the disk was replaced with an empty one, run `{reset} start` and then "
-        f"`{reset} commit force`."
+        f"`{reset} commit`."
     )
 
 
