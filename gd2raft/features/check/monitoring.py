@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from gd2raft.core import model
-from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.findings import About, Code, Finding, Serving, Severity
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import counted, listed
@@ -20,7 +20,7 @@ DAMAGED = Code(
     "repair them, and clients may read wrong data. See [checks](../operate/check.md).",
     "Run a repair. It shows which copies it will trust before it changes anything.",
     "gd2 volume repair {volume} --wait",
-    remark="has damaged files",
+    state=Serving.DAMAGED,
 )
 MISSED = Code(
     "CHECK_MISSED",
