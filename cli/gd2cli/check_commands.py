@@ -181,9 +181,8 @@ def repair(session: Session, words: Parsed) -> None:
         raise WordError("--source needs the PATH of a file", "VOLUME PATH --source BRICK")
     body = {"paths": paths, "source": source, **_rate(words)}
     report = _limited(_report(session, name), paths)
-    unknown = not report["problems"] or not {p["path"] for p in report["problems"]}.issuperset(
-        paths
-    )
+    known = {each["path"] for each in report["problems"] if each["repairable"] or source}
+    unknown = not known or not known.issuperset(paths)
     if unknown and report["result"] != "running" and not session.settings.dry_run:
         check_body = {"deep": bool(paths), "paths": paths, **_rate(words)}
         session.write("POST", "volumes", name, "check", body=check_body)

@@ -89,7 +89,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         """Describe this run for its successor. One that was cut off passes on its predecessor."""
         if self.earlier and self.standing is not self.progress:
             return self.earlier
-        whole = not self.paths and not self.absent and not self.stopping
+        whole = not self.paths and not self.progress.incomplete
         return Earlier(id=self.id, peer_id=self.peer_id, progress=self.progress, whole=whole)
 
 

@@ -100,6 +100,7 @@ async def get_check(call: Call) -> Reply:
     run, body = records.run_of(view, volume.name), report(view, volume.name)
     if run is None:
         return Reply(body=body)
+    body = replace(body, size=body.size + sum(run.offsets.values()) * volume.subvols[0].data_count)
     if run.is_running and run.peer_id not in call.api.online():
         body = replace(body, waiting=f"peer {view.host(run.peer_id)}, which is offline")
     return Reply(body=replace(body, problems=await _problems(call, volume, run, offset)))

@@ -31,6 +31,8 @@ from gd2raft.gluster.scan.tree import (
 PAGE_ENTRIES_MAX = 1000
 PAGE_PATH_BYTES_MAX = 300_000
 PAGE_READ_BYTES_MAX = 8 << 20
+PAGE_FILE_BYTES_MAX = 1 << 30
+"""In a deep check, this also counts large files, because progress is stored after each page."""
 PAGE_S = 1.0
 AFR = "trusted.afr."
 LAYOUT, LINK_TO = "trusted.glusterfs.dht", "trusted.glusterfs.dht.linkto"
@@ -60,10 +62,13 @@ class Reader:
             self._walk = self._from_top(wanted)
         entries, path_bytes, deadline = list[Entry](), 0, time.monotonic() + PAGE_S
         self._bytes_read, self._errors, self._next = 0, [], None
+        file_bytes = 0
         for entry in self._walk:
             entries.append(entry)
+            file_bytes += entry.size if wanted.deep else 0
             path_bytes += len(entry.path)
             full = len(entries) >= PAGE_ENTRIES_MAX or path_bytes >= PAGE_PATH_BYTES_MAX
+            full = full or file_bytes >= PAGE_FILE_BYTES_MAX
             if full or self._bytes_read >= PAGE_READ_BYTES_MAX or time.monotonic() > deadline:
                 self._next = ListPage(top=wanted.top, after=entry.path, deep=wanted.deep)
                 break
