@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from bench.georep.sites import GD2RAFT, GLUSTERD
-from bench.integrity import disks, managers, outages, reshaping, second_site, snapshots
+from bench.integrity import checks, disks, managers, outages, reshaping, second_site, snapshots
 from bench.integrity.cell import Cell
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.volume_types import TYPES, VolumeType
@@ -54,6 +54,8 @@ OPERATIONS = {
         Operation("restore-peer", outages.restore_peer, needs_redundancy=True),
         Operation("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),
         Operation("restore-disk", outages.restore_disk, needs_redundancy=True),
+        Operation("check", checks.check),
+        Operation("repair", checks.repair, needs_redundancy=True),
         Operation("takeover", managers.takeover, daemon=GLUSTERD),
         Operation("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
         Operation(
