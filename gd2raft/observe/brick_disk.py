@@ -28,6 +28,14 @@ CHANGE_S = 0.2
 """Time for which a change that reaches all bricks may keep a file in the index."""
 LOCK_S = 20.0
 """Time after its last write for which a client of a dispersed volume may hold a file's lock."""
+IDLE_S = 2.0
+"""Time after its last write by which a client has normally released that lock."""
+BUSY_S = 10.0
+"""A heal is over when the index has listed nothing but ordinary writes for this long.
+
+A fragment that is written all the time never leaves the index. If a brick still lacked its changes,
+self-heal would have taken its lock by then, which raises its count above that of a write.
+"""
 HEALING = -math.inf
 """The due time of a file that is known to be pending heal for as long as it is in the index."""
 
@@ -65,6 +73,7 @@ class Disk(NamedTuple):
     due: Mapping[str, float] = {}
     split: bool = False
     failure: str = ""
+    busy_since: float = math.inf
     inodes: bool = False
     nameless: tuple[str, ...] = ()
 
@@ -77,16 +86,24 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         percent, inodes = percent_if_full(brick.path, before)
     except OSError:
         return before._replace(due={}, failure="")
+    names = _index_of(brick)
+    busy = before.heals and brick.lists_writes and all(_is_only_written(brick, n) for n in names)
+    busy_since = min(now, before.busy_since) if busy else math.inf
+    if now - busy_since > BUSY_S:
+        before = Disk()
     comparable = 0 < len(before.due) < INDEX_READ_MAX  # No names are known after a restart.
     same_heal = before.heals and not (brick.lists_writes and comparable)
     due = {}
-    for name in _index_of(brick):
+    for name in names:
         if same_heal or before.due.get(name) == HEALING:
             due[name] = HEALING
         elif not brick.lists_writes:
             due[name] = min(now + CHANGE_S, before.due.get(name, now + CHANGE_S))
         elif (left_s := _write_explains_s(brick, name)) is None:
             due[name] = HEALING
+        elif before.heals and _is_idle(brick, name):
+            # Self-heal marks a file that it has created on another brick just as a write does.
+            due[name] = now
         else:  # A file enters the index before the write changes its ctime.
             due[name] = max(now + left_s, before.due.get(name, now + LOCK_S))
     split = bool(due) and any(
@@ -96,7 +113,15 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     )
     pending = sorted(gfid for gfid, at in due.items() if at <= now)
     nameless = itertools.islice((g for g in pending if _is_nameless(brick, g)), NAMELESS_MAX)
-    return Disk(percent, bool(pending), due, split, inodes=inodes, nameless=tuple(nameless))
+    return Disk(
+        percent,
+        bool(pending),
+        due,
+        split,
+        busy_since=busy_since,
+        inodes=inodes,
+        nameless=tuple(nameless),
+    )
 
 
 def percent_if_full(path: str, before: Disk) -> tuple[int, bool]:
@@ -137,6 +162,17 @@ def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
         )
         return None if dirty > in_advance else found.st_ctime + LOCK_S - time.time()
     return 0.0
+
+
+def _is_idle(brick: WatchedBrick, gfid: str) -> bool:
+    try:
+        return time.time() - os.stat(f"{brick.path}/{handle_of(gfid)}").st_mtime > IDLE_S
+    except OSError:
+        return False
+
+
+def _is_only_written(brick: WatchedBrick, gfid: str) -> bool:
+    return _write_explains_s(brick, gfid) is not None and not _is_idle(brick, gfid)
 
 
 def _index_of(brick: WatchedBrick) -> list[str]:

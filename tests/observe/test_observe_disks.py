@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import struct
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -123,3 +124,24 @@ def test_a_brick_counts_as_hung_from_its_third_missed_health_check_until_the_nex
         results += str(int(pulse.hangs))
     assert results == hangs
     assert not pulse_of(brick._replace(online=False), pulse, 9999).hangs
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("idle_s", "dirty", "heals"), [(-60, 1, False), (60, 1, True), (-60, 2, True)]
+)
+def test_a_heal_ends_only_when_the_index_lists_nothing_but_writes_in_progress(
+    tmp_path: Path, idle_s: int, dirty: int, heals: bool
+) -> None:
+    """A fragment that self-heal has just created elsewhere has the count of a write, but is idle."""
+    brick = WatchedBrick(str(tmp_path), "v", {}, True, True, MEMBERS)
+    handle = tmp_path / ".glusterfs/ab/cd/abcd"
+    (tmp_path / INDEX / "abcd").mkdir(parents=True)
+    handle.parent.mkdir(parents=True)
+    handle.touch()
+    os.setxattr(handle, "trusted.ec.dirty", struct.pack(">qq", dirty, 1))
+    os.utime(handle, (0, time.time() - idle_s))
+    for earlier in ("abcd", "its directory"):
+        seen = look_at(brick, Disk(heals=True, due={earlier: brick_disk.HEALING}), 0.0)
+        assert seen.heals or (earlier != "abcd" and not heals)
+        assert look_at(brick, seen, brick_disk.BUSY_S + 1).heals == heals
