@@ -17,6 +17,7 @@ from bench.rig.sides import NotDone
 
 SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 3.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
+ANSWERED = " answered by:"
 
 
 class Refused(Exception):
@@ -93,13 +94,13 @@ class Cell:
         """
         pool = pool or self.pool
         done = pool.gd2(*arguments, check=False)
-        message = " ".join((done.stderr or done.stdout).split()).partition(" answered by:")[0]
-        if done.returncode == EXIT_CONFLICT or (
-            done.returncode == EXIT_FAILED
-            and message[:60]
-            in " ".join(pool.gd2("--dry-run", *arguments, check=False).stderr.split())
-        ):
+        message = " ".join((done.stderr or done.stdout).split()).partition(ANSWERED)[0]
+        if done.returncode == EXIT_CONFLICT:
             raise Refused(message)
+        if done.returncode == EXIT_FAILED and ANSWERED in done.stderr:
+            preview = pool.gd2("--dry-run", *arguments, check=False).stderr
+            if message[:60] in " ".join(preview.split()):
+                raise Refused(message)
         if done.returncode:
             raise NotDone(f"gd2 {' '.join(arguments)[:100]}: exit {done.returncode}: {message}")
         return done.stdout

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import itertools
+import shutil
 import sys
 import threading
 import time
@@ -80,6 +81,8 @@ class Pool(Site):
         self.state_disks: list[Disk] = []
         self.brick_disks: list[Disk] = []
         self.one_at_a_time = threading.Lock()
+        # More commands at once can starve the daemon on a small machine until `gd2` gives up.
+        self._commands = threading.Semaphore(2)
         self._asking = threading.Lock()
         self._health: tuple[float, ours.Json] = (0.0, None)
 
@@ -88,6 +91,7 @@ class Pool(Site):
         self.brick_disks = [Disk(host, disks.BRICKS, file_system) for host in self.hosts]
         for at, host in enumerate(self.hosts):
             machine.furnish(host)
+            shutil.rmtree(host.folder / "lib/hooks", ignore_errors=True)  # They only cost time.
             if self.daemon == GLUSTERD:  # Each start of glusterd would run gsyncd many times.
                 host.run(["rm", machine.libexec() / "gsyncd"])
             self.state_disks[at].create()
@@ -120,7 +124,9 @@ class Pool(Site):
         """Run `gd2`, or `gluster` with the same arguments if the pool is there for comparison."""
         if self.daemon == GLUSTERD and words[0] != "takeover":
             return self.gluster(*words, at=at, check=check)
-        return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
+        waits = "--wait" in words or words[0] == "georep"
+        with contextlib.nullcontext() if waits else self._commands:
+            return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
 
     # Volumes
 

@@ -41,7 +41,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--types", type=arguments.some_of(TYPES), help="run only these, with commas")
     add("--cells", type=arguments.count, metavar="N", help="run a sample of N cells")
     arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
-    add("--jobs", type=arguments.count, default=3, help="rows that run at once (default: 3)")
+    add("--jobs", type=arguments.count, default=2, help="rows that run at once (default: 2)")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
     add(
