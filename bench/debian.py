@@ -64,7 +64,7 @@ class DebianError(RuntimeError):
 
 
 def running() -> int:
-    """The release that this process sees; 0 for a system that is none."""
+    """Return the Debian release that this process sees, or 0 on another system."""
     try:
         return int(Path("/etc/debian_version").read_text().partition(".")[0])
     except (OSError, ValueError):
@@ -81,19 +81,19 @@ def switch(release: int) -> list[str]:
 
 
 def command(release: int, words: Sequence[str | os.PathLike[str]]) -> list[str]:
-    """`words`, run in that release, in a mount namespace of their own; the pid stays."""
+    """Return a command that runs `words` in that release, in a new mount namespace, by exec."""
     return _after(switch(release), words)
 
 
 def root(release: int) -> Path:
-    """The whole system, made when it is absent. It is shared: put an overlay on it to change it."""
+    """Return the release's root, creating it if needed. It is shared, so change only an overlay."""
     packages = CLIENT_PACKAGES + (() if release in CLIENTS_ONLY else SERVER_PACKAGES)
     folder = CACHE / f"debian{release}-{_digest(*packages)}"
     return _once(folder, lambda: _bootstrap(release, folder, packages))
 
 
 def mirror() -> str:
-    """Where this machine's apt gets Debian from."""
+    """Return the Debian mirror that this machine's apt uses."""
     targets = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
     if not (found := _run(targets).split()):
         raise DebianError("apt knows no mirror of Debian: run apt-get update, on a Debian system")
@@ -143,7 +143,7 @@ def _locked_packages(release: int) -> Path:
 
 
 def _environment(release: int) -> Path:
-    """What replaces .venv: its scripts and this checkout, with the release's Python and packages."""
+    """Build the replacement for .venv, with the release's Python and packages."""
     locked = _locked_packages(release)
     made_of = _digest(str(locked), str(CHECKOUT), (CHECKOUT / "pyproject.toml").read_text())
     folder = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
@@ -175,7 +175,7 @@ def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> lis
 
 
 def _once(folder: Path, make: Callable[[], None]) -> Path:
-    """One process makes the folder and the others wait; one that was left half made is made anew."""
+    """Build the directory in one process while others wait. An incomplete one is rebuilt."""
     done = folder / ".complete"
     if done.exists():
         return folder

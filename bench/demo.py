@@ -1,10 +1,9 @@
-"""The main job, shown: three daemons on loopback, a replicated volume of real bricks, a real mount,
-a daemon killed and back.
+"""Demonstrates three daemons on loopback, a replicated volume, a mount, and a killed daemon.
 
-Run by `./dev demo` and, with --clean, by `./dev clean`. It knows the daemon and `gd2` only as
-programs, as a user does, and it uses the standard library only, so that --clean works without a
-.venv. Everything lives in one folder FOLDERS; what the demo starts is found again by that folder in
-its command line or its mount point, and ended by pid.
+`./dev demo` runs this, and `./dev clean` runs it with --clean. It uses the daemon and `gd2` only as
+programs, and imports only the standard library, so that --clean works without a .venv. Everything
+lives in one directory. The demo finds its processes and mounts by that directory in their command
+lines and mount points, and stops them by pid.
 """
 
 from __future__ import annotations
@@ -42,13 +41,11 @@ T = TypeVar("T")
 
 
 class Failed(Exception):
-    """The demo can't go on: what was tried, what came of it, where to look."""
+    """The demo cannot continue. The message says what failed and where to look."""
 
 
 class CommandFailed(Failed):
-    """A command said no; while we wait for something, it may say yes the next time (no leader yet,
-    say).
-    """
+    """A command failed. It may succeed on a retry, for example once there is a leader."""
 
 
 def say(text: str = "") -> None:
@@ -91,7 +88,7 @@ def free_net(size: int) -> int:
     )
 
 
-# ---- What a demo started, found again by its folder
+# ---- Finding a demo's processes by its directory
 
 
 def processes_of(folder: Path, names: tuple[str, ...] = (DAEMON, *GLUSTER)) -> list[int]:
@@ -129,7 +126,7 @@ def signal_all(pids: list[int], number: signal.Signals) -> None:
 
 
 def end_processes(folder: Path, names: tuple[str, ...]) -> None:
-    """Ask, then insist."""
+    """Send SIGTERM, and then SIGKILL."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         signal_all(processes_of(folder, names), number)
         try:
@@ -144,9 +141,9 @@ def end_processes(folder: Path, names: tuple[str, ...]) -> None:
 
 
 def end_all(folder: Path) -> None:
-    """Unmount, end the daemons, then what they would have restarted.
+    """Unmount, stop the daemons, and then stop the processes that they would have restarted.
 
-    Raises Failed when something is still there.
+    Raises Failed if something remains.
     """
     for mount in mounts_of(folder):
         subprocess.run(
@@ -163,7 +160,7 @@ def end_all(folder: Path) -> None:
 
 
 def owner_alive(folder: Path) -> int:
-    """The pid of the demo or benchmark that still uses this folder, or 0."""
+    """Return the pid of the demo or benchmark that still uses this directory, or 0."""
     of_bench = folder.name.startswith(BENCH_PREFIX)
     try:
         pid = int((folder / ("bench.pid" if of_bench else "demo.pid")).read_text())
@@ -180,9 +177,9 @@ def owner_alive(folder: Path) -> int:
 
 
 def undo_killed() -> list[Path]:
-    """What killed benchmarks had noted to be undone (crowd/traces.py); their folders that still exist.
+    """Undo what killed benchmarks recorded (crowd/traces.py), and return their directories.
 
-    Another user's are his.
+    Other users' records are left alone.
     """
     folders = []
     notes = {
@@ -191,7 +188,7 @@ def undo_killed() -> list[Path]:
     }
     for note in [note for note, runs in notes.items() if not runs and os.access(note, os.W_OK)]:
         left = json.loads(note.read_text())
-        # one that still runs needs it, and sets it back
+        # A running benchmark still needs the value, and will restore it.
         for file, text in left["write"] if not any(notes.values()) else ():
             try:
                 Path(file).write_text(text)
@@ -205,9 +202,9 @@ def undo_killed() -> list[Path]:
 
 
 def clean() -> int:
-    """End every demo, and what a killed `bench peers` left, whose own process is gone.
+    """Clean up after every demo and `bench peers` whose own process has exited.
 
-    One that is still at it belongs to somebody: it is only named.
+    A run that is still active is only reported.
     """
     place = Path(tempfile.gettempdir())
     found = {known.parent for known in place.glob(f"{BENCH_PREFIX}*/bench.pid")}
@@ -221,7 +218,7 @@ def clean() -> int:
         count = len(processes_of(folder))
         end_all(folder)
         while folder.exists():
-            # whose it is ends at this moment, and removes it, too
+            # Its owner may be exiting and removing it too.
             with contextlib.suppress(FileNotFoundError):
                 shutil.rmtree(folder)
         say(f"{folder}: removed, {count} processes ended")
@@ -234,7 +231,7 @@ def clean() -> int:
 
 
 class Peer:
-    """One daemon with its own address and folder."""
+    """One daemon with its own address and directory."""
 
     def __init__(self, folder: Path, address: str) -> None:
         self.folder = folder
@@ -254,7 +251,8 @@ class Peer:
         words: list[str | Path] = [BIN / "gd2raft", "--config", self.config]
         say(f"  $ {shown(words)} 2>> {self.log} &")
         with self.log.open("ab") as log:
-            # Its own session: Ctrl-C is for the demo, which then ends the daemons in order.
+            # It has its own session, so that Ctrl-C reaches only the demo, which stops the daemons
+            # in order.
             self.process = subprocess.Popen(
                 words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
@@ -325,7 +323,7 @@ class Demo:
         say("".join(f"    {line}\n" for line in output.rstrip().splitlines()).rstrip("\n"))
 
     def ask(self, *words: str, peer: int = 0) -> Any:
-        """Like gd2, but for our own use: not shown, as JSON."""
+        """Run `gd2` without showing it, and return its JSON output."""
         return json.loads(self.run(BIN / "gd2", *self.options(peer), "--json", *words, show=False))
 
     def bricks(self, peer: int = 0) -> dict[str, int]:
@@ -436,7 +434,7 @@ def show(once: bool) -> int:
 
 
 def perform(folder: Path, once: bool) -> int:
-    """0: shown, 1: failed, 130: interrupted before the end."""
+    """Run the demo. Return 0 on success, 1 on failure and 130 if it was interrupted."""
     for number in ENDING:
         signal.signal(number, signal.default_int_handler)
     done = False
@@ -460,7 +458,7 @@ def perform(folder: Path, once: bool) -> int:
 
 
 def finish(folder: Path, code: int) -> int:
-    """End what runs, whatever the demo came to; a second Ctrl-C does not cut this short."""
+    """Stop everything, whatever the outcome. A second Ctrl-C does not interrupt this."""
     for number in ENDING:
         signal.signal(number, signal.SIG_IGN)
     try:

@@ -1,5 +1,4 @@
-"""`bench chaos`: real daemons under kills, cuts, slow links and broken disks, and what their
-clients were told.
+"""`bench chaos`: real daemons under kills, partitions, slow links and broken disks.
 
-run.py is the way through; docs/design/chaos.md says what is broken how, and what is checked.
+run.py drives a run. docs/design/chaos.md describes the faults and the checks.
 """

@@ -1,9 +1,8 @@
-"""A client of the peer RPC under chaos: keys that are written once, in a session, by store.forward
-to whoever leads, as any other peer does.
+"""A chaos client that writes each key once, by sending store.forward to the leader as peers do.
 
-A write is sent again with its sequence number until it is answered or given up. Each key expects to
-be absent, so a write that happened twice would be answered as a conflict. This file must not know
-what is broken meanwhile.
+A write is retried with its sequence number until it is answered or given up. Each write expects its
+key to be absent, so a write that was applied twice is answered with a conflict. This file must not
+know which faults are injected.
 """
 
 from __future__ import annotations
@@ -41,13 +40,14 @@ Fate = Literal["done", "refused", "unknown"]
 
 
 class Twice(Exception):
-    """A write that expects its key to be absent found it there: it happened before."""
+    """A write that expects its key to be absent found the key, so it was applied before."""
 
 
 class Appender:
-    """Writes PREFIX + name/1, /2, ... one after the other.
+    """Writes PREFIX + name/1, /2 and so on in sequence.
 
-    `state`: the state folder of a peer that it acts as. `fates`: what it was told; `twice`: keys that were there already.
+    `state` is the state directory of the peer that it impersonates. `fates` records the replies,
+    and `twice` the keys that already existed.
     """
 
     def __init__(self, name: str, host: Host, peers: Sequence[Host], state: Path) -> None:
@@ -64,14 +64,12 @@ class Appender:
         self.twice: list[str] = []
 
     def run(self, until: float, per_s: float) -> None:
-        """In a thread of its own, which lives in the network of one host: its way to the leader is
-        as bad as that host's.
-        """
+        """Write from a thread in one host's network, so that this host's faults affect the client."""
         with self._host.network():
             asyncio.run(self._append(until, per_s))
 
     def fill(self, count: int) -> None:
-        """Write so many keys, many in a commit. Raises NotDone when one is not acknowledged."""
+        """Write that many keys, several in each commit. Raises NotDone if one is not acknowledged."""
         with self._host.network():
             asyncio.run(self._fill(count))
 
@@ -145,7 +143,7 @@ class Appender:
         return ("unknown" if maybe else "refused"), None
 
     async def _attempt(self, operation: Operation) -> ProposalAnswer | None:
-        """None: nobody could be asked. Raises when it may have been proposed."""
+        """Return None if no peer could be reached. Raise if the write may have been proposed."""
         if self._connection is None or self._connection.closed:
             self._connection = await self._dial()
         if self._connection is None:
@@ -183,7 +181,7 @@ def value_of(key: str) -> bytes:
 def judge(
     appenders: Sequence[Appender], peer: str, values: Mapping[str, bytes]
 ) -> tuple[list[str], int]:
-    """Against the state of one peer: violations, and how many acknowledged writes are lost."""
+    """Check one peer's state. Return the violations and the number of lost acknowledged writes."""
     found, lost = [], 0
     for appender in appenders:
         found += [f"{key} was written twice" for key in appender.twice]

@@ -1,9 +1,8 @@
-"""Clients of the REST API under chaos: registers that are written, compared-and-set and read
-through any peer, and what they were told.
+"""Chaos clients that write, compare-and-set and read registers over REST, and record the results.
 
-A register is the metadata of a volume. A write carries an Idempotency-Key and is asked again, with
-the same key and of another peer, while its outcome is unknown; what stays unknown stays so in the
-history. This file must not know what is broken meanwhile.
+A register is the metadata of a volume. A write carries an Idempotency-Key. While its outcome is
+unknown, it is retried with the same key on another peer. An outcome that stays unknown is recorded
+as such in the history. This file must not know which faults are injected.
 """
 
 from __future__ import annotations
@@ -38,10 +37,10 @@ REFUSED = (503, 409)
 
 
 class LocalRead(NamedTuple):
-    """A read without asking anybody.
+    """A read that a peer served from its own state.
 
-    `revision`: the label of the answer; `etag`: revision of the register. `asked`, `answered`:
-    when, by one clock.
+    `revision` labels the response, and `etag` is the register's revision. `asked` and `answered`
+    are times on one clock.
     """
 
     peer: str
@@ -55,7 +54,7 @@ class LocalRead(NamedTuple):
 
 
 class Results:
-    """What all clients saw. Safe for threads."""
+    """The observations of all clients. It is thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -100,7 +99,9 @@ class Results:
 
 
 def kind_of(answer: Answer) -> str:
-    """Status and code, so that answers are counted together that differ in a name or a request id; a 5xx with its words, since they say what broke.
+    """Return the status and code, which group responses that differ only in names or ids.
+
+    A 5xx response includes its message, which says what broke.
 
     >>> kind_of(Answer(404, {}, {"errors": [{"message": "volume r1 does not exist", "fields": {"code": "volume-not-found"}}]}))
     '404 volume-not-found'
@@ -120,7 +121,7 @@ def register_name(generation: int, number: int) -> str:
 
 
 class Sent(NamedTuple):
-    """How a change ended: done, refused, unknown, or a status that the caller knows."""
+    """The outcome of a change: done, refused, unknown, or a status that the caller expects."""
 
     outcome: str
     answer: Answer | None = None
@@ -136,9 +137,9 @@ def insist(
     *,
     final: tuple[int, ...] = (),
 ) -> Sent:
-    """Ask with one Idempotency-Key until there is an answer, or the time is over.
+    """Retry with one Idempotency-Key until there is a response or the time is up.
 
-    `final`: statuses that say what became of it.
+    `final` lists the statuses that settle the outcome.
     """
     deadline = time.monotonic() + GIVE_UP_S
     sent = {"Idempotency-Key": str(uuid.uuid4()), **(headers or {})}
@@ -226,7 +227,7 @@ class Client:
         )
 
     def _compare_and_set(self, register: str) -> None:
-        """Set it if nobody changed it since we looked."""
+        """Set the register if nobody has changed it since this client read it."""
         if self._dice.random() < 0.7 or register not in self._known:
             self._read(register)
         if register not in self._known:
@@ -313,9 +314,7 @@ def _value_of(answer: Answer) -> str | None:
 
 
 def create_registers(pool: Pool, generations: int) -> None:
-    """One brick each, on the first three peers in turn, never started: it is their records that are
-    used.
-    """
+    """Create volumes of one brick on the first three peers. Only their records are used."""
     for generation in range(generations):
         for number in range(REGISTERS):
             daemon, name = (

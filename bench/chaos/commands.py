@@ -1,9 +1,8 @@
-"""A client that runs whole commands under chaos: volumes are created and deleted, with steps on the
-peers of their bricks.
+"""A chaos client that creates and deletes volumes, with steps on the peers of their bricks.
 
-A command may fail for many good reasons (a peer of a brick is down). What counts: an acknowledged
-one is there at the end, a refused one is not, and none leaves a lock, a transaction or a claim
-behind. This file must not know what is broken meanwhile.
+A command may fail for good reasons, for example because a brick's peer is down. At the end, every
+acknowledged command must have taken effect, no refused one may have, and none may leave a lock,
+transaction or claim behind. This file must not know which faults are injected.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ FAILED = (400, 404, 409, 412, 500)
 
 
 class Commander:
-    """Creates x1, x2, ... and deletes most of them again. `fates`: what must be at the end."""
+    """Creates x1, x2 and so on, and deletes most of them. `fates` holds the expected end state."""
 
     def __init__(self, pool: Pool, results: Results, seed: str, per_s: float) -> None:
         self._pool = pool
@@ -71,7 +70,7 @@ class Commander:
         return done if outcome == "done" else before if outcome == "refused" else "unknown"
 
     def judge(self) -> list[str]:
-        """At rest, asked of every peer."""
+        """Check the volumes on every peer of the idle pool."""
         found = []
         for daemon in self._pool.daemons:
             there = {volume["name"] for volume in daemon.call("GET", "/v1/volumes")}
@@ -86,9 +85,7 @@ class Commander:
 
 
 def judge_rest(peer: str, values: Mapping[str, bytes]) -> list[str]:
-    """The state of one peer at rest: no lock, no transaction, nothing left to undo, and as many
-    claims as bricks.
-    """
+    """Check that an idle peer has no lock, transaction or pending undo, and one claim per brick."""
     unfinished = [
         key
         for key in values

@@ -1,9 +1,9 @@
-"""Everything that `bench chaos` does to daemons, links and disks, and the dice that choose.
+"""The faults that `bench chaos` injects into daemons, links and disks, and their random choice.
 
-A fault is a function (pool, dice) -> context manager: entered it is done, left it is undone; its
-value says in words to whom. Which fault, whom, and for how long come from the seed; what the
-daemons make of it does not, so a run can be repeated in kind, not in every step. This file must not
-know what clients do.
+A fault is a function (pool, dice) that returns a context manager. Entering it injects the fault and
+yields a description of the target. Leaving it undoes the fault. The seed determines the fault, the
+target and the duration, but not the daemons' reactions, so a repeated run is similar rather than
+identical. This file must not know what clients do.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ Do = Callable[[Pool, random.Random], AbstractContextManager[str]]
 
 
 class Fault(NamedTuple):
-    """`weight`: how often, among the others. `seconds`: between which it lasts."""
+    """`weight` is the fault's relative frequency, and `seconds` the range of its duration."""
 
     do: Do
     weight: int
@@ -45,7 +45,9 @@ def some(pool: Pool, dice: random.Random, count: int = 1) -> list[int]:
 
 
 def leader_or_any(pool: Pool, dice: random.Random) -> int:
-    other = dice.randrange(pool.size)  # always thrown, so that the dice fall alike whoever leads
+    other = dice.randrange(
+        pool.size
+    )  # Always drawn, so that the sequence is independent of the leader.
     leader = pool.leader()
     return other if leader is None else leader
 
@@ -220,14 +222,12 @@ def fill_all_disks(pool: Pool, dice: random.Random) -> AbstractContextManager[st
 
 @contextlib.contextmanager
 def failing_disk(pool: Pool, daemon: Daemon, how: str) -> Iterator[str]:
-    """A daemon that met its broken disk must stop by itself (it doesn't know any more what it has);
-    then the disk is mended and it is started.
-    """
+    """Break a disk, and check that a daemon that notices exits. Then repair and restart it."""
     daemon.wanted = False
     daemon.break_disk(how)
     try:
         yield daemon.host.name
-        if daemon.disk_failed():  # one that had nothing to write notices nothing
+        if daemon.disk_failed():  # A daemon with nothing to write does not notice.
             wait_for(
                 f"{daemon.host.name} stops after a failed {how} of its disk",
                 lambda: not daemon.running(),
@@ -298,7 +298,7 @@ def restore_the_leader(pool: Pool, dice: random.Random) -> AbstractContextManage
 
 @contextlib.contextmanager
 def other_number_of_voters(pool: Pool, dice: random.Random) -> Iterator[str]:
-    """The leader's autopilot adds and removes them one by one, while it lasts and after."""
+    """Change the number of voters. The leader adds and removes them one at a time."""
     voters = dice.choice((1, 3, 5))
     done = pool.ask_any(pool.daemons, "POST", "/v1/cluster/voters", {"voters": voters})
     yield f"{voters}{'' if done else ' (was not possible)'}"
@@ -357,6 +357,6 @@ def possible(peers: int) -> list[Fault]:
 
 
 def throw(dice: random.Random, among: Sequence[Fault]) -> tuple[Fault, float]:
-    """The next fault and how long it lasts, in seconds."""
+    """Draw the next fault and its duration in seconds."""
     fault = dice.choices(among, [fault.weight for fault in among])[0]
     return fault, dice.uniform(*fault.seconds)

@@ -1,12 +1,11 @@
-"""Troubled links between the hosts of a rig: cuts and loss by nftables, delay and reordering by
-packets that go through us.
+"""Network faults between the hosts of a rig: cuts, loss, delay and reordering.
 
-Rules stand at the receiver, so each direction of a link is a thing of its own. A slow link is a
-route to a tun device: what the host sends into it is read here, kept for a random time, and written
-into the tun device of the receiver. Packets overtake each other, so TCP has to sort them. (The
-kernel's netem isn't needed.) A host always reaches itself: clients sit beside their daemon.
+Cuts and loss are nftables rules at the receiver, so each direction of a link is independent. A slow
+link is a route to a tun device. This process reads the packets, holds each for a random time, and
+writes it to the receiver's tun device. Packets overtake each other, and the kernel's netem is not
+needed. A host always reaches itself, because clients run beside their daemon.
 
-This file must not know what travels.
+This file must not know what the packets contain.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ Link = tuple[int, int]
 
 
 class Network:
-    """What is wrong with the links now. All methods are called by one thread."""
+    """The current faults of the links. Only one thread may call its methods."""
 
     def __init__(self, hosts: Sequence[Host], rng: random.Random) -> None:
         self._hosts = hosts
@@ -72,7 +71,7 @@ class Network:
         self._apply({to for _, to in links})
 
     def slow(self, links: Sequence[Link], delay_s: tuple[float, float]) -> None:
-        """Each packet is kept for a random time between."""
+        """Delay each packet by a random time in the given range."""
         self._slow.delay_s = delay_s
         for link in links:
             self._routed[link] += 1
@@ -104,7 +103,7 @@ class Network:
             self._tool(self._hosts[receiver], ["nft", "-f", "-"], self._rules(receiver))
 
     def _rules(self, receiver: int) -> str:
-        """The whole table, put in the place of the old one in one go."""
+        """Return the whole table, which replaces the old one atomically."""
         rules = [
             f"ip saddr {self._hosts[a].address} drop"
             for (a, b), cuts in sorted(self._cut.items())
@@ -127,7 +126,7 @@ class Network:
 
 
 class _SlowLinks:
-    """One thread that keeps packets for a while."""
+    """A thread that delays packets."""
 
     def __init__(self, hosts: Sequence[Host], rng: random.Random) -> None:
         self.delay_s = (0.0, 0.0)
@@ -190,7 +189,7 @@ class _SlowLinks:
 
 
 def _tun(host: Host) -> int:
-    """A tun device in the host's network, up; its descriptor."""
+    """Bring up a tun device in the host's network, and return its descriptor."""
     with host.network():
         device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
         try:

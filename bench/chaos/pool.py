@@ -1,7 +1,7 @@
-"""The daemons of `bench chaos`: each in a host of a rig, with its state on a small tmpfs of its
-own, and every way to trouble one.
+"""The daemons of `bench chaos`, and the ways to break them.
 
-This file must not know why a daemon is troubled, or what its clients see.
+Each runs in a host of a rig, with its state on its own small tmpfs. This file must not know why a
+fault is injected, or what the clients see.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def why_not() -> str | None:
 
 
 def build_shim(folder: Path) -> Path:
-    """The library that makes a disk fail. Raises RigError."""
+    """Build the library that makes a disk fail. Raises RigError."""
     path = folder / "brokendisk.so"
     done = subprocess.run(
         ["gcc", "-shared", "-fPIC", "-O2", "-o", path, SHIM_SOURCE, "-ldl", "-lpthread"],
@@ -56,10 +56,10 @@ def build_shim(folder: Path) -> Path:
 
 
 class Daemon(ours.Peer):
-    """One gd2raft.
+    """One gd2raft daemon.
 
-    `first`: it goes before everything else that runs on this machine. `life` counts its starts;
-    `ended` says why it is not running when nobody killed it.
+    `first` gives it priority over everything else on this machine. `life` counts its starts.
+    `ended` says why it is not running if nobody killed it.
     """
 
     call_s = CALL_S
@@ -100,12 +100,12 @@ class Daemon(ours.Peer):
         self._process = self.host.popen(command, log=ours.LOG, env=self._env)
 
     def cpu_s(self) -> float:
-        """Used by it since its start. Raises OSError when it is gone."""
+        """Return the daemon's CPU time since its start. Raises OSError if it has exited."""
         fields = Path(f"/proc/{self._process.inner_pid}/stat").read_text().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def kill(self, how: signal.Signals = signal.SIGKILL) -> None:
-        """It is gone when this returns."""
+        """Kill the daemon, and wait until it has exited."""
         self.wanted = False
         if how != signal.SIGKILL:
             with contextlib.suppress(RigError):
@@ -121,7 +121,7 @@ class Daemon(ours.Peer):
         self._process.send_signal(signal.SIGCONT)
 
     def break_disk(self, how: str) -> None:
-        """how: fsync, write or slow (brokendisk.c)."""
+        """Break the disk. `how` is fsync, write or slow (see brokendisk.c)."""
         self._order.write_text(how)
 
     def mend_disk(self) -> None:
@@ -129,7 +129,7 @@ class Daemon(ours.Peer):
         self._failed.unlink(missing_ok=True)
 
     def disk_failed(self) -> bool:
-        """Whether the daemon has met its broken disk."""
+        """Return whether the daemon has hit an error on its broken disk."""
         return self._failed.exists()
 
     def fill_disk(self) -> None:
@@ -160,7 +160,7 @@ class Daemon(ours.Peer):
         shutil.copytree(backup, self.state, symlinks=True, dirs_exist_ok=True)
 
     def mend(self) -> None:
-        """Whatever was done to it."""
+        """Undo every fault of this daemon."""
         self.mend_disk()
         self.free_disk()
         if self.running():
@@ -175,7 +175,7 @@ def _members(daemon: Daemon) -> list[str]:
 
 
 class Pool:
-    """`size` daemons in one pool, up inside the context."""
+    """A pool of `size` daemons, which run inside the context."""
 
     def __init__(
         self,
@@ -221,13 +221,13 @@ class Pool:
         self._stack.close()
 
     def join(self, daemon: Daemon) -> None:
-        """Into the pool of the first."""
+        """Add a daemon to the first daemon's pool."""
         self.daemons[0].call("POST", "/v1/peers", {"addresses": [daemon.host.address]})
 
     def ask_any(
         self, daemons: list[Daemon], method: str, path: str, body: dict[str, Any] | None = None
     ) -> bool:
-        """Whether one of them did it."""
+        """Return whether any of the daemons carried out the request."""
         for daemon in daemons:
             with contextlib.suppress(RestFailed, OSError, http.client.HTTPException):
                 daemon.forget_secret()
@@ -236,11 +236,9 @@ class Pool:
         return False
 
     def comes_back(self, daemon: Daemon, others: list[Daemon]) -> bool:
-        """Probe it, and say whether the others have it in their pool (a peer that left may have a
-        new identity).
-        """
+        """Probe the peer, and return whether it is a member. It may have a new identity."""
         daemon.ping()
-        # it begins anew with an empty state, and may show older ones until it has caught up
+        # It restarts with an empty state, and may show old revisions until it has caught up.
         daemon.life += 1
         pools = {
             status["cluster-id"]
@@ -253,7 +251,7 @@ class Pool:
         return False
 
     def leader(self) -> int | None:
-        """Its number, as most of those say who answer."""
+        """Return the number of the leader that most responding daemons report."""
         said = [
             status["leader"]
             for daemon in self.daemons
@@ -264,7 +262,7 @@ class Pool:
         return ids.index(max(known, key=known.count)) if known else None
 
     def wait_caught_up(self, daemons: list[Daemon]) -> None:
-        """Wait until these daemons have a leader among them, and all that any of them has now."""
+        """Wait until these daemons have a leader among them, and all have the newest revision."""
         ids = {daemon.id for daemon in daemons}
 
         def statuses() -> list[dict[str, Any]]:
@@ -285,7 +283,7 @@ class Pool:
         return ours.ailments(self.daemons)
 
     def wait_healthy(self, seconds: float = READY_S) -> float:
-        """Seconds that it took. Raises NotDone with what is still wrong."""
+        """Wait for a healthy pool, and return the seconds taken. Raises NotDone with the problem."""
         began = time.monotonic()
         while ailments := self.ailments():
             if time.monotonic() - began > seconds:
@@ -294,12 +292,12 @@ class Pool:
         return time.monotonic() - began
 
     def fallen(self) -> list[Daemon]:
-        """Those that ended though nobody ended them."""
+        """List the daemons that exited without being killed."""
         return [daemon for daemon in self.daemons if daemon.wanted and not daemon.running()]
 
     @staticmethod
     def kill(daemons: list[Daemon]) -> None:
-        """kill -9 of all of them at the same moment."""
+        """Send SIGKILL to all these daemons at the same moment."""
         for daemon in daemons:
             daemon.wanted = False
             with contextlib.suppress(RigError):

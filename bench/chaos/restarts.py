@@ -1,5 +1,4 @@
-"""`bench chaos --kill-all`: kill -9 of every daemon at once, again and again under load, and how
-long the pool needs to be back each time.
+"""`bench chaos --kill-all`: kills all daemons repeatedly under load, and times each recovery.
 
 This file must not know what clients do or what is checked at the end.
 """
@@ -25,11 +24,10 @@ REGISTER = register_name(0, 0)
 
 
 class Restart(NamedTuple):
-    """Seconds after all daemons were started again. `reads`: every one of them has served a read of
-    the state; `commit`: a change was acknowledged.
+    """Seconds from restarting all daemons until all serve `reads`, and until the first `commit`.
 
-    `cpu`: seconds of CPU that a daemon has used when it serves its first read, the largest: what is
-    left of `reads` is waiting for the others.
+    `cpu` is the largest CPU time that a daemon has used when it serves its first read. The rest of
+    `reads` is spent waiting for other daemons.
     """
 
     reads: float
@@ -79,9 +77,7 @@ def _until_read(pool: Pool, daemon: Daemon, began: float, times: dict[str, float
 
 
 def _until_commit(pool: Pool, began: float, times: dict[str, float]) -> None:
-    """The first that is acknowledged by whichever peer is asked; what the other clients of the run
-    get does not count.
-    """
+    """Wait for the first acknowledged change on any peer, ignoring the run's other clients."""
     rest_client, turn = RestClient(pool.daemons), 0
     while time.monotonic() < began + BACK_S:
         turn += 1

@@ -1,9 +1,8 @@
-"""`bench chaos`: so many minutes of faults on real daemons under load; exits non-zero when anything
-that was promised did not hold.
+"""`bench chaos`: injects faults into real daemons under load, and fails on any violation.
 
-The order of things: a pool, registers, clients; then fault after fault, with rests in between in
-which the pool must recover; then all faults are undone, the pool comes to rest, and everything is
-checked. What a failing run leaves is kept, and named.
+It sets up a pool, registers and clients. It then injects one fault after another, with pauses in
+which the pool must recover. Finally it undoes all faults, waits for an idle pool, and checks
+everything. A failing run keeps its files and prints their location.
 """
 
 from __future__ import annotations
@@ -149,7 +148,7 @@ def _options(words: list[str]) -> argparse.Namespace:
 
 
 def _repeat(options: argparse.Namespace) -> str:
-    """The arguments that make the same run again."""
+    """Return the arguments that repeat this run."""
     words = [
         f"--minutes {options.minutes:g} --peers {options.peers} --seed {options.seed} --rate {options.rate:g} --state {options.state}"
     ]
@@ -161,7 +160,7 @@ def _repeat(options: argparse.Namespace) -> str:
 
 
 def _choice(options: argparse.Namespace) -> list[faults.Fault]:
-    """The faults of this run. (A whole disk of the machine is not filled.)"""
+    """Choose the faults of this run. A real disk of the machine is never filled."""
     possible = faults.possible(options.peers)
     return [
         fault
@@ -237,7 +236,7 @@ class Chaos:
             self._appenders[-1].fill(self._options.keys)
             self._say(f"{self._options.keys} keys are in the store")
 
-    # trouble
+    # faults
 
     def _trouble(self, pool: Pool) -> None:
         stop, self._began = threading.Event(), time.monotonic()
@@ -354,9 +353,7 @@ class Chaos:
         self._say(f"{fault.name}: {whom}, {seconds:.1f} s")
 
     def _recover(self, pool: Pool) -> None:
-        """With everything mended, the pool has to find itself, also under load (revisions then
-        differ from peer to peer).
-        """
+        """Undo all faults, and wait for the pool to recover. Revisions may differ under load."""
         began = time.monotonic()
         while time.monotonic() < began + RECOVER_S:
             ailments = pool.ailments()
@@ -391,8 +388,7 @@ class Chaos:
         reached = (pool.daemons[0].status() or {})["revision"]
         pool.wait_healthy()
         voters = (pool.daemons[0].status() or {})["voters"]
-        # who doesn't vote writes its log some seconds late, as the others have it; but before it
-        # ends in order
+        # A learner writes its log a few seconds late, but always before an orderly exit.
         for daemon in pool.daemons:
             daemon.kill(signal.SIGKILL if daemon.id in voters else signal.SIGTERM)
         states = verdict.states_on_disk(pool.daemons)

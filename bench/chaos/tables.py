@@ -1,6 +1,6 @@
-"""What a run of `bench chaos` came to, for people, for programs and for bench/RESULTS.md.
+"""The results of `bench chaos` as text, as JSON and for bench/RESULTS.md.
 
-This file must not know how it was found.
+This file must not know how they were measured.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ ACKNOWLEDGED = ("write done", "cas done", "append done")
 
 
 class Outcome(NamedTuple):
-    """`faults`, `counts`, `odd`: how often each was done, told to a client, told to a client and
-    not expected. `violations`: in words.
+    """The results of one run.
 
-    `recoveries`: seconds until the pool had found itself, with everything mended. `lost`:
-    acknowledged writes.
+    `faults` counts the injected faults, `counts` the responses to clients, and `odd` the unexpected
+    responses. `violations` holds messages. `recoveries` lists the seconds that the pool took to
+    recover after all faults were undone. `lost` counts lost acknowledged writes.
     """
 
     kill_all: bool
@@ -106,7 +106,7 @@ def as_json(outcome: Outcome) -> dict[str, object]:
 def write_docs(
     outcome: Outcome, state: str, commit: str, repeat: str, *, first: bool = False
 ) -> None:
-    """Each kind of run has a section of its own. `repeat`: the arguments that make it again."""
+    """Write the section for this kind of run. `repeat` holds the arguments that repeat it."""
     kind = "kill-all" if outcome.kill_all else str(outcome.peers)
     title = f"Chaos: {'killing all daemons repeatedly' if outcome.kill_all else f'{outcome.peers} daemons'}"
     lines = [

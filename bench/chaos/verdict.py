@@ -1,8 +1,7 @@
-"""What must be true of a run, checked from the outside: histories of clients, answers of all peers
-at rest, and the states on their disks.
+"""Checks a run from outside: client histories, the responses of idle peers, and their disks.
 
-Every check gives a list of violations in words, empty when there is none. This file must not know
-which faults there were.
+Every check returns a list of violation messages. This file must not know which faults were
+injected.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class State(NamedTuple):
 
 
 def judge_history(history: Iterable[Operation]) -> list[str]:
-    """Register by register."""
+    """Check the history of each register for linearizability."""
     by_key: dict[str, list[Operation]] = defaultdict(list)
     for operation in history:
         by_key[operation.key].append(operation)
@@ -56,9 +55,7 @@ def judge_history(history: Iterable[Operation]) -> list[str]:
 
 
 def read_everywhere(pool: Pool, results: Results, registers: Iterable[str]) -> list[str]:
-    """At rest, through every peer: part of the history, so that a lost write is a history without
-    an order.
-    """
+    """Add a final read through every peer to the history, so that a lost write is detected."""
     rest_client, found = RestClient(pool.daemons), []
     for register in registers:
         for daemon in pool.daemons:
@@ -85,7 +82,7 @@ def read_everywhere(pool: Pool, results: Results, registers: Iterable[str]) -> l
 
 
 def judge_refused(results: Results) -> list[str]:
-    """What was refused has never been seen by anybody."""
+    """Check that no client has ever read a refused write."""
     seen = {
         op.value.decode() for op in results.history() if op.kind == "read" and op.value is not None
     }
@@ -94,9 +91,7 @@ def judge_refused(results: Results) -> list[str]:
 
 
 def judge_local_reads(reads: list[LocalRead]) -> list[str]:
-    """A label tells what the reader sees: one value for (register, revision), the newest one up to
-    it, and no peer goes back in one life.
-    """
+    """Check that each local read has the newest value up to its label, and never goes backwards."""
     return [*_one_value(reads), *_newest(reads), *_no_way_back(reads)]
 
 
@@ -124,9 +119,7 @@ def _newest(reads: list[LocalRead]) -> list[str]:
 
 
 def _no_way_back(reads: list[LocalRead]) -> list[str]:
-    """A read that was asked for after another one was answered, by the same peer in the same life,
-    sees no less.
-    """
+    """Check that a later read from the same run of a daemon never sees an older revision."""
     places: dict[tuple[str, str, int], list[LocalRead]] = defaultdict(list)
     for read in reads:
         places[read.register, read.peer, read.life].append(read)
@@ -142,15 +135,16 @@ def _no_way_back(reads: list[LocalRead]) -> list[str]:
 
 
 def states_on_disk(daemons: list[Daemon]) -> list[State]:
-    """At the last entry that all of them have: daemons note events until their end, and those that
-    are killed last note the end of the others. None may run.
+    """Read the states of the stopped daemons at the last log entry that all of them have.
+
+    Later entries differ, because the daemons that are killed last record the exit of the others.
     """
     common = min(_state_on_disk(daemon).entry for daemon in daemons)
     return [_state_on_disk(daemon, common) for daemon in daemons]
 
 
 def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
-    """Its log snapshot and its log, up to entry `last` or else all of it, applied."""
+    """Apply a peer's log snapshot and its log, up to entry `last` or to the end."""
     folder = next((Path(daemon.state) / "raft").glob("*/raft.wal")).parent
     disk = RealDisk(folder)
     try:
@@ -175,7 +169,7 @@ def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
 
 
 def judge_states(states: list[State]) -> list[str]:
-    """All peers at rest have the same log, so the same state, to the byte."""
+    """Check that all idle peers have exactly the same state."""
     told = {(state.entry, state.revision, state.digest) for state in states}
     if len(told) == 1:
         return []

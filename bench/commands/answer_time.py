@@ -1,6 +1,6 @@
-"""How long the stock `gluster` waits for a daemon, taken by a relay in front of its socket.
+"""Measures how long the stock `gluster` waits for a daemon, with a relay in front of its socket.
 
-The command's own start and end take a hundred times as long as most answers, and vary by half.
+The command's own startup and exit take a hundred times as long as most replies, and vary by half.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ LOOK_S = 0.05
 
 
 def answer_time(host: Host, words: Sequence[str]) -> float:
-    """Seconds from each call of this command to its answer, added up; the command's whole time if
-    it makes none. Raises what Host.run does.
+    """Return the total seconds that the command waits for replies.
+
+    If it makes no call, return its whole run time. Raises the same errors as Host.run.
     """
     path = host.path(RELAY)
     path.unlink(missing_ok=True)
@@ -44,7 +45,7 @@ def answer_time(host: Host, words: Sequence[str]) -> float:
 
 
 def _relay(command: socket.socket, daemon: socket.socket, running: Future[float]) -> float:
-    """Until either hangs up."""
+    """Forward data until either side closes its connection."""
     waited_s = since = 0.0
     while not running.done():
         for source in select.select([command, daemon], [], [], LOOK_S)[0]:

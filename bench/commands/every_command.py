@@ -1,9 +1,8 @@
-"""`bench commands`: the other commands that both sides have, on the same kind of volume and
-by the same rules as bench/commands/run.py.
+"""`bench commands`: the other commands that both sides have, measured as in run.py.
 
-A round is the life of one volume: looked at, grown, balanced, shrunk, repaired, profiled, with
-quota and with bitrot. It is empty, so that a command is timed and not the moving of files.
-`rebalance stop` therefore meets a rebalance that has ended.
+A round inspects, grows, rebalances, shrinks, repairs and profiles one volume, and enables quota and
+bitrot on it. The volume is empty, so that the command is timed rather than the moving of files.
+`rebalance stop` therefore finds a rebalance that has finished.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ NAMES = (
 
 
 def tell(side: Side, order: Order) -> object:
-    """The last answer. Raises what the side's protocol raises."""
+    """Send the command, and return its last reply. Raises the errors of the side's protocol."""
     if isinstance(side, ours.Gd2raft):
         return [side.peers[0].call(method, path, body) for method, path, body in order.rest][-1]
     assert isinstance(side, theirs.RealGlusterd)
@@ -125,15 +124,16 @@ class EveryCommand(Round):
             self._check("the copies are alike", lambda: len(set(map(os.path.getsize, copies))) == 1)
 
     def _taken(self, order: Order) -> object:
-        """The answer, untimed; None while it is refused, as glusterd does ("Brick ops failed") when
-        a process it asks comes or goes.
+        """Return the reply without timing it, or None if the command is refused.
+
+        glusterd refuses with "Brick ops failed" while a process that it queries starts or stops.
         """
         with contextlib.suppress(GlusterdRefused, ours.RestFailed):
             return tell(self.side, order)
         return None
 
     def _serves(self, bricks: list[Brick]) -> None:
-        """All run and listen, and a self-heal daemon on every peer."""
+        """Wait until all bricks listen and every peer runs a self-heal daemon."""
 
         def good() -> bool:
             listening = sum(len(serving_ports(host)) for host in self.side.hosts)
@@ -259,7 +259,9 @@ def words_of(bricks: list[Brick]) -> list[str]:
 
 
 def completed(answer: object) -> bool:
-    """Whether every peer's part of a job has: glusterd's answer (text by "status-N"), or ours. Raises NotDone when it failed.
+    """Return whether a job has completed on every peer. Raises NotDone if it failed.
+
+    This accepts glusterd's reply (with "status-N" keys) and ours.
 
     >>> completed({"status-1": "3", "status-2": "1"}), completed({"status": "completed", "parts": []})
     (False, True)

@@ -1,8 +1,7 @@
-"""Commands in both languages: what our REST is asked, and what the real glusterd is told over its
-own RPC.
+"""Each command as REST requests for gd2raft and as an RPC for the real glusterd.
 
-glusterd's procedures and keys were seen by putting a proxy between `gluster` 10.3 and glusterd
-10.3. This file must not know what is measured.
+glusterd's procedures and keys were observed with a proxy between `gluster` 10.3 and glusterd 10.3.
+This file must not know what is measured.
 """
 
 from __future__ import annotations
@@ -34,9 +33,10 @@ LIMIT = "1GB"
 
 
 class Order(NamedTuple):
-    """`words`: of `gluster`, without the program.
+    """One command in three forms.
 
-    `rest`: requests, one after the other: (method, path, body). `rpc`: (procedure, entries).
+    `words` are the arguments of `gluster`. `rest` is a sequence of (method, path, body). `rpc` is
+    (procedure, entries).
     """
 
     words: str
@@ -45,7 +45,7 @@ class Order(NamedTuple):
 
 
 class Orders:
-    """About one volume; bricks are "HOST:/path"."""
+    """The commands for one volume. Bricks are written "HOST:/path"."""
 
     def __init__(self, volume: str) -> None:
         self.volume = volume

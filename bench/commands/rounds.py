@@ -21,10 +21,10 @@ from bench.rig.sides import (
 
 PEERS = 3
 SERVING, GONE = "start, until all bricks listen", "stop, until no brick runs"
-SETS, INFOS = 5, 20  # of one volume: these are quick, and a percentile wants many
+SETS, INFOS = 5, 20  # per volume; a percentile needs many samples
 OPTION, VALUES = "performance.cache-size", ("64MB", "96MB")
 CHECK_DEADLINE_S = 20.0
-PAUSE_S = 0.1  # between commands, so that one does not pay for what the one before left running
+PAUSE_S = 0.1  # between commands, so that none pays for the previous one's leftovers
 
 
 class Round:
@@ -57,7 +57,7 @@ class Round:
         )
 
     def change_pool(self) -> None:
-        """What a kind of round does to peers: after all rounds, whose pool stays as it was formed."""
+        """Run this kind of round's peer commands. They come last, so all rounds use the same pool."""
 
     def _start(self) -> None:
         began = self._timed("start", lambda: self.side.start(self.volume))

@@ -1,12 +1,14 @@
-"""`bench commands`: ours against the real glusterd, side by side, and where we lose. Here: create,
-start, set, info, stop, delete of a replica 3 volume; the other commands are in every_command.py.
+"""`bench commands`: times commands side by side with the real glusterd.
 
-Three peers each, every peer in its own network namespace, all bricks on the same disk. Both are
-driven by their own protocol over a kept connection (glusterd: its RPC on the unix socket; ours:
-REST with a token), no command-line tool is forked. Rounds alternate which side goes first; every
-round has a new volume on new brick folders. Timed: from the call to the acknowledgement. After each
-the work is checked on every peer and in the process table, and the benchmark fails when it was not
-done.
+This file covers create, start, set, info, stop and delete of a replica 3 volume. The other commands
+are in every_command.py.
+
+Each side has three peers in separate network namespaces, with all bricks on the same disk. Each is
+driven by its own protocol over a persistent connection: glusterd by its RPC on the Unix socket,
+gd2raft by REST with a token. No command-line tool is forked. The sides take turns going first, and
+every round uses a new volume on new brick directories. A command is timed from the call to the
+acknowledgement. Its work is then checked on every peer and in the process table, and the benchmark
+fails if it was not done.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ from bench.rig.sides import (
 )
 
 OPERATIONS = ("create", "start", "set", "info", "stop", "delete")
-# at most, of the opponent's median
+# maximum ratio to glusterd's median
 GOALS = {"create": 0.5, "start": 0.25, "set": 0.5, "stop": 0.1, "delete": 0.5}
 IN_THE_MANUAL = (
     *OPERATIONS, "status", "status detail", "get", "peer status", "peer probe", "peer detach",
@@ -43,8 +45,8 @@ IN_THE_MANUAL = (
 """The commands that bench/RESULTS.md shows. The benchmark itself prints all of them."""
 ROUNDS, ROUNDS_ALL = 20, 3
 REPEATS = 2
-# before a side's turn: the kernel is still taking the other side's processes, sockets and folders
-# apart
+# Pause before a side's turn, while the kernel cleans up the other side's processes, sockets and
+# directories.
 TURN_S = 1.0
 DISK = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
 
@@ -52,9 +54,7 @@ DISK = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
 def measure(
     sides: list[Side], rounds: int, progress: Callable[[str], None], kind: type[Round] = Round
 ) -> Samples:
-    """`rounds` alternating rounds of a `kind`, and one before them that does not count (first use
-    of folders, caches, connections).
-    """
+    """Run one warm-up round and then `rounds` measured rounds of a `kind`, alternating sides."""
     samples = Samples()
     resting = [[set(host.processes()) for host in side.hosts] for side in sides]
     pairs = list(zip(sides, resting, strict=True))
@@ -70,9 +70,7 @@ def measure(
 
 
 def _run_round(one: Round, progress: Callable[[str], None]) -> None:
-    """A glusterd of 10.3 dies or refuses now and then: its round is repeated in a new pool. Ours
-    has one try.
-    """
+    """Run one round. glusterd 10.3 sometimes dies or refuses, and gets a retry in a new pool."""
     side, volume = one.side, one.volume
     for _ in range(REPEATS if isinstance(side, theirs.RealGlusterd) else 0):
         try:
@@ -174,7 +172,7 @@ def _plan(options: argparse.Namespace) -> tuple[type[Round], Sequence[str]]:
 
 
 def losses(measured: Comparison) -> str:
-    """The commands that take us longer, the worst first."""
+    """List the commands on which gd2raft is slower, the worst first."""
     lost = sorted(
         (n for n in measured.operations if measured.ratio(n) > 1), key=measured.ratio, reverse=True
     )

@@ -1,6 +1,7 @@
-"""The rarer commands of `bench commands`, which are timed as the stock `gluster` types them on
-both sides. Each list is in an order in which all succeed. V: the volume; BRICK: its last brick;
-HOST: the peer of that.
+"""The rarer commands of `bench commands`, timed through the stock `gluster` on both sides.
+
+Each list is ordered so that all its commands succeed. V stands for the volume, BRICK for its last
+brick, and HOST for that brick's peer.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ COMMIT_S = 10.0
 
 
 class Failed(Exception):
-    """Not acknowledged."""
+    """The commit was not acknowledged."""
 
 
 class Target(Protocol):
@@ -63,9 +63,7 @@ class Target(Protocol):
 
 
 class Ours:
-    """Speaks to the leader as any other peer does: the peer RPC's store.forward, a session,
-    deadlines on the leader's clock.
-    """
+    """Calls the leader as any peer does: store.forward, a session, and deadlines on its clock."""
 
     def __init__(self, address: str, config: dict[str, Any]) -> None:
         self._address = address
@@ -175,7 +173,7 @@ class Etcd:
 
 
 async def load(target: Target, concurrency: int, seconds: float) -> dict[str, Any]:
-    """Commits after the warm-up; any that fails ends the measurement."""
+    """Measure commits after the warm-up. A failed commit ends the measurement."""
     await target.connect()
     await target.commit("bench/first", b"", COMMIT_S)
     begin = time.monotonic() + WARM_UP_S
@@ -211,9 +209,7 @@ async def load(target: Target, concurrency: int, seconds: float) -> dict[str, An
 
 
 async def paced(target: Target, rate: int, seconds: float) -> dict[str, Any]:
-    """One after the other, `rate` a second, or as many as there can be; any that fails ends the
-    measurement.
-    """
+    """Commit sequentially, at most `rate` a second. A failed commit ends the measurement."""
     await target.connect()
     await target.commit("bench/first", b"", COMMIT_S)
     value, began = os.urandom(VALUE_BYTES), time.monotonic()
@@ -227,8 +223,9 @@ async def paced(target: Target, rate: int, seconds: float) -> dict[str, Any]:
 
 
 async def failover(targets: list[Target], seconds: float) -> None:
-    """To every server, every EVERY_S, a commit: none waits for another, so nobody gains by
-    answering "not now" sooner or later.
+    """Send a commit to every server every EVERY_S.
+
+    No commit waits for another, so the speed of a refusal does not affect the result.
     """
     async with asyncio.timeout(seconds + COMMIT_S), asyncio.TaskGroup() as group:
         for target in targets:

@@ -1,8 +1,8 @@
-"""`bench commit-path`: where the time of one commit goes, from the request to the answer.
+"""`bench commit-path`: breaks down the time of one commit, from the request to the reply.
 
-Three real daemons and one client, as in `bench commit`. Each notes the time (CLOCK_MONOTONIC, one
-for all processes) when a message is handed to it, and around each write to a socket and each
-fdatasync. A commit's way is put together from these notes; each part is the median of all commits.
+It uses three real daemons and one client, as `bench commit` does. Each records CLOCK_MONOTONIC when
+it receives a message, and around each socket write and each fdatasync. A commit's path is assembled
+from these records. Each part is the median over all commits.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ Notes = dict[str, list[float]]
 
 
 def take_notes() -> Notes:
-    """From now on, in this process."""
+    """Start recording timestamps in this process."""
     from gd2raft.rpc.connection import Connection
 
     notes: Notes = {}
@@ -75,7 +75,7 @@ def take_notes() -> Notes:
 
 
 def way(began: float, ended: float, client: Notes, leader: Notes, follower: Notes) -> list[float]:
-    """Seconds for each of PARTS; none if this follower's acknowledgement was not the one."""
+    """Return the seconds for each of PARTS, or none if another follower acknowledged first."""
     times = [began]
     for notes, names in (
         (client, ("write",)),
@@ -105,7 +105,7 @@ async def _commit(targets: dict[str, Any]) -> list[float]:
 
 
 def _counters(pool: Ours) -> list[int]:
-    """Of the three daemons: system calls that read or write, wake-ups."""
+    """Count the three daemons' read and write system calls, and their wake-ups."""
     processes = [psutil.Process(pid) for pid in pool.pids]
     return [
         sum(sum(process.io_counters()[:2]) for process in processes),

@@ -1,7 +1,7 @@
-"""The servers of `bench commit`: three daemons of gd2raft, and three of etcd, on loopback
-addresses, with fsync and mutual TLS 1.3.
+"""The servers of `bench commit`: three of gd2raft and three of etcd, on loopback addresses.
 
-Both keep their data below one folder, so on one disk. This file must not know what is measured.
+Both use fsync and mutual TLS 1.3, and keep their data below one directory. This file must not know
+what is measured.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ END_S = 10.0
 
 
 class Servers(Protocol):
-    """Three servers, up inside the context."""
+    """Three servers, which run inside the context."""
 
     side: str
     label: str
@@ -38,16 +38,16 @@ class Servers(Protocol):
     def __enter__(self) -> Servers: ...
     def __exit__(self, *_: object) -> None: ...
     def targets(self) -> dict[str, Any]:
-        """What commit_load reads."""
+        """Return the targets as commit_load reads them."""
 
     def revision(self) -> int:
-        """Grows by at least one with every commit."""
+        """Return a number that grows by at least one with every commit."""
 
     def rss_mib(self) -> float:
-        """Of all three."""
+        """Return the total resident memory of the three servers."""
 
     def cpu_s(self) -> float:
-        """Used by all three so far."""
+        """Return the total CPU time of the three servers so far."""
 
     def kill(self, number: int) -> None: ...
     def start(self, number: int) -> None: ...
@@ -55,7 +55,7 @@ class Servers(Protocol):
 
 
 class Processes:
-    """Three processes and their folders; inside the context they are up."""
+    """Three processes and their directories. They run inside the context."""
 
     def __init__(self, folder: Path, subnet: int) -> None:
         self.addresses = [f"{NETWORK}.{subnet}.{number + 1}" for number in range(SIZE)]
@@ -75,7 +75,7 @@ class Processes:
         self.end()
 
     def begin(self) -> None:
-        """Start them, and wait until they are of use."""
+        """Start the servers, and wait until they are ready."""
         raise NotImplementedError
 
     def launch(self, number: int, command: list[str]) -> None:

@@ -30,7 +30,7 @@ BUILD_S = 1800.0
 
 
 def newest() -> Path:
-    """The program, from the user's cache if it was built before. Raises NotDone."""
+    """Return the program, from the user's cache if it was built before. Raises NotDone."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "gd2raft"
     program = cache / f"etcd-{VERSION}"
     if program.exists():

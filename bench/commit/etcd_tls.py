@@ -21,7 +21,7 @@ def write_certificate(path: Path, addresses: Sequence[str]) -> None:
 
 
 def options(certificate: Path) -> dict[str, str]:
-    """Of etcd's command line."""
+    """Return etcd's command-line options for TLS."""
     for_clients = {
         "cert-file": str(certificate),
         "key-file": str(certificate),
@@ -32,7 +32,7 @@ def options(certificate: Path) -> dict[str, str]:
 
 
 def context(certificate: Path, protocol: str = "http/1.1") -> ssl.SSLContext:
-    """A client's."""
+    """Return a client's TLS context."""
     made = ssl.create_default_context(cafile=certificate.with_suffix(".ca"))
     made.load_cert_chain(certificate)
     made.set_alpn_protocols([protocol])

@@ -73,7 +73,7 @@ def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 
 class EtcdConnection(asyncio.Protocol):
-    """See the module's docstring. Made by connect()."""
+    """One HTTP/2 connection to etcd, made by connect()."""
 
     def __init__(self, authority: str) -> None:
         self._headers = put_headers(authority)

@@ -207,9 +207,7 @@ def _failover(side: Servers) -> float:
 
 
 def measure_floor(folder: Path) -> tuple[float, float]:
-    """Medians in ms: writing and fdatasync of 350 bytes in this folder; a round trip on the
-    loopback interface.
-    """
+    """Return the median ms of a 350-byte write with fdatasync here, and of a loopback round trip."""
     with (folder / "floor").open("wb", buffering=0) as file:
         file.write(bytes(FLOOR_COUNT * (VALUE_BYTES + 50)))  # as both logs do: it must not grow
         os.fsync(file.fileno())

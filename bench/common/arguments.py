@@ -1,5 +1,6 @@
-"""What the command lines of all benchmarks have in common: their output, seeds, and numbers that
-are checked. It must not know what is measured.
+"""Command-line arguments that all benchmarks share: output, seeds and validated numbers.
+
+This file must not know what is measured.
 """
 
 from __future__ import annotations
@@ -13,14 +14,14 @@ from pathlib import Path
 def output(
     parser: argparse.ArgumentParser, docs: str = "write the section of bench/RESULTS.md"
 ) -> None:
-    """--json and --write-docs, whose help is `docs` ("" for a benchmark without)."""
+    """Add --json, and --write-docs with the help text `docs` unless that is empty."""
     parser.add_argument("--json", action="store_true", help="the last line is one JSON object")
     if docs:
         parser.add_argument("--write-docs", action="store_true", help=docs)
 
 
 def seed(parser: argparse.ArgumentParser, of: str) -> None:
-    """--seed, a new one each time; `of`: what it decides."""
+    """Add --seed, which defaults to a new seed. `of` says what the seed determines."""
     parser.add_argument(
         "--seed",
         type=int,
@@ -30,28 +31,28 @@ def seed(parser: argparse.ArgumentParser, of: str) -> None:
 
 
 def positive(text: str) -> float:
-    """A finite number above 0. Raises what argparse shows."""
+    """Parse a finite number above 0, as an argparse type."""
     if not 0 < (number := float(text)) < float("inf"):
         raise argparse.ArgumentTypeError("more than 0")
     return number
 
 
 def count(text: str) -> int:
-    """A whole number from 1 on. Raises what argparse shows."""
+    """Parse a whole number of at least 1, as an argparse type."""
     if (number := int(text)) < 1:
         raise argparse.ArgumentTypeError("1 or more")
     return number
 
 
 def folder(text: str) -> Path:
-    """One that exists. Raises what argparse shows."""
+    """Parse the path of an existing directory, as an argparse type."""
     if not Path(text).is_dir():
         raise argparse.ArgumentTypeError(f"there is no folder {text}")
     return Path(text)
 
 
 def some_of(names: Iterable[str]) -> Callable[[str], str]:
-    """For names with commas between, or none. What it returns raises what argparse shows."""
+    """Return an argparse type for a comma-separated list of these names, which may be empty."""
     known = list(names)
 
     def checked(text: str) -> str:
@@ -65,7 +66,7 @@ def some_of(names: Iterable[str]) -> Callable[[str], str]:
 def chosen(
     names: Collection[str], only: str | None, skip: str | None, always: Collection[str] = ()
 ) -> list[str]:
-    """Those that were asked for by lists with commas, or None: all; and `always`.
+    """Select names by comma-separated lists, where None means all, and add `always`.
 
     >>> names = ["form", "rest", "volumes"]
     >>> chosen(names, None, "volumes"), chosen(names, "volumes", None), chosen(names, "rest,volumes", "rest", ["form"])

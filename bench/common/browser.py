@@ -40,14 +40,14 @@ def open_page() -> Iterator[Page]:
     options = Options()
     for flag in (*FLAGS, *(["no-sandbox"] if os.geteuid() == 0 else [])):
         options.add_argument(f"--{flag}")
-    options.accept_insecure_certs = True  # of the pool's own authority
+    options.accept_insecure_certs = True  # from the pool's own CA
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     with WebDriver(options, Service(str(DRIVER))) as browser:
         yield Page(browser)
 
 
 class Page:
-    """What it waits for in vain raises NotDone."""
+    """A page in the browser. A wait that times out raises NotDone."""
 
     def __init__(self, browser: WebDriver) -> None:
         self.browser = browser
@@ -77,7 +77,7 @@ class Page:
         found: list[WebElement] = []
 
         def shown() -> bool:
-            with contextlib.suppress(WebDriverException):  # it was drawn anew meanwhile
+            with contextlib.suppress(WebDriverException):  # The page may have been redrawn.
                 if element := self.run(FIND, css, text):
                     then(element)
                     found.append(element)
@@ -90,7 +90,7 @@ class Page:
         self.find(css, text, lambda element: element.click())
 
     def type(self, name: str, text: str) -> None:
-        """All but the last key is pasted: the page is drawn anew for each."""
+        """Paste all but the last character, because each keystroke redraws the page."""
         field = self.find(f"[name={name}]", then=lambda element: element.clear())
         self.run("arguments[0].focus()", field)
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text[:-1]})
@@ -101,7 +101,7 @@ class Page:
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
 
     def picture(self, file: Path, width: int = WIDE, scheme: str = "light") -> None:
-        """Of the whole page, or its top if it is very long."""
+        """Save a picture of the whole page, or of its top if it is very long."""
         features = [{"name": "prefers-color-scheme", "value": scheme}]
         self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
         self.resize(width)

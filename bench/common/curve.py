@@ -1,6 +1,6 @@
-"""The curve through what was measured at several sizes: c0 + c1 n + c2 n².
+"""Fits c0 + c1 n + c2 n² to measurements at several sizes.
 
-It must not know what was measured.
+This file must not know what was measured.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ SIGNS = ("", " n", " n²")
 
 @dataclass(frozen=True)
 class Curve:
-    """`coefficients` of 1, n, n², the latter two not below 0; `residual`:
+    """`coefficients` belong to 1, n and n². The last two are not negative.
 
-    (measured - curve) / measured, root of the mean square over the degrees of freedom.
+    `residual` is the root mean square of (measured - curve) / measured over the degrees of freedom.
     """
 
     coefficients: tuple[float, ...]
@@ -45,8 +45,10 @@ class Curve:
 
 
 def fit(points: Sequence[tuple[float, float]]) -> Curve | None:
-    """The form that the points show: of all choices of terms in which those of n and n² come out positive, the one with the smallest residual. None where there are
-    too few points to tell. Points weigh by their own size, since they span powers of ten; those at or below 0 are left out.
+    """Return the curve with the smallest residual, or None if there are too few points.
+
+    Only choices of terms with positive coefficients for n and n² are considered. Errors are
+    relative, because the points span powers of ten. Points at or below 0 are ignored.
 
     >>> curve = fit([(n, 5 + 2 * n * n) for n in (3, 8, 16, 32)])
     >>> str(curve), round(curve.at(100))

@@ -1,6 +1,6 @@
-"""A benchmark that is ended by a signal cleans up and tells what it has found.
+"""Lets a benchmark that is stopped by a signal clean up and report its results so far.
 
-It must not know what is measured.
+This file must not know what is measured.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Ended(NotDone):
-    """By a signal: what was found until then counts."""
+    """A signal stopped the benchmark. The results until then are valid."""
 
 
 @contextlib.contextmanager
 def ended_by_signals() -> Iterator[None]:
-    """Within, the first of them raises Ended; later ones don't disturb the cleaning up."""
+    """Raise Ended on the first signal, and ignore later ones so that the clean-up can finish."""
 
     def end(number: int, _: object) -> None:
         for one in ENDING:

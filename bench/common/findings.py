@@ -1,4 +1,4 @@
-"""What a long run has found so far, for its JSON object, told on stderr as it comes.
+"""Collects a long run's results for its JSON object, and prints them on stderr as they arrive.
 
 This file must not know what is measured.
 """
@@ -25,9 +25,7 @@ class Findings:
         print(f"[{time.monotonic() - self._began:6.1f} s] {text}", file=sys.stderr, flush=True)
 
     def one_by_one(self, experiments: Sequence[str]) -> Iterator[str]:
-        """Their names, each when the one before has ended; on a terminal with a bar below what is
-        said.
-        """
+        """Yield the names in turn. On a terminal, show a progress bar below the output."""
         columns = (
             TextColumn("{task.description}"),
             BarColumn(),

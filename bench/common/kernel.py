@@ -1,5 +1,4 @@
-"""What the kernel says of processes and of this machine: processor time, memory, and whether so
-many processes have room.
+"""Reads CPU time and memory from the kernel, and checks whether more processes would fit.
 
 This file must not know what is measured.
 """
@@ -19,15 +18,13 @@ ESTABLISHED, LISTENING = "01", "0A"
 
 
 def available_mib() -> float:
-    """What processes of this machine could still take."""
+    """Return the memory that is still available on this machine."""
     lines = Path("/proc/meminfo").read_text().splitlines()
     return int(next(line.split()[1] for line in lines if line.startswith("MemAvailable"))) / 1024
 
 
 def why_no_room(who: str, needed_mib: float, needed_pids: int, hint: str = "") -> str | None:
-    """Why so much must not be started here, in one line for a person; `hint`: what may help when it
-    is memory.
-    """
+    """Return a one-line reason not to start this much here. `hint` is the advice for low memory."""
     available = available_mib()
     if needed_mib > 0.9 * available:
         return f"{who} need about {needed_mib / 1024:.1f} GiB of memory, {available / 1024:.1f} are free{hint}"
@@ -40,19 +37,17 @@ def why_no_room(who: str, needed_mib: float, needed_pids: int, hint: str = "") -
 
 
 def accepted(port: int) -> Counter[str]:
-    """Address -> how many connections to this port of it are open (IPv4)."""
+    """Count the open IPv4 connections to this port, by local address."""
     return Counter(address for address, of_port in tcp_sockets(ESTABLISHED) if of_port == port)
 
 
 def tcp_sockets(state: str, pid: int | str = "self") -> list[tuple[str, int]]:
-    """Own address and port of each that is in this state, in the network of a process (IPv4)."""
+    """List the local address and port of each IPv4 socket in this state, in a process's network."""
     return own_ends(Path(f"/proc/{pid}/net/tcp").read_text(), state)
 
 
 def own_ends(table: str, state: str) -> list[tuple[str, int]]:
-    """The same from the text of /proc/net/tcp, in which a socket may stand more than once: the
-    kernel repeats some when others open and close.
-    """
+    """Parse /proc/net/tcp, which may repeat a socket while others open and close."""
     rows = [line.split() for line in table.splitlines()[1:]]
     own = [ends[0].split(":") for ends in {(row[1], row[2]) for row in rows if row[3] == state}]
     return [
@@ -62,9 +57,9 @@ def own_ends(table: str, state: str) -> list[tuple[str, int]]:
 
 
 def cpu_s(pids: Iterable[int]) -> float:
-    """Time on a core of these so far, precise to the nanosecond (jiffies undercount short turns).
+    """Return the CPU time of these processes, ignoring those that have exited.
 
-    Those that have ended count nothing.
+    It is precise to the nanosecond, because jiffies undercount short turns.
     """
     total = 0
     for pid in pids:
@@ -75,10 +70,7 @@ def cpu_s(pids: Iterable[int]) -> float:
 
 
 def pss_mib(pids: Iterable[int]) -> list[float]:
-    """Of each: a page that several processes share counts in parts.
-
-    Those that have ended are left out.
-    """
+    """Return the proportional memory of each process, leaving out those that have exited."""
     found = []
     for pid in pids:
         with contextlib.suppress(OSError):

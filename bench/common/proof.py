@@ -1,8 +1,7 @@
-"""What benchmarks have in common that look for broken promises: a folder, a run, a verdict, and an
-exit status. It must not know what is run.
+"""Shared by the benchmarks that look for violations: a directory, a run and a verdict.
 
-Exit status: 0 nothing was violated, 1 something was or the run did not get to its end, 2 it can't
-be run here.
+The exit status is 0 if nothing was violated, 1 after a violation or an incomplete run, and 2 if the
+benchmark cannot run here. This file must not know what is run.
 """
 
 from __future__ import annotations
@@ -47,9 +46,9 @@ def proved(
     write_docs: Callable[[V], None],
     as_json: Callable[[V], dict[str, object]],
 ) -> int:
-    """Run it in a folder of its own, which stays when something was found.
+    """Run the benchmark in its own directory, which is kept if there is a violation.
 
-    `of`: what is run, for the first line; `cannot`: why it can't be.
+    `of` describes the run in the first line. `cannot` is a reason why it cannot run.
     """
     if cannot:
         print(f"bench {name}: can't run: {cannot}", file=sys.stderr)
@@ -80,7 +79,7 @@ def proved(
 
 
 def show_troubles(repeated: Counter[str], violations: Sequence[str]) -> None:
-    """Why commands were asked for again, and the first violations."""
+    """Print why commands were retried, and the first violations."""
     reasons = ", ".join(f"{why} ({times})" for why, times in repeated.most_common())
     print(f"\nasked again because of: {reasons or 'nothing'}")
     for text in violations[:SHOWN_MAX]:

@@ -1,7 +1,6 @@
-"""What benchmarks say: statistics over samples, a table, a plot, and a marked section of
-bench/RESULTS.md.
+"""Benchmark reports: statistics, a table, a plot, and a marked section of bench/RESULTS.md.
 
-This file must not know what was measured. Samples are seconds; everything shown is milliseconds.
+Samples are in seconds and are shown in milliseconds. This file must not know what was measured.
 """
 
 from __future__ import annotations
@@ -38,10 +37,7 @@ class Samples:
         self._durations[side, operation].append(seconds)
 
     def of(self, side: str, operation: str) -> list[float]:
-        """Sorted.
-
-        Raises KeyError when nothing was measured: a table must not show what is not there.
-        """
+        """Return the sorted samples. Raises KeyError if nothing was measured."""
         if (side, operation) not in self._durations:
             raise KeyError(f"no sample of {operation} by {side}")
         return sorted(self._durations[side, operation])
@@ -181,8 +177,10 @@ def commit() -> str:
 def write_docs(
     name: str, title: str, measured: Comparison, facts: Sequence[str], *, repeat: str = ""
 ) -> None:
-    """Replace (or append) the section `name` in bench/RESULTS.md, and its plot
-    docs/plots/<name>.svg. `repeat`: the benchmark, when it is called otherwise."""
+    """Replace or append the section `name` in bench/RESULTS.md, and write its plot.
+
+    The plot is docs/plots/<name>.svg. `repeat` names the benchmark if it differs from `name`.
+    """
     plot(name, title, measured)
     note = "The middle half is the range from the 25th to the 75th percentile of the n samples."
     body = f"{markdown(measured.table())}\n\n{note}\n\n![{title}](../docs/plots/{name}.svg)"
@@ -192,7 +190,7 @@ def write_docs(
 def write_section(
     name: str, title: str, facts: Sequence[str], body: str, *, repeat: str = ""
 ) -> None:
-    """Of bench/RESULTS.md: on what it was measured, how, and what was found."""
+    """Write a section of bench/RESULTS.md with the machine, the method and the results."""
     about = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {commit()}.",
         f"{machine()}.",
@@ -219,7 +217,7 @@ def replace_section(page: Path, name: str, body: str) -> None:
 
 @contextlib.contextmanager
 def figure(name: str, *grid: int, figsize: tuple[float, float]) -> Iterator[Any]:
-    """Axes to draw on, or a grid of them; then it is docs/plots/NAME.svg."""
+    """Yield axes or a grid of axes, and save the figure as docs/plots/NAME.svg."""
     import matplotlib  # here: a run without --write-docs must not pay for it, nor need it
 
     matplotlib.use("Agg")

@@ -1,8 +1,7 @@
-"""A file in memory that many daemons write and the benchmark reads: when each peer's state reached
-which revision.
+"""A shared-memory file in which daemons record when their state reached each revision.
 
-Times are CLOCK_MONOTONIC, which is one for the whole machine. One row a peer: its revision, and the
-times of the last REMEMBERED ones.
+Times are CLOCK_MONOTONIC, which is the same for the whole machine. Each peer has one row, with its
+revision and the times of the last REMEMBERED revisions.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ ROW = _HEAD.size + REMEMBERED * _TIME.size
 
 
 class Board:
-    """See the module's docstring. `make` it once; daemons open it."""
+    """The benchmark creates the file with `make`, and the daemons open it."""
 
     def __init__(self, path: Path) -> None:
         with path.open("r+b") as file:
@@ -31,9 +30,7 @@ class Board:
         return Board(path)
 
     def reached(self, peer: int, revision: int, at: float) -> None:
-        """The state of a peer is at `revision` now; what lies between the last one and this came at
-        once.
-        """
+        """Record that a peer has now reached `revision`, and all revisions since its last one."""
         row = peer * ROW
         (before,) = _HEAD.unpack_from(self._memory, row)
         first, times, time = (
@@ -41,7 +38,7 @@ class Board:
             row + _HEAD.size,
             _TIME.pack(at),
         )
-        while first <= revision:  # in one piece, or two where the row begins anew
+        while first <= revision:  # in one piece, or two if the row wraps around
             place = first % REMEMBERED
             count = min(revision + 1 - first, REMEMBERED - place)
             self._memory[times + place * _TIME.size : times + (place + count) * _TIME.size] = (
@@ -54,7 +51,7 @@ class Board:
         return int(_HEAD.unpack_from(self._memory, peer * ROW)[0])
 
     def time_of(self, peer: int, revision: int) -> float | None:
-        """When the peer reached it; None: not yet, or too long ago."""
+        """Return when the peer reached the revision, or None if not yet or too long ago."""
         now = self.revision(peer)
         if not now - REMEMBERED < revision <= now:
             return None
@@ -65,5 +62,5 @@ class Board:
         )
 
     def forget(self, peer: int) -> None:
-        """The peer begins anew (it was killed): its revision counts from 0 again."""
+        """Reset the revision of a killed peer to 0."""
         _HEAD.pack_into(self._memory, peer * ROW, 0)

@@ -1,8 +1,7 @@
-"""Hundreds of real daemons on one machine, forked from one zygote, each with an address
-(127.27.x.y, or 28 to 30) and folders of its own.
+"""Hundreds of real daemons on one machine, forked from one zygote.
 
-Starts and kills them by pid, asks them over REST, and reads what the kernel says of them. It must
-not know what is measured.
+Each has its own address (127.27.x.y, or 28 to 30) and directories. This file starts and kills them
+by pid, queries them over REST, and reads their kernel counters. It must not know what is measured.
 """
 
 from __future__ import annotations
@@ -64,14 +63,14 @@ Json = Any
 
 
 def needed_mib(size: int, *, shared: bool, per_process: int = 1) -> float:
-    """What so many daemons may need in all."""
+    """Return the total memory that this many daemons may need."""
     processes = min(size, ALONE + (size - ALONE) / per_process)
     own = processes * (PEER_MIB_SHARED if shared else PEER_MIB) + (size - processes) * NEIGHBOUR_MIB
     return own + EACH_OTHER_MIB * size**2
 
 
 def why_not(size: int, per_process: int = 1) -> str | None:
-    """Why so many daemons must not be started here, in one line for a person."""
+    """Return a one-line reason not to start this many daemons here."""
     if os.geteuid() != 0:
         return "needs root, for real bricks (trusted extended attributes) and real-time priorities"
     try:
@@ -94,16 +93,13 @@ def why_not(size: int, per_process: int = 1) -> str | None:
 
 
 def limits(size: int) -> dict[Path, int]:
-    """What the kernel has to allow for so many."""
+    """Return the kernel limits that this many daemons need."""
     return {INOTIFY: 2 * size + 128}
 
 
 @contextlib.contextmanager
 def claimed_network() -> Iterator[str]:
-    """One of NETWORKS that is ours as long as the context lives, also beside other runs.
-
-    Raises NotDone.
-    """
+    """Reserve one of NETWORKS for the context, also against other runs. Raises NotDone."""
     for network in NETWORKS:
         with socket.socket() as claim:
             try:
@@ -118,9 +114,9 @@ def claimed_network() -> Iterator[str]:
 
 
 class Crowd:
-    """`size` daemons; a context manager that ends all of them, by pid.
+    """`size` daemons, as a context manager that stops all of them by pid.
 
-    Nobody is started before start(). Beyond the first ALONE, `per_process` share a process.
+    None runs before start(). After the first ALONE daemons, `per_process` share each process.
     """
 
     def __init__(self, size: int, folder: Path, per_process: int = 1) -> None:
@@ -170,7 +166,7 @@ class Crowd:
             self._end_zygote(self._zygote)
         self._end_gluster()
         self._board_file.unlink(missing_ok=True)
-        for number in range(self.size):  # beside the folder where that has a long name
+        for number in range(self.size):  # beside the directory, if its path is long
             shutil.rmtree(
                 short_rundir(os.path.realpath(self.place(number) / "run")), ignore_errors=True
             )
@@ -192,9 +188,7 @@ class Crowd:
             zygote.kill()
 
     def _end_gluster(self) -> None:
-        """Bricks and services outlive their daemons; these are known by our folder in their command
-        line.
-        """
+        """Kill the bricks and services that have our directory in their command line."""
         for entry in Path("/proc").iterdir():
             if entry.name.isdigit():
                 with contextlib.suppress(OSError):
@@ -219,7 +213,7 @@ class Crowd:
             settings(place, address, "WARNING")
             + f'hooksdir = "{place}/hooks"\nglusterdsocket = ""\n'
         )
-        if SCRIPTS.is_dir():  # links to the machine's: if all watched the same folders, each open and close there would look through a thousand watches
+        if SCRIPTS.is_dir():  # Use links to the machine's scripts. If all daemons watched the same directories, each open and close there would scan a thousand watches.
             shutil.copytree(SCRIPTS, place / "hooks", copy_function=os.symlink)
 
     def _listen(self) -> None:
@@ -238,7 +232,7 @@ class Crowd:
                 self._told.notify_all()
 
     def start(self, numbers: Iterable[int]) -> None:
-        """Fork them; they are not asked yet."""
+        """Fork the daemons without waiting for them."""
         assert self._zygote and self._zygote.stdin
         wanted = list(numbers)
         self.ended.clear()
@@ -260,7 +254,7 @@ class Crowd:
         return number if number < ALONE else number - (number - ALONE) % self.per_process
 
     def kill(self, numbers: Iterable[int], how: signal.Signals = signal.SIGKILL) -> None:
-        """Kill them and wait for their ends."""
+        """Kill the daemons, and wait until they have exited."""
         doomed = [number for number in numbers if number in self.pids]
         for number in doomed:
             self.board.forget(number)
@@ -274,18 +268,20 @@ class Crowd:
             self.board.forget(number)
 
     def go_first(self, numbers: Iterable[int]) -> None:
-        """These, and whoever asks them from here, get a processor as soon as they want one, as if
-        their machines were their own. (Not by a nice value: that is a share, and of a thousand who
-        want to run at once even the largest share is small.)"""
+        """Give these daemons and their client real-time priority, as if on their own machines.
+
+        A nice value would only give a share, which is small among a thousand runnable processes.
+        """
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))
         self._schedule(numbers, os.SCHED_RR, 2)
 
     @contextlib.contextmanager
     def one_after_the_other(self, numbers: Iterable[int]) -> Iterator[None]:
-        """Each of these runs to the end of what it has to do, unless one of those who go first
-        wants to; then the next, in the order in which they came. (Of a thousand who want to run at
-        once Linux lets each do a little at a time: all end last, and each piece begins with empty
-        caches.)"""
+        """Schedule these daemons first in, first out, below those of `go_first`.
+
+        Linux would otherwise give each of a thousand daemons short turns. All would finish late,
+        and each turn would begin with cold caches.
+        """
         wanted = set(numbers)
         others = set(self._alive(self.pids.keys() - wanted))
         chosen = [number for number in wanted if self.pids.get(number) not in others]
@@ -297,12 +293,12 @@ class Crowd:
 
     def _schedule(self, numbers: Iterable[int], policy: int, priority: int) -> None:
         for number in numbers:
-            with contextlib.suppress(OSError, KeyError):  # it has ended
+            with contextlib.suppress(OSError, KeyError):  # It may have exited.
                 for task in Path(f"/proc/{self.pids[number]}/task").iterdir():
                     os.sched_setscheduler(int(task.name), policy, os.sched_param(priority))
 
     def last_words(self, count: int = 40) -> list[str]:
-        """The newest lines of all daemons' logs, by time: why something went wrong."""
+        """Return the newest log lines of all daemons, sorted by time."""
         lines = []
         for number in range(self.size):
             with contextlib.suppress(OSError):
@@ -310,7 +306,7 @@ class Crowd:
                 lines += [f"{line}  [peer {number}]" for line in text.splitlines()[-count:]]
         return sorted(lines)[-count:]
 
-    # asking
+    # requests
 
     def ask(
         self,
@@ -320,7 +316,7 @@ class Crowd:
         body: Mapping[str, Json] | None = None,
         timeout_s: float = CALL_S,
     ) -> Json:
-        """The decoded answer. Raises NotDone with the daemon's words, OSError, HTTPException."""
+        """Return the decoded response. Raises NotDone, OSError or HTTPException."""
         connection = http.client.HTTPConnection(
             self.address(number), CLIENT_PORT, timeout=timeout_s
         )
@@ -343,13 +339,13 @@ class Crowd:
             raise NotDone(str(error)) from error
 
     def secret(self) -> str:
-        """Of the first peer's pool."""
+        """Return the secret of the first peer's pool."""
         if self._secret is None:
             self._secret = (self.place(0) / "state" / "auth").read_text().strip()
         return self._secret
 
     def forget_secret(self) -> None:
-        """It has changed."""
+        """Drop the cached secret after it has changed."""
         self._secret = None
 
     def answers(self, number: int) -> bool:
@@ -374,11 +370,11 @@ class Crowd:
     # what the kernel and the daemons count
 
     def cpu_s(self, numbers: Iterable[int] | None = None) -> float:
-        """Of these daemons (default: all) so far."""
+        """Return the CPU time of these daemons (by default all) so far."""
         return kernel.cpu_s(set(self._alive(self.pids if numbers is None else numbers)))
 
     def pss_mib(self, numbers: Iterable[int]) -> list[float]:
-        """Of each daemon: its part of its process."""
+        """Return each daemon's share of its process's memory."""
         sharing = Counter(self.pids.values())
         return [mib / sharing[pid] for pid in self._alive(numbers) for mib in kernel.pss_mib([pid])]
 

@@ -1,6 +1,7 @@
-"""Memory of a process that will fork many: every hole that was freed in it is filled, for ever.
-Else each small object that a child makes later would lie in a hole, and copy a page that all could
-have shared. It must not know what the process is.
+"""Permanently fills the free holes in the memory of a process that will fork many children.
+
+Otherwise each small object that a child allocates would land in a hole, and copy a page that all
+children could share. This file must not know what the process is.
 """
 
 from __future__ import annotations
@@ -31,9 +32,7 @@ MALLINFO = (
 
 
 def settle() -> None:
-    """Nothing more is made in this process but children: fill the holes, and let the collector
-    leave all of it alone.
-    """
+    """Fill the holes and freeze the garbage collector. Afterwards the process may only fork."""
     gc.collect()
     gc.collect()
     _fill_small_holes()
@@ -51,9 +50,7 @@ def _fill_small_holes() -> None:
 
 
 def free_blocks() -> dict[int, int]:
-    """Size in bytes -> how many blocks of it are free in pools that are in use, as CPython says it
-    on stderr.
-    """
+    """Return the number of free blocks in used pools by size, as CPython prints it on stderr."""
     with tempfile.TemporaryFile() as file:
         sys.stderr.flush()
         kept = os.dup(2)
@@ -82,7 +79,9 @@ def _fill_big_holes() -> None:
     for size in BIG:
         for _ in range(HOLES_MAX):
             end = libc.mallinfo2().keepcost
-            for _ in range(1 if size > 1024 else 16):  # to ask takes long while there are many
+            for _ in range(
+                1 if size > 1024 else 16
+            ):  # Querying is slow while there are many holes.
                 libc.malloc(size)
             if libc.mallinfo2().keepcost != end:
                 break

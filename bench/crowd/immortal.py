@@ -1,9 +1,8 @@
-"""Objects of a process that will fork many, made immortal: Python counts no references of such an
-object (PEP 683), so it is never written to, and its page stays one for all children. It must not
-know what the process is.
+"""Makes all objects immortal (PEP 683) in a process that will fork many children.
 
-CPython keeps that to itself, so the mark is written where it looks for it: into the lower half of
-an object's reference count, which comes first in each object. Python 3.12 was the first to look.
+Python does not count references to an immortal object, so its page stays shared. CPython has no API
+for this, so the mark is written into the lower half of the reference count, which is each object's
+first field. This needs Python 3.12. This file must not know what the process is.
 """
 
 from __future__ import annotations
@@ -31,9 +30,9 @@ def possible() -> bool:
 
 
 def make_all_immortal() -> int:
-    """Every object that there is, found from those that the garbage collector knows.
+    """Make every object immortal that is reachable from the garbage collector.
 
-    They are never freed. How many it were (0 where it isn't possible).
+    Return their number, or 0 if this Python does not support it. They are never freed.
     """
     if not possible():
         return 0
@@ -47,7 +46,7 @@ def make_all_immortal() -> int:
 
 
 def _everything() -> dict[int, Any]:
-    """Where it lies in memory -> each object; being in here it stays there."""
+    """Return all objects by address. The mapping keeps them alive."""
     found: dict[int, Any] = {}
     new = {id(one): one for one in gc.get_objects()}
     while new:
@@ -66,7 +65,7 @@ def _everything() -> dict[int, Any]:
 
 
 def _parts(code: types.CodeType) -> list[Any]:
-    """What the garbage collector doesn't know that code refers to."""
+    """List the objects that code refers to, which the garbage collector does not track."""
     tables = (
         code.co_consts,
         code.co_names,

@@ -1,6 +1,6 @@
-"""What a `bench peers` that is killed (SIGKILL) can't undo itself, noted while it runs:
+"""Records what `./dev clean` must undo if `bench peers` is killed by SIGKILL.
 
-`./dev clean` does it then (demo.py, which can't import this).
+demo.py does the clean-up, and cannot import this module.
 """
 
 from __future__ import annotations
@@ -20,8 +20,10 @@ def board_file() -> Path:
 
 @contextlib.contextmanager
 def noted(folder: Path, limits: Mapping[Path, int]) -> Iterator[None]:
-    """While this process uses that folder, which says so itself, too: to whoever finds it.
-    Meanwhile each of these numbers of the kernel (files below /proc/sys) is at least so high."""
+    """Mark the directory as in use by this process, and raise kernel limits for the context.
+
+    Each limit is a file below /proc/sys, and is raised to at least the given value.
+    """
     (folder / "bench.pid").write_text(str(os.getpid()))
     board = board_file()
     note = board.with_suffix(".json")
@@ -45,9 +47,7 @@ def noted(folder: Path, limits: Mapping[Path, int]) -> Iterator[None]:
 
 
 def _before_others(files: Iterable[str]) -> dict[str, str]:
-    """Which of these files other benchmarks have set that run now (or were killed), and what was in
-    them before the first did.
-    """
+    """Return the original values of the files that running or killed benchmarks have changed."""
     found: dict[str, str] = {}
     for note in board_file().parent.glob("gd2raft-bench-*.json"):
         with contextlib.suppress(OSError, ValueError):  # it has just ended, or just begun
@@ -56,7 +56,7 @@ def _before_others(files: Iterable[str]) -> dict[str, str]:
 
 
 def _set(file: Path, text: str) -> None:
-    """In a container it may be read-only; then it is as it is."""
+    """Write the value if possible. The file may be read-only in a container."""
     try:
         if file.read_text().strip() != text:
             file.write_text(text)

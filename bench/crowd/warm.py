@@ -1,6 +1,7 @@
-"""A short life of two real daemons in this process, before it forks others: what Python does once
-to code that runs (specialises it, fills its caches), and what is loaded late, is then done once for
-all of them. This file must not know what is measured.
+"""Runs two real daemons briefly in this process before it forks others.
+
+Python then specialises code, fills caches and does lazy imports once for all children. This file
+must not know what is measured.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ REST_S = 0.5
 
 
 def live_once(folder: Path, addresses: tuple[str, str]) -> None:
-    """Two daemons are started, become one pool, are asked what a benchmark asks, and end."""
+    """Start two daemons, form a pool, send a benchmark's requests, and stop them."""
     from gd2raft.config import load
     from gd2raft.daemon import daemon, event_loop
     from gd2raft.daemon.logs import set_up
@@ -54,7 +55,7 @@ def _configured(place: Path, address: str) -> Path:
 
 
 def _use(folder: Path, addresses: tuple[str, str]) -> None:
-    """Blocking, beside the daemons' loop."""
+    """Send the requests. This blocks, so it runs outside the daemons' event loop."""
     first, last = addresses
     wait = threading.Event()
 

@@ -1,14 +1,14 @@
-"""A process that has the daemon loaded and forks a real, whole one for each line it reads: a
-thousand then share one copy of the code.
+"""A process that loads the daemon and forks a real one for each line that it reads.
 
-    python -m bench.crowd.zygote BOARD NETWORK FOLDER < commands
+    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY < commands
 
-Commands, one a line: the numbers of the daemons for one process, each of which has its
-configuration in the folder of that name beside FOLDER. Prints `started NUMBER PID`, `ended PID STATUS`.
-Ends (and with it every daemon) when stdin closes, or its parent ends. FOLDER is used for a moment,
-and must not be there. What is added to a daemon here is a probe that measures and changes nothing:
-it notes in a shared file when this peer's state reached which revision (board.py), and writes its
-message counters to a file at SIGUSR2.
+A thousand daemons then share one copy of the code. Each line lists the numbers of the daemons for
+one process. Each daemon's configuration is in the directory of that name beside DIRECTORY.
+DIRECTORY itself is used briefly, and must not exist. The zygote prints `started NUMBER PID` and
+`ended PID STATUS`. It exits with all daemons when stdin closes or its parent exits.
+
+Each daemon gets a probe that changes nothing. It records when the peer reached each revision
+(board.py), and writes the message counters to a file on SIGUSR2.
 """
 
 from __future__ import annotations
@@ -65,9 +65,9 @@ def main(arguments: list[str]) -> None:
 
 
 def _load() -> None:
-    """Everything that a daemon imports, also late.
+    """Import everything that a daemon imports, including its lazy imports.
 
-    Nothing may be logged, no thread started: both would be shared by all.
+    Nothing may log or start a thread, because all children would share that.
     """
     import jinja2  # noqa: F401
     import psutil  # noqa: F401
@@ -97,7 +97,7 @@ def _start(places: list[Path]) -> int:
         for descriptor, to in ((null, 0), (log, 1), (log, 2)):
             os.dup2(descriptor, to)
         os._exit(_run_together(places) if places[1:] else run(_arguments(places[0])))
-    except BaseException:  # whatever it is: a fork must not go on as a second zygote
+    except BaseException:  # A fork must never continue as a second zygote.
         import traceback
 
         traceback.print_exc()
@@ -109,7 +109,7 @@ def _arguments(place: Path) -> list[str]:
 
 
 def _run_together(places: list[Path]) -> int:
-    """Each with its own store, keys, sockets and folders; they share interpreter, loop and log."""
+    """Run daemons that share an interpreter, an event loop and a log, but nothing else."""
     from gd2raft.config import load
     from gd2raft.daemon import daemon, event_loop
 
@@ -124,7 +124,7 @@ def _run_together(places: list[Path]) -> int:
 
 
 class Probe:
-    """What is added to each daemon."""
+    """The instrumentation that is added to each daemon."""
 
     def __init__(self, board: Board) -> None:
         self._board = board
@@ -132,7 +132,7 @@ class Probe:
         self._daemons: dict[int, Parts] = {}
 
     def attach(self) -> None:
-        """To the classes, before they are used: a child then has nothing to change."""
+        """Patch the classes before they are used, so that a child has nothing to change."""
         from gd2raft.daemon.parts import Parts
         from gd2raft.peers import following, pool_switch
 
@@ -149,15 +149,13 @@ class Probe:
                 self._reached(store)
 
         def store_changed(switch: pool_switch.PoolSwitch) -> None:
-            """A leader is known: a peer that had everything on its disk is told so and nothing
-            else.
-            """
+            """Record the revision once a leader is known. An up-to-date peer gets no other event."""
             changed(switch)
             if switch.pool.is_open:
                 self._reached(switch.pool.store)
 
         async def fetch_snapshot(follows: following.Following, connection: Any) -> None:
-            """A log snapshot takes the place of the state, without a change that would be told."""
+            """Record a log snapshot, which replaces the state without a change notification."""
             await fetched(follows, connection)
             self._reached(follows._store)
 

@@ -1,8 +1,8 @@
-"""Whether two outputs of `gluster` say the same. PURE.
+"""Compares two outputs of `gluster`. This module does no I/O.
 
-Ids, ports, pids, times and the width of columns don't count, nor does the order of options and of
-peers. Commands whose numbers never come twice (LOOSE) are compared without their numbers; of
-those that list what a brick happened to do (SAMPLED) only the kinds of lines are compared.
+It ignores ids, ports, pids, times, column widths, and the order of options and peers. Commands
+whose numbers vary (LOOSE) are compared without numbers. For commands that list a brick's recent
+activity (SAMPLED), only the kinds of lines are compared.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class Output(NamedTuple):
 
 
 def differences(command: str, theirs: Output, ours: Output) -> Iterator[str]:
-    """`-`: only glusterd says it; `+`: only gd2raft does."""
+    """List the lines that only glusterd prints (`-`) or only gd2raft prints (`+`)."""
     loose = bool(LOOSE.search(command))
     if theirs.code != ours.code:
         yield f"exit: {theirs.code} became {ours.code}"
@@ -75,7 +75,7 @@ def differences(command: str, theirs: Output, ours: Output) -> Iterator[str]:
 
 
 def text_lines(text: str, loose: bool = False) -> list[str]:
-    """Runs of blanks are one; tabs stay, since programs split `pool list` on them.
+    """Collapse runs of blanks. Tabs are kept, because programs split `pool list` on them.
 
     >>> text_lines("Brick n1:/b   49152     0          Y       511  ")
     ['Brick n1:/b N 0 Y N']
@@ -91,7 +91,7 @@ def text_lines(text: str, loose: bool = False) -> list[str]:
 
 
 def xml_lines(text: str, loose: bool = False) -> list[str]:
-    """Of each element: its path, its attributes and its text.
+    """Return the path, attributes and text of each element.
 
     >>> xml_lines("<a><pid>511</pid></a>")
     ['/a', '/a/pid N']

@@ -1,4 +1,4 @@
-"""Four machines with glusterd or with gd2raft on them, which a scene is played on."""
+"""Four machines that run glusterd or gd2raft, on which a scene is played."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Machines:
             self._until_it_sees(peer, 1)
 
     def down(self, peer: int) -> None:
-        """The daemon ends; its bricks go on."""
+        """Stop the daemon, and leave its bricks running."""
         process = self._running.pop(peer)
         process.terminate()
         process.wait(COMMAND_S)
@@ -71,8 +71,11 @@ class Machines:
 
 @contextlib.contextmanager
 def machines(daemon: str, *, georep: bool = False) -> Iterator[Machines]:
-    """No daemon runs yet. Without `georep` they are machines without geo-replication: where it is
-    installed, each `gluster` starts Python to ask for its version."""
+    """Create the machines without starting a daemon.
+
+    Geo-replication is hidden unless `georep` is set, because it makes each `gluster` start Python
+    to get its version.
+    """
     with Rig(MACHINES) as rig:
         for host in rig.hosts:
             as_installed(host, "groups")

@@ -1,7 +1,7 @@
-"""`./dev bench gluster [SCENE ...]`: which commands of the stock `gluster` print something else, or
-end with another code, when gd2raft is behind it in place of glusterd, and how long they take.
+"""`./dev bench gluster [SCENE ...]`: compares the stock `gluster` on gd2raft and on glusterd.
 
-glusterd plays a scene once; what it said is kept until the scene's steps change.
+It reports the commands whose output or exit code differs, and how long they take. glusterd plays
+each scene once, and its output is cached until the scene's steps change.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ def shortened(found: list[str]) -> list[str]:
 
 
 def times(pairs: Iterable[tuple[Played, Played]]) -> Iterator[str]:
-    """Of commands that succeeded on both sides, the start of `gluster` included."""
+    """Return the times of commands that succeeded on both sides, including `gluster`'s startup."""
     kinds: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
     for old, new in pairs:
         if old.seconds and not old.output.code and not new.output.code:

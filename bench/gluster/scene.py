@@ -40,7 +40,7 @@ class Step(NamedTuple):
 
 
 class Played(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a step printed. `xml`: when it was given again."""
+    """The output of a step. `xml` is the output of its repetition with --xml."""
 
     words: str
     seconds: float
@@ -58,7 +58,7 @@ def steps(scene: str) -> list[Step]:
 
 
 def play(machines: Machines, scene: list[Step], *, as_xml: bool = False) -> Iterator[Played]:
-    """One for each step. `as_xml`: each command is given with --xml, and only so."""
+    """Return one result for each step. With `as_xml`, commands run only with --xml."""
     for step in scene:
         match step.kind, step.words.split():
             case "", ["up", *peers]:

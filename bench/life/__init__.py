@@ -1,5 +1,4 @@
-"""`bench life`: a volume full of files is grown, balanced, shrunk and repaired under a writer,
-while daemons are killed (-9) all the time.
+"""`bench life`: grows, rebalances, shrinks and repairs a volume while daemons are killed.
 
-What is done and checked is in run.py; the parts know little of each other.
+Clients write throughout. run.py has the sequence and the checks.
 """

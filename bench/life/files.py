@@ -1,8 +1,7 @@
-"""Files with checksums: written through mounts, and looked for again on a mount and on the folders
-of bricks.
+"""Writes files through mounts, and verifies their checksums on a mount and on bricks.
 
-A file counts as acknowledged once fsync and close have said so. This file must not know which
-commands run or what is killed meanwhile.
+A file is acknowledged once fsync and close have succeeded. This file must not know which commands
+run or what is killed.
 """
 
 from __future__ import annotations
@@ -31,9 +30,9 @@ POINTER = 0o1000
 
 
 class Ledger:
-    """What writers were told.
+    """The results of all writes.
 
-    `sums`: path -> checksum of what was acknowledged; `doubtful`: tried, and not acknowledged.
+    `sums` maps acknowledged paths to their checksums. `doubtful` holds the unacknowledged ones.
     """
 
     def __init__(self) -> None:
@@ -43,9 +42,7 @@ class Ledger:
 
 
 class Writer(threading.Thread):
-    """Creates NAME/0, NAME/1, ... until it is ended, or `count` of them; contents are decided by
-    `seed`.
-    """
+    """Creates NAME/0, NAME/1 and so on, until stopped or up to `count`. `seed` sets the contents."""
 
     def __init__(
         self,
@@ -102,14 +99,12 @@ class Writer(threading.Thread):
 
 
 def folder(number: int) -> str:
-    """Where a writer's file of this number goes."""
+    """Return the directory for a writer's file with this number."""
     return f"d{number % FOLDERS}"
 
 
 class Found(NamedTuple):
-    """Paths: with other bytes, unreadable or absent, readable but not listed, listed twice, listed
-    and written by nobody.
-    """
+    """Paths that are corrupt, unreadable or missing, not listed, listed twice, or unexpected."""
 
     wrong: Sequence[str]
     missing: Sequence[str]
@@ -126,7 +121,7 @@ class Found(NamedTuple):
 
 
 def compare(root: Path, ledger: Ledger) -> Found:
-    """Every acknowledged file below `root`, read again, and the listing of all folders."""
+    """Verify every acknowledged file below `root`, and the listings of all directories."""
     with ThreadPoolExecutor(READERS) as readers:
         sums = dict(
             zip(
@@ -162,12 +157,12 @@ def _listing(root: Path) -> Iterator[str]:
 
 
 def lacking(brick: Path, names: Iterable[str], ledger: Ledger) -> list[str]:
-    """Those of `names` that a brick's folder does not hold as they were acknowledged."""
+    """List those of `names` that a brick does not hold as they were acknowledged."""
     return [name for name in names if _sum_of(brick / name) != ledger.sums[name]]
 
 
 def left_on(brick: Path) -> list[str]:
-    """Data in a brick's folder; distribute's pointers are none."""
+    """List the data files on a brick, without DHT's link files."""
     found = []
     for name in _listing(brick):
         mode = (brick / name).lstat()
@@ -177,9 +172,7 @@ def left_on(brick: Path) -> list[str]:
 
 
 def is_duplicate(brick: Path, other: Path, name: str) -> bool:
-    """Whether a file in a brick's folder is the same one as in the other's, and nothing is in it
-    that the other lacks.
-    """
+    """Return whether a brick's file is the same as the other brick's, and has no extra data."""
     try:
         ours, theirs = os.getxattr(brick / name, GFID), os.getxattr(other / name, GFID)
     except OSError:

@@ -1,8 +1,7 @@
-"""kill -9 of daemons, every few seconds, as dice say: one, two or all of them; started again after
-a while.
+"""Kills one, two or all daemons at random every few seconds, and restarts them later.
 
-Only daemons: bricks, self-heal daemons, rebalance processes and mounts are GlusterFS's own and go
-on. This file must not know what else happens.
+Bricks, self-heal daemons, rebalance processes and mounts keep running. This file must not know what
+else happens.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ ALL, TWO = 0.1, 0.2
 
 
 class Killer(threading.Thread):
-    """`kills`: so far. `violations`: daemons that ended by themselves, or did not come back."""
+    """`kills` counts the kills. `violations` lists daemons that exited unasked or did not return."""
 
     def __init__(
         self, peers: Sequence[Peer], seed: str, every_s: float, say: Callable[[str], None]
@@ -73,12 +72,12 @@ class Killer(threading.Thread):
         self._say(f"VIOLATION: {text}")
 
     def leave_alone(self, peer: Peer) -> None:
-        """It runs when this returns, and is not touched any more."""
+        """Wait until the daemon runs, and never kill it again."""
         with self._at_it:
             self._peers.remove(peer)
 
     def end(self) -> None:
-        """All that it killed run again when this returns."""
+        """Stop killing, and wait until all killed daemons run again."""
         self._end.set()
         if self.is_alive():
             self.join()

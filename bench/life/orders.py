@@ -1,8 +1,7 @@
-"""Commands and questions to a pool whose daemons die all the time: asked of one after the other
-until they are done.
+"""Sends requests to a pool whose daemons keep dying, and retries them on one peer after another.
 
-A command keeps its Idempotency-Key while its outcome is not known; one that has failed is given
-again as a new one. This file must not know what commands mean.
+A command keeps its Idempotency-Key while its outcome is unknown. A failed command is sent again
+with a new key. This file must not know what commands mean.
 """
 
 from __future__ import annotations
@@ -30,14 +29,11 @@ UNDECIDED = (409, 503, 504)
 
 
 class Answered(NotDone):
-    """A refusal that asking again does not change."""
+    """A refusal that a retry will not change."""
 
 
 class Orders:
-    """`given`: commands that were done.
-
-    `repeated`: how often one had to be asked for again, by why.
-    """
+    """`given` counts the completed commands, and `repeated` the retries by reason."""
 
     def __init__(self, peers: Sequence[Peer], seed: str, say: Callable[[str], None]) -> None:
         self._peers = list(peers)
@@ -49,9 +45,9 @@ class Orders:
         self.repeated: Counter[str] = Counter()
 
     def give(self, path: str, body: Any = None, final: str = "") -> Any:
-        """POST until it is done; its answer.
+        """Repeat a POST until it succeeds, and return the response.
 
-        Raises NotDone with the last refusal, Answered at once for one that has `final` in it.
+        Raises NotDone with the last refusal, or Answered immediately if a refusal contains `final`.
         """
         last, until = "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
@@ -66,8 +62,9 @@ class Orders:
         raise NotDone(f"POST {path}: not done within {GIVE_UP_S:g} s: {last}")
 
     def decided(self, method: str, path: str, body: Any = None) -> Answer:
-        """A command under one Idempotency-Key until it is known what came of it: done, refused or
-        failed. Raises NotDone.
+        """Retry under one Idempotency-Key until the command is done, refused or failed.
+
+        Raises NotDone.
         """
         key, last, until = str(uuid.uuid4()), "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
@@ -90,7 +87,7 @@ class Orders:
             self._revision = max(self._revision, int(answer.headers.get("X-Gluster-Revision", "0")))
 
     def read(self, path: str) -> Any:
-        """GET, of whoever answers; never older than the last command given. Raises NotDone."""
+        """GET from any peer, with a result no older than the last command. Raises NotDone."""
         last, until = "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
             answer = self._ask("GET", f"{path}?min-revision={self._revision}")
@@ -101,10 +98,7 @@ class Orders:
         raise NotDone(f"GET {path}: no answer within {GIVE_UP_S:g} s: {last}")
 
     def latest(self, path: str) -> Answer:
-        """GET, with all that was acknowledged to anybody: 200, or 404 for what is not there.
-
-        Raises NotDone.
-        """
+        """GET with every acknowledged change included. The status is 200 or 404. Raises NotDone."""
         last, until = "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
             answer = self._ask("GET", f"{path}?consistency=linearizable")
@@ -117,13 +111,13 @@ class Orders:
     def _ask(
         self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None
     ) -> Answer | None:
-        """None: nobody knows whether it was done."""
+        """Return the response, or None if the outcome is unknown."""
         with contextlib.suppress(OSError, http.client.HTTPException):
             return self._rest.ask(self._dice.choice(self._peers), method, path, body, headers)
         return None
 
     def leave_out(self, peer: Peer) -> None:
-        """A dead peer is not asked."""
+        """Stop sending requests to a dead peer."""
         self._peers.remove(peer)
 
     def close(self) -> None:

@@ -1,8 +1,8 @@
-"""The life of the volume, in phases: what is done to it, and how its end is known. This file must
-not know who is killed meanwhile.
+"""The phases of `bench life`: what each does to the volume, and how its end is detected.
 
-Three bricks of one replica set at first; three more; the first three go; one of the others loses
-its machine and is replaced.
+The volume starts with one replica set of three bricks. Three bricks are added, and the first three
+are removed. Then one brick loses its machine and is replaced. This file must not know which daemons
+are killed.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ Say = Callable[[str], None]
 
 
 class Volume:
-    """`first`, `second`: the two sets.
+    """`first` and `second` are the two sets, and `spare` replaces `second[0]`.
 
-    `spare`: takes the place of `second[0]`. `moved`: files, as its rebalance processes count.
+    `moved` is the number of files that the rebalance processes report.
     """
 
     def __init__(self, peers: Sequence[Peer], orders: Orders, say: Say) -> None:
@@ -92,9 +92,12 @@ class Volume:
         raise NotDone(f"remove-brick left files {AGAIN_MAX} times")
 
     def _heal_first(self) -> None:
-        """Files on bricks that are to go, after all were moved: of a client that had not learnt of
-        it yet (the next round moves them), or moved while one brick of the set could not be
-        reached, so that it learns by self-heal that they are gone."""
+        """Heal the files that remain on the leaving bricks after all were moved.
+
+        A client that did not know of the removal yet may have created them, and the next round
+        moves them. Or they were moved while one brick was unreachable, and self-heal deletes them
+        there.
+        """
         self._orders.give(f"/v1/volumes/{VOLUME}/heal")
         until, places = (
             time.monotonic() + HEAL_FIRST_S,
@@ -107,16 +110,17 @@ class Volume:
             time.sleep(0.5)
 
     def _only_duplicates(self) -> bool:
-        """Whether all that is left on bricks that are to go are duplicates of files that the others
-        have. GlusterFS leaves an empty one where a file is made just when its folder's layout was
-        changed on some bricks of a set and not yet on others; and a whole one where a file was
-        moved while one brick of a set could not be reached, from which self-heal brings it back. No
-        rebalance moves either."""
+        """Return whether the leaving bricks hold only duplicates of files on the other bricks.
+
+        GlusterFS leaves an empty duplicate if a file is created while its directory's layout has
+        changed on only some bricks of a set. It leaves a complete one if a file was moved while a
+        brick was unreachable, and self-heal copies it back. No rebalance moves either kind.
+        """
         left = [name for folder in self.folders(self.first) for name in files.left_on(folder)]
         return bool(left) and not self.strays()
 
     def strays(self) -> list[str]:
-        """What is on the bricks of the first set, and not as a duplicate on those of the second."""
+        """List the files on the first set that have no duplicate on the second."""
         (kept, *_) = self.folders(self.second[1:])
         return [
             name
@@ -140,9 +144,9 @@ class Volume:
         self._online(3)
 
     def heal(self, lacking: Callable[[Path], int]) -> None:
-        """Until self-heal has filled the new brick.
+        """Wait until self-heal has filled the new brick.
 
-        (What its counters say never comes to nothing while clients write.)
+        Its counters never reach zero while clients write.
         """
         (folder,) = self.folders([self.spare])
         seconds = HEAL_S + HEAL_EACH_S * lacking(folder)
@@ -154,7 +158,7 @@ class Volume:
         )
 
     def knows_new_brick(self, mount: Path) -> bool:
-        """Whether a mounted client works with the graph that has it."""
+        """Return whether a mounted client uses the graph that has the new brick."""
         where = self.spare[0].host.address
         return any(
             path.read_text().split() == [where]
@@ -162,9 +166,11 @@ class Volume:
         )
 
     def whole(self, mounts: Sequence[Path]) -> None:
-        """Until every client has the graph without the removed bricks, and is connected to all of
-        the others. A client takes up a new graph as soon as most bricks of a set have answered; it
-        finds the others when their daemons, which know the ports, are there again."""
+        """Wait until every client has dropped the removed bricks and is connected to all others.
+
+        A client switches to a new graph once most bricks of a set have responded. It finds the
+        others when their daemons, which know the ports, are back.
+        """
 
         def connected() -> list[int]:
             folders = [
@@ -245,7 +251,7 @@ def _words(bricks: Sequence[tuple[Peer, str]]) -> list[str]:
 
 
 def kill_machine(peer: Peer) -> None:
-    """Its daemon and all of GlusterFS on it, as if its power were gone."""
+    """Kill the machine's daemon and all its GlusterFS processes, as a power cut does."""
     peer.kill()
 
     def all_gone() -> bool:
@@ -260,7 +266,7 @@ def kill_machine(peer: Peer) -> None:
 
 
 def mount(peer: Peer, name: str) -> Path:
-    """The volume, mounted on the machine of `peer`; where it is seen from here. Raises RigError."""
+    """Mount the volume on `peer`'s machine, and return the path seen from here. Raises RigError."""
     target = peer.host.folder / name
     target.mkdir()
     log = target.with_suffix(".log")

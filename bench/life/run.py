@@ -1,11 +1,10 @@
-"""`bench life`: exits non-zero when a file is not there with its checksum, a client saw an error,
-or anything else that was promised did not hold.
+"""`bench life`: fails if a file is lost or corrupt, a client sees an error, or another check fails.
 
-Five peers, a replica 3 volume, files; then two clients go on creating files, and daemons are killed
-(-9) every few seconds, while bricks are added, the volume is balanced, the first bricks are emptied
-and removed, a machine dies and its brick is replaced and healed. At the end all is left in peace,
-and every acknowledged file is looked for by a fresh mount and on every brick. What a failing run
-leaves is kept.
+It creates five peers and a replica 3 volume with files. Two clients keep creating files, and
+daemons are killed every few seconds. Meanwhile bricks are added, the volume is rebalanced, the
+first bricks are drained and removed, and a dead machine's brick is replaced and healed. At the end,
+every acknowledged file is verified on a fresh mount and on every brick. A failing run keeps its
+files.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ def main(words: list[str]) -> int:
 
 
 def _repeat(options: argparse.Namespace) -> str:
-    """The words that give the same run."""
+    """Return the arguments that repeat this run."""
     writes = "" if options.writes == WRITES_PER_S else f" --writes {options.writes:g}"
     return f"--files {options.files} --seed {options.seed} --every {options.every:g}{writes}"
 
@@ -158,9 +157,9 @@ class Life:
             with self._phase("wait for clients"):
                 volume.whole(mounts)
             with self._phase("replace-brick, its peer dead"):
-                # A client that takes up a new graph asks the daemon of each brick for its port:
-                # with one machine gone, a dead daemon more would leave it one copy of three, and it
-                # would be right to fail. It may take that graph up at any time from now on.
+                # A client that switches graphs asks each brick's daemon for its port. With one
+                # machine gone, another dead daemon would leave it one copy of three, and it would
+                # rightly fail. The switch may happen at any time from now on.
                 for peer, _ in volume.second:
                     self._killer.leave_alone(peer)
                 self._orders.leave_out(volume.doomed)
@@ -175,7 +174,8 @@ class Life:
                 writer.end()
 
     def _fill(self, mounts: list[Path]) -> None:
-        # two clients, one with the graph of before add-brick, would make one folder twice (seen)
+        # Two clients, one with the graph from before add-brick, were seen to create one directory
+        # twice.
         for number in range(files.FOLDERS):
             (mounts[0] / files.folder(number)).mkdir()
         fillers = []
@@ -244,7 +244,7 @@ class Life:
     def _at_rest(self) -> None:
         try:
             wait_for(
-                "the pool is whole and at rest",
+                "the pool is complete and idle",
                 lambda: not ours.ailments(self._pool.peers),
                 REST_S,
                 every=0.25,
@@ -253,7 +253,7 @@ class Life:
             self._violate(f"{error}: {ours.ailments(self._pool.peers)}")
 
     def _bricks(self) -> list[str]:
-        """What is not as it should be on the disks of bricks."""
+        """List the violations on the bricks' disks."""
         volume, names = self._volume, set(self._ledger.sums)
         said = []
         for folder in volume.folders(volume.second):

@@ -1,6 +1,6 @@
-"""What a run of `bench life` came to, for people, for programs and for bench/RESULTS.md.
+"""The results of `bench life` as text, as JSON and for bench/RESULTS.md.
 
-This file must not know how it was found.
+This file must not know how they were measured.
 """
 
 from __future__ import annotations
@@ -16,11 +16,7 @@ from bench.life.files import Found
 
 
 class Phase(NamedTuple):
-    """`kills`: of daemons.
-
-    `repeated`: how often a command was asked for again. `moved`: files, by rebalance. `written`:
-    files, acknowledged.
-    """
+    """Counts of one phase: killed daemons, retried commands, moved files and acknowledged files."""
 
     name: str
     seconds: float
@@ -32,12 +28,14 @@ class Phase(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """`files`: before it began; `acknowledged`: in all. `repeated`: why commands were asked for
-    again. `violations`: in words.
+    """The results of one run.
 
-    `informed`: of `clients`, those that worked with the replacement while its peer was dead still.
-    Not a promise: a client of GlusterFS 10.3 goes through its list of daemons once and stays with
-    the last one, which may be the dead peer's.
+    `files` counts the initial files, and `acknowledged` all files. `repeated` has the reasons for
+    retries, and `violations` has messages.
+
+    `informed` counts those of `clients` that used the replacement while its peer was still dead.
+    This is not guaranteed: a GlusterFS 10.3 client tries its list of daemons once and stays with
+    the last, which may be the dead peer's.
     """
 
     seed: int
@@ -112,7 +110,7 @@ def as_json(outcome: Outcome) -> dict[str, object]:
 
 
 def write_docs(outcome: Outcome, repeat: str) -> None:
-    """The section of bench/RESULTS.md. `repeat`: the arguments that make it again."""
+    """Write the section of bench/RESULTS.md. `repeat` holds the arguments that repeat the run."""
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}.",
         f"{report.machine()}; five peers in network namespaces on this one machine, all bricks on one disk.",

@@ -1,14 +1,14 @@
-"""`bench observe --peers N`: what it costs a pool at rest to be watched.
+"""`bench observe --peers N`: measures what monitoring costs an idle pool.
 
-Processor time of all daemons in windows of 2 s, one heartbeat. A round is four of them: without,
-with, with and without scrapes, so that a machine whose speed drifts favours neither. Each peer is
-scraped once in 15 s, as by Prometheus; all scrapes fall into half of the windows, so the cost is
-half of what those windows use more. A few bare servers are scraped among the peers: they show what
-waking up, reading and writing cost by themselves.
+It measures the CPU time of all daemons in windows of 2 s, which is one heartbeat. A round has four
+windows: without, with, with and without scrapes, so that a drifting machine favours neither. Each
+peer is scraped once in 15 s, as by Prometheus. All scrapes fall into half of the windows, so the
+cost is half of those windows' extra time. A few bare servers are scraped too, and show the cost of
+only waking up, reading and writing.
 
-A dashboard is open in Chromium all the time. What its peer uses more than the median peer is counted
-as its cost, and so is opening it, spread over the 15 minutes after which it asks for health again.
-At the end peers are killed, and the time until a webhook is told is measured.
+A dashboard is open in Chromium throughout. Its cost is what its peer uses beyond the median peer,
+plus the cost of opening it, spread over the 15 minutes between its health requests. At the end,
+peers are killed, and the time until a webhook is notified is measured.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ PAGES = {"peers": ".squares i", "volumes": "td a", "overview": ".verdict"}
 
 
 class Window(NamedTuple):
-    """`cpu_s`: of each target. `scraped`: numbers of targets."""
+    """`cpu_s` has one value for each target. `scraped` holds the numbers of the scraped targets."""
 
     seconds: float
     cpu_s: list[float]
@@ -103,8 +103,10 @@ class Watched(Experiments):
         self.due = 0.0
 
     def round(self, first_rate: int) -> list[Window]:
-        """Given as without, with, with, without. Every other one is run the other way round, since
-        the daemons' own timers may keep step with the rounds.
+        """Return four windows in the order without, with, with and without scrapes.
+
+        Every other round runs in the opposite order, because the daemons' timers may be in step
+        with the rounds.
         """
         a, b, c, d = (self.window(2 * (rate ^ first_rate)) for rate in (0, 1, 1, 0))
         return [b, a, d, c] if first_rate else [a, b, c, d]
@@ -192,14 +194,14 @@ class Watched(Experiments):
             )
 
     def create_volumes(self) -> None:
-        """Of which only the first is started."""
+        """Create the volumes, and start only the first."""
         for number in range(self.options.volumes):
             life = self.life_of(f"volume-{number}", self.rng.sample(self.alive(), 3), 3)
             for _, method, path, body in life[: 1 if number else 2]:
                 self.crowd.ask(0, method, path, body)
 
     def take_pictures(self, page: Page, folder: Path) -> None:
-        """All well, and with a few peers dead."""
+        """Take pictures of a healthy pool, and of one with a few dead peers."""
         folder.mkdir(parents=True, exist_ok=True)
         page.picture(folder / "well.png")
         self.create_volumes()
@@ -217,7 +219,7 @@ class Watched(Experiments):
 
 @contextlib.contextmanager
 def offline_hosts() -> Iterator[tuple[str, dict[str, float]]]:
-    """The URL of a webhook's receiver, and when it was told that a host is offline."""
+    """Yield a webhook receiver's URL, and the times at which hosts were reported offline."""
     told: dict[str, float] = {}
 
     class Handler(BaseHTTPRequestHandler):

@@ -35,7 +35,7 @@ class Target:
         self._connection = http.client.HTTPConnection(host, port, timeout=30)
 
     def cpu_s(self) -> float:
-        """Not from /proc, where reading a thousand takes a good part of a window."""
+        """Return the CPU time. Reading /proc for a thousand targets would take much of a window."""
         return time.clock_gettime(self._clock)
 
     def scrape(self) -> bytes:

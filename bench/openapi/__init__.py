@@ -1,4 +1,4 @@
-"""`bench openapi`: schemathesis on both descriptions of REST.
+"""`bench openapi`: runs schemathesis on both OpenAPI descriptions.
 
-What is left out of its checks, and why, is in v1.toml and heketi.toml.
+v1.toml and heketi.toml list the checks that are skipped, with the reasons.
 """

@@ -1,9 +1,8 @@
-"""`bench openapi`: exits non-zero when schemathesis finds that REST is not what /openapi.json or
-/openapi-heketi.json says.
+"""`bench openapi`: fails if REST differs from /openapi.json or /openapi-heketi.json.
 
-schemathesis is not one of our packages: it is made and named by whoever runs this (see
-docs/design/heketi.md). The daemon gets made-up requests, so it runs where they can do no harm: in a
-network of its own, with a file system that is read-only but for its own folder.
+schemathesis is not a dependency, so the user installs it and passes its path (see
+docs/design/heketi.md). The daemon gets generated requests, so it runs in its own network, with a
+file system that is read-only except for its own directory.
 """
 
 from __future__ import annotations
@@ -158,8 +157,10 @@ def check(options: argparse.Namespace, folder: Path) -> list[Found]:
 
 
 def fill(peer: Peer) -> dict[str, Sequence[str]]:
-    """A device, and three volumes: `placed` on it and started, `named` of a folder and started,
-    `idle` that isn't started. What is there then, by the parameters in paths that name it."""
+    """Create a device and three volumes, and return their names by path parameter.
+
+    `placed` is on the device and `named` is on a directory. Both are started, and `idle` is not.
+    """
     device, folders = peer.folder / "disk", [peer.folder / name for name in ("b1", "b2", "b3")]
     for folder in (device, *folders):
         folder.mkdir()
@@ -223,7 +224,7 @@ def of_document(
 
 
 def described(peer: Peer, path: str) -> bytes:
-    """The description as the daemon gives it: with a token, since it isn't public."""
+    """Fetch the description from the daemon, with a token because it is not public."""
     connection = Inside(peer.host)
     try:
         return ours.request(
@@ -234,11 +235,10 @@ def described(peer: Peer, path: str) -> bytes:
 
 
 def with_examples(described: bytes, names: Mapping[str, Sequence[str]]) -> bytes:
-    """The description with `names` of what is there as examples of the parameters in its paths:
-    made-up names would never find anything.
+    """Add existing `names` as examples of path parameters, since generated names find nothing.
 
-    Without heketi's /admin: once `readonly` is chosen there, every change answers 503, as it is
-    meant to, and nothing else would be tried.
+    heketi's /admin is removed. Once `readonly` is set there, every change returns 503, and nothing
+    else would be tested.
     """
     document = json.loads(described)
     document["paths"].pop("/admin", None)
@@ -251,8 +251,9 @@ def with_examples(described: bytes, names: Mapping[str, Sequence[str]]) -> bytes
 
 
 def counts(output: str, code: int) -> tuple[int, int, int]:
-    """(operations, cases, findings) of what schemathesis printed; what kept it from its work is a
-    finding too. Raises NotDone when it did nothing.
+    """Parse (operations, cases, findings) from schemathesis's output.
+
+    Its own errors count as findings. Raises NotDone if it tested nothing.
     """
     tested, generated = (
         re.search(pattern, output) for pattern in (r"Tested: (\d+)", r"(\d+) generated")

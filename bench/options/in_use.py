@@ -1,5 +1,6 @@
-"""Whether a volume can be used with values that gd2raft takes: bricks start with them, and a client
-mounts, writes and reads. One at a time: an option can switch off the xlator that reads another.
+"""Checks that bricks start and a client works with each option value that gd2raft accepts.
+
+Values are tried one at a time, because an option can disable the xlator that reads another.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ SHAPES = {"replicate": {"replica": 2}, "disperse": {"disperse": 3}, "distribute"
 
 
 def kind_of(option: Option) -> str:
-    """Of the volume that it is tried on."""
+    """Return the kind of volume on which the option is tried."""
     return option.only or ("disperse" if option.name.startswith("disperse.") else "replicate")
 
 
@@ -72,7 +73,7 @@ class Trials:
 
     @contextlib.contextmanager
     def volume(self, option: Option) -> Iterator[str]:
-        """A new one, with an xlator that reads the option."""
+        """Create a volume that has an xlator that reads the option."""
         name, kind = f"v{next(self._numbers)}", kind_of(option)
         (self._host.folder / name).mkdir()
         body = {"name": name, "bricks": bricks(self._host, name, kind), "force": True}
@@ -87,7 +88,7 @@ class Trials:
         self._host.run(["rm", "-rf", "--one-file-system", self._host.folder / name], check=False)
 
     def refusal(self, volume: str, name: str, value: str) -> str:
-        """Sets the option; why not, if it is refused."""
+        """Set the option, and return the reason if it is refused."""
         try:
             self._peer.call("POST", f"/v1/volumes/{volume}/options", {"options": {name: value}})
         except RestFailed as error:
@@ -95,7 +96,7 @@ class Trials:
         return ""
 
     def failure(self, name: str) -> str:
-        """Starts the volume and uses it; what went wrong, if anything."""
+        """Start and use the volume, and return the error if there is one."""
         host, client = self._host, self._host.folder / name / "client"
         try:
             self._peer.call("POST", f"/v1/volumes/{name}/start")

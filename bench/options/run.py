@@ -1,6 +1,4 @@
-"""`bench options`: what does glusterd take that gd2raft refuses, and with which values that gd2raft
-takes can a volume not be used?
-"""
+"""`bench options`: finds values that only glusterd accepts, or that make a volume unusable."""
 
 from __future__ import annotations
 
@@ -39,7 +37,7 @@ def main(words: list[str]) -> int:
 
 
 def use(options: list[Option]) -> int:
-    """Prints the failures; how many."""
+    """Print the failures, and return their number."""
     tried = failed = 0
     with ours.Gd2raft(1) as pool:
         trials = in_use.Trials(pool)

@@ -25,7 +25,7 @@ LARGE = {"int": "2147483647", "time": "2147483647", "size": "1GB"}
 
 
 def spellings(option: Option) -> tuple[str, ...]:
-    """Right and wrong ones, as people may type them."""
+    """Return valid and invalid values, as users may type them."""
     words = SPELLINGS.get(option.type, TEXTS)
     if option.values:
         words = (*option.values, option.values[-1].swapcase(), "on", "false", "0", "nonsense")
@@ -35,7 +35,7 @@ def spellings(option: Option) -> tuple[str, ...]:
 
 
 def extremes(option: Option) -> list[str]:
-    """Those that are farthest from the default."""
+    """Return the values that are farthest from the default."""
     default = default_of(option, "replicate", 2)
     if option.type == "bool":
         values = ["off" if truth(default) else "on", *(["off"] if truth(default) is None else [])]

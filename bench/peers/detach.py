@@ -1,5 +1,6 @@
-"""The experiment `detach` of `bench peers`: a peer leaves while commands go on, and all others get
-new keys. It joins again afterwards.
+"""The `detach` experiment of `bench peers`.
+
+A peer leaves while commands continue, and all others get new keys. It rejoins afterwards.
 """
 
 from __future__ import annotations
@@ -48,11 +49,11 @@ def detach(pool: Pool) -> None:
     )
     crowd.forget_secret()
     crowd.ask(others[0], "POST", "/v1/peers", {"addresses": [crowd.address(leaver)]})
-    crowd.until("the leaver is a member again", pool.is_whole, 120)
+    crowd.until("the detached peer is a member again", pool.is_whole, 120)
 
 
 def command(pool: Pool, typed_on: int, asked: int) -> float | None:
-    """Seconds for a change, signed with the secret that one peer has now; None when it failed."""
+    """Time a change signed with one peer's current secret. Return None if it failed."""
     secret = (pool.crowd.place(typed_on) / "state" / "auth").read_text().strip()
     path, began = f"/v1/volumes/{pool.quiet_volume}/edit", time.monotonic()
     connection = http.client.HTTPConnection(pool.crowd.address(asked), CLIENT_PORT, timeout=60)

@@ -1,6 +1,6 @@
-"""What `bench peers` tries on a pool of many real daemons.
+"""The experiments of `bench peers` on a pool of many real daemons.
 
-Each experiment notes what it found, and leaves a pool that the next one can go on with.
+Each experiment records its results, and leaves a pool that the next one can use.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ BEHIND, MISSED_AT_ONCE = 10_000, 100
 
 
 class Experiments(Pool):
-    """One pool from its forming to its end."""
+    """Runs the experiments on one pool, from forming it to stopping it."""
 
     def run(self) -> None:
         possible = [n for n in EXPERIMENTS if self.crowd.per_process == 1 or n not in KILLING]
@@ -170,10 +170,7 @@ class Experiments(Pool):
         self.note(idle_cores=cores, idle_messages_per_s=sum((after - counted).values()) / took)
 
     def memory(self) -> None:
-        """PSS: a page that several processes share counts in parts.
-
-        And what the machine has less than before they were started.
-        """
+        """Measure the daemons' proportional memory, and the drop in the machine's free memory."""
         each = self.crowd.pss_mib(self.alive())
         self.note(
             memory_gib=sum(each) / 1024, memory_mib_median=statistics.median(each), memory_mib_leader=self.crowd.pss_mib([self.leader()])[0],
@@ -183,9 +180,11 @@ class Experiments(Pool):
     # commands
 
     def commands(self) -> None:
-        """A replica 3 volume on three peers that don't vote (where there are so many), asked of one
-        that is none of them. These three go first, too. Each command is asked when everybody has
-        the one before."""
+        """Time the commands of a replica 3 volume on three learners, sent to a fourth peer.
+
+        Smaller pools use voters. The three peers get priority too. Each command is sent once all
+        peers have the previous one.
+        """
         status = self.status()
         voters = {self.number_of(peer) for peer in status["voters"]}
         others = [n for n in self.alive() if n not in voters] or self.alive()
@@ -220,12 +219,12 @@ class Experiments(Pool):
         self.commands_on_the_leader(leader, [n for n in hosts if n != leader][:2])
 
     def commands_on_the_leader(self, leader: int, others: list[int]) -> None:
-        """Messages where the leader has one of the bricks, as it must among three peers: what a
-        larger pool is to be compared with.
-        """
+        """Count messages when the leader has a brick, for comparison with a pool of three."""
         hosts = [leader, *others]
         frames: dict[str, list[int]] = defaultdict(list)
-        for number in range(3):  # the least: what else is said meanwhile, such as events, only adds
+        for number in range(
+            3
+        ):  # Take the minimum, because other messages such as events only add to it.
             for what, method, path, body in self.life_of(f"benchled{number}", hosts, 3):
                 self.everybody_current(30, every=0.1)
                 before, _ = self.said(hosts)
@@ -261,7 +260,7 @@ class Experiments(Pool):
         self.everybody_current(30)
         connection = http.client.HTTPConnection(self.crowd.address(leader), 24007, timeout=60)
         lasts, cpu = [], []
-        time.sleep(2.0)  # making the volume were more than one change a second
+        time.sleep(2.0)  # Creating the volume exceeded one change a second.
         at_rest = self.cpu_at_rest(leader)
         for number in range(min(max(CHANGES_MIN, self.options.peers // 10), CHANGES_MAX)):
             used, began = self.crowd.cpu_s([leader]), time.monotonic()
@@ -279,15 +278,17 @@ class Experiments(Pool):
         )
 
     def cpu_at_rest(self, number: int) -> float:
-        """What a peer needs while nothing happens: seconds of CPU a second."""
+        """Return the CPU seconds per second that an idle peer uses."""
         used = self.crowd.cpu_s([number])
         time.sleep(AT_REST_S)
         return (self.crowd.cpu_s([number]) - used) / AT_REST_S
 
     def fast(self) -> None:
-        """HALF_RATE, then FAST_RATE changes a second: how far behind anybody ever is. The first are
-        asked of another peer, as nearly all are in a large pool: the leader has the plan and the
-        commit to do then, not HTTP, JSON and tokens."""
+        """Measure the largest lag at HALF_RATE and then at FAST_RATE changes a second.
+
+        The first changes are sent to another peer, as most are in a large pool. The leader then
+        only plans and commits, and does not handle HTTP, JSON or tokens.
+        """
         leader = self.leader()
         self.make_quiet_volume(leader)
         self.everybody_current(30)
@@ -304,8 +305,8 @@ class Experiments(Pool):
         self.note(fast_rate=rate, fast_behind_max_s=behind, leader_cpu_ms_per_fast_change=cpu_ms)
 
     def commits(self) -> None:
-        """FAST_RATE a second of what a command needs one of: a commit alone, asked of the leader as
-        every peer does it, without a plan, HTTP or JSON.
+        """Send the leader FAST_RATE bare commits a second, as peers do, without plans, HTTP or
+        JSON.
         """
         leader = self.leader()
         self.everybody_current(30)
@@ -317,9 +318,11 @@ class Experiments(Pool):
     def drive(
         self, leader: int, wanted: float, at_rest: float, *, through: int, seconds: float = FAST_S
     ) -> tuple[float, float, float]:
-        """That many changes a second, or as many as there can be, for so long, asked of the peer
-        `through`: how many there were, how far behind anybody ever was (s), and the leader's CPU
-        for each (ms, without what it needs at rest)."""
+        """Send up to that many changes a second to the peer `through`, for the given time.
+
+        Return the number of changes, the largest lag in seconds, and the leader's CPU per change in
+        ms, without its idle cost.
+        """
         connection = http.client.HTTPConnection(self.crowd.address(through), 24007, timeout=60)
         revisions, used = [], self.crowd.cpu_s([leader])
         began = time.monotonic()
@@ -341,7 +344,7 @@ class Experiments(Pool):
             self.crowd.ask(self.alive()[-1], "GET", path)
             self.note(**{name: 1000 * (time.monotonic() - began)})
 
-    # deaths
+    # failures
 
     def kill_leader(self) -> None:
         leader = self.leader()
@@ -357,9 +360,7 @@ class Experiments(Pool):
         self.note(leader_kill_s=took, leader_kill_all_current_s=current)
 
     def kill_relay(self) -> None:
-        """A peer that others follow and that doesn't vote; where there is none, a voter that
-        doesn't lead.
-        """
+        """Kill a learner that others follow or, if there is none, a voter that does not lead."""
         status = self.status(self.alive()[0])
         voters = {self.number_of(peer) for peer in status["voters"]}
         relays = sorted(self.feeders() - voters)
@@ -388,8 +389,10 @@ class Experiments(Pool):
         self.note(tenth_kill_rest_current_s=current, tenth_back_s=time.monotonic() - began)
 
     def behind(self) -> None:
-        """One peer away for many changes, made as fast as these processors apply them everywhere: a
-        writer that goes before all others (crowd/crowd.py) would starve those who don't, and be given up.
+        """Keep one peer offline for many changes.
+
+        The changes are paced so that all peers can apply them. A writer with priority
+        (crowd/crowd.py) would otherwise starve the other peers.
         """
         leader = self.leader()
         status = self.status()
@@ -448,7 +451,7 @@ def grown_by(
 def per_command(
     said: Mapping[str, list[list[tuple[int, int]]]], unit: str, field: int
 ) -> dict[str, object]:
-    """Of what each peer said for each run of a command: medians, in total and by peer.
+    """Return the medians of what the peers sent for each command, in total and by peer.
 
     >>> per_command({"set": [[(2, 70), (1, 30)], [(2, 72), (1, 30)]]}, "bytes", 1)
     {'bytes_per_set': 101.0, 'bytes_per_set_by_peer': [71.0, 30.0]}

@@ -77,7 +77,7 @@ class Growing(Pool):
             self.crowd.until("it answers", functools.partial(self.crowd.answers, number))
 
     def _record(self) -> model.Peer:
-        """The first peer's, as it is stored."""
+        """Return the first peer's record as it is stored."""
         with contextlib.closing(
             http.client.HTTPConnection(self.crowd.address(0), CLIENT_PORT)
         ) as connection:

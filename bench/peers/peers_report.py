@@ -79,7 +79,7 @@ def write_docs() -> None:
 
 
 def _results(name: str) -> list[Result]:
-    """Those that are kept, by size."""
+    """Load the kept results, by size."""
     kept = [json.loads(path.read_text()) for path in report.RESULTS.glob(f"{name}-*.json")]
     return sorted(kept, key=lambda found: int(found["peers"]))
 

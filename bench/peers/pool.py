@@ -1,7 +1,6 @@
-"""A pool of many real daemons as the experiments see it: who is in it, who leads, what everybody
-has and says, and changes to try on it.
+"""A pool of many real daemons for the experiments: members, leader, traffic and test changes.
 
-It must not know the experiments.
+This file must not know the experiments.
 """
 
 from __future__ import annotations
@@ -68,7 +67,7 @@ class Pool(Findings):
         )
 
     def leader(self) -> int:
-        """Its number."""
+        """Return the leader's number."""
         known: list[str] = []
 
         def found() -> bool:
@@ -85,13 +84,15 @@ class Pool(Findings):
         return int(high) * 250 + int(low) - 1
 
     def feeders_first(self) -> None:
-        """A thousand daemons that have something to do at once keep each other from two cores for
-        longer than a leader may be silent. On machines of their own they can't; so here those that
-        vote go first, those that feed others, and the client that asks them."""
+        """Give priority to the voters, the relays and the client.
+
+        A thousand busy daemons on two cores can delay the leader beyond its election timeout, which
+        cannot happen on separate machines.
+        """
         self.crowd.go_first(self.feeders())
 
     def feeders(self) -> set[int]:
-        """Those that vote, and those that feed others."""
+        """Return the voters, and the peers that feed others."""
         followed = kernel.accepted(PEER_PORT)
         feeders = {
             number for number in self.alive() if followed[self.crowd.address(number)] >= FOLLOWED_BY
@@ -107,9 +108,9 @@ class Pool(Findings):
     def everybody_current(
         self, seconds: float, numbers: Iterable[int] | None = None, every: float = 0.01
     ) -> float:
-        """Until every state has what the newest had when this was asked: seconds.
+        """Wait until every peer has the currently newest revision, and return the seconds taken.
 
-        It looks so often, and is in everybody's way meanwhile.
+        The polling competes with the daemons for the CPU.
         """
         wanted = self.revision()
         chosen = [n for n in self.alive() if n < self.joined] if numbers is None else list(numbers)
@@ -132,9 +133,7 @@ class Pool(Findings):
         return total
 
     def life_of(self, name: str, hosts: list[int], bricks: int) -> list[tuple[str, str, str, Json]]:
-        """(what, method, path, body) of a replica 3 volume's life; its bricks go round over the
-        hosts.
-        """
+        """List (what, method, path, body) for a replica 3 volume's lifecycle, across the hosts."""
         places = [hosts[index % len(hosts)] for index in range(bricks)]
         for n in set(places):
             (self.crowd.place(n) / "bricks").mkdir(exist_ok=True)
@@ -161,8 +160,9 @@ class Pool(Findings):
         ]
 
     def said(self, numbers: Iterable[int], methods: Iterable[str] = ()) -> tuple[int, int]:
-        """Messages and bytes that these have sent so far: of the methods, or (without any) of all
-        that daemons don't say anyway.
+        """Return the messages and bytes that these peers have sent so far.
+
+        It counts the given methods or, by default, all but the background traffic.
         """
         each = self.said_each(sorted(set(numbers)), methods)
         return sum(frames for frames, _ in each), sum(size for _, size in each)
@@ -170,7 +170,7 @@ class Pool(Findings):
     def said_each(
         self, numbers: Sequence[int], methods: Iterable[str] = ()
     ) -> list[tuple[int, int]]:
-        """The same of each; (0, 0) for one that doesn't run."""
+        """Return the messages and bytes of each peer, or (0, 0) for one that does not run."""
         traffic, chosen = self.crowd.traffic(set(numbers)), tuple(methods)
         found = []
         for number in numbers:
@@ -188,13 +188,16 @@ class Pool(Findings):
         return found
 
     def change(self, connection: http.client.HTTPConnection, number: int, value: str) -> int:
-        """One commit that concerns nobody: the revision from which the state has it."""
+        """Commit a change that affects no peer, and return its revision."""
         headers_path = f"/v1/volumes/{self.quiet_volume}/edit"
         self.crowd.ask_on(connection, number, "POST", headers_path, {"metadata": {"bench": value}})
         return self.crowd.board.revision(number)
 
     def paced_commits(self, leader: int, seconds: float, at_rest: float) -> tuple[float, float]:
-        """FAST_RATE a second: how many it were, and ms of the leader's CPU for each beyond `at_rest`."""
+        """Commit FAST_RATE a second.
+
+        Return the count, and the leader's ms for each above `at_rest`.
+        """
         targets = {
             "addresses": [f"{self.crowd.address(leader)}:{PEER_PORT}"],
             "leader": 0,
@@ -248,7 +251,7 @@ class Pool(Findings):
         )
 
     def writes_again(self, through: list[int], seconds: float = 60.0) -> float:
-        """Until a write is acknowledged by one of these peers: seconds."""
+        """Return the seconds until one of these peers acknowledges a write."""
         began = time.monotonic()
         while time.monotonic() - began < seconds:
             for number in through:

@@ -1,10 +1,9 @@
-"""`bench peers --glusterd --peers N`: the opponent of the same size, and the same experiments: N
-real glusterds that form a pool, at rest, and under commands.
+"""`bench peers --glusterd --peers N`: the same experiments on N real glusterds.
 
-Each is in its own network namespace (rig/theirs.py). They are asked by the protocol of `gluster` over a
-kept connection: no command-line tool is forked but where its own time is measured. What they say to
-each other is counted by the kernel on every peer's cable: packets that carry something and their
-bytes, of glusterds, bricks and self-heal daemons. This file must not know our daemon.
+Each glusterd has its own network namespace (rig/theirs.py). They are driven by `gluster`'s protocol
+over a persistent connection, and the tool is forked only where its own time is measured. The kernel
+counts the packets with a payload on each peer's link, and their bytes, for glusterds, bricks and
+self-heal daemons together. This file must not know our daemon.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ THRESHOLDS = ("gc_thresh3", "gc_thresh2", "gc_thresh1")
 
 
 def why_not(size: int) -> str | None:
-    """Why so many glusterds can't be started here, in one line for a person."""
+    """Return a one-line reason why this many glusterds cannot be started here."""
     missing = (
         None if shutil.which("nft") else "nft is not installed (Debian: apt-get install nftables)"
     )
@@ -70,8 +69,9 @@ def limits(size: int) -> dict[Path, int]:
 
 
 class Counted(NamedTuple):
-    """`packets` (that carry something) and `byte_count` have left all peers by their cables,
-    `cpu_s` was used by all glusterds: so far, for something, or in a second.
+    """Packets with a payload and bytes that all peers sent, and the CPU time of all glusterds.
+
+    The values are totals, the cost of one operation, or rates per second.
     """
 
     packets: float
@@ -80,21 +80,21 @@ class Counted(NamedTuple):
 
 
 class Cost(NamedTuple):
-    """Of one thing that was asked, from the call to the answer in time."""
+    """The cost of one request. Its time runs from the call to the reply."""
 
     seconds: float
     counted: Counted
 
 
 class Rivals(Findings):
-    """One pool of real glusterds from its forming to its end."""
+    """Runs the experiments on one pool of real glusterds."""
 
     def __init__(self, options: argparse.Namespace, folder: Path) -> None:
         super().__init__(name="glusterd", peers=options.peers, version=theirs.version())
         self.options = options
         self.size = options.peers
         self._side = theirs.RealGlusterd(self.size, folder, joined=False)
-        self._idle = Counted(0, 0, 0)  # in a second of a pool that nobody asks anything
+        self._idle = Counted(0, 0, 0)  # per second in an idle pool
 
     def run(self) -> None:
         """Raises NotDone, OSError."""
@@ -119,9 +119,7 @@ class Rivals(Findings):
             steps[name]()
 
     def form(self) -> None:
-        """All but the last are probed one after the other, as glusterd has it; the last one alone,
-        and what it costs is counted.
-        """
+        """Probe all peers but the last in sequence. Then probe the last, and count its cost."""
         before, began = self._counted(), time.monotonic()
         self._side.join(range(1, self.size - 1))
         probed = time.monotonic() - began
@@ -150,7 +148,7 @@ class Rivals(Findings):
         )  # fmt: skip
 
     def memory(self) -> None:
-        """PSS: a page that several processes share counts in parts. Of glusterds alone."""
+        """Measure the proportional memory of the glusterds alone."""
         each = kernel.pss_mib(self._side.pids)
         self.note(memory_gib=sum(each) / 1024, memory_mib_median=statistics.median(each))
 
@@ -190,7 +188,7 @@ class Rivals(Findings):
         )
 
     def _life(self, volume: str, costs: dict[str, list[Cost]], healers: list[int]) -> None:
-        """Of one volume; after each command it is looked whether every peer knows."""
+        """Run one volume's lifecycle, and check after each command that every peer knows of it."""
         side = self._side
         hosts = side.hosts[-3:]
         costs["create"].append(
@@ -219,9 +217,7 @@ class Rivals(Findings):
     def _state(
         self, volume: str, state: str | None, options: dict[str, str] | None = None
     ) -> Callable[[], None]:
-        """Waits until every peer tells of the volume so (None: of no volume), and what the command
-        left running has ended.
-        """
+        """Wait until every peer reports this state (None for no volume) and all leftovers exit."""
 
         def known(via: int) -> bool:
             seen = self._side.seen(volume, via)
@@ -266,8 +262,8 @@ class Rivals(Findings):
         return 1000 * statistics.median(times)
 
     def _cost(self, call: Callable[[], object], until: Callable[[], object]) -> Cost:
-        """What is counted goes on until AFTER_S after `until` has returned, less what a pool at
-        rest has in as long.
+        """Count until AFTER_S after `until` returns, and subtract an idle pool's cost for that
+        time.
         """
         before, began = self._counted(), time.monotonic()
         call()
@@ -277,14 +273,14 @@ class Rivals(Findings):
         return Cost(took, _less(self._counted(), before, self._idle, time.monotonic() - began))
 
     def _at_rest(self, seconds: float) -> Counted:
-        """In a second of these."""
+        """Return the idle pool's counts per second, measured over this many seconds."""
         before, began = self._counted(), time.monotonic()
         time.sleep(seconds)
         spent, took = _less(self._counted(), before), time.monotonic() - began
         return Counted(*(number / took for number in spent))
 
     def _counted(self) -> Counted:
-        """So far."""
+        """Return the totals so far."""
         each = [host.sent() for host in self._side.hosts]
         return Counted(
             sum(packets for packets, _ in each),

@@ -32,14 +32,14 @@ CELL_CHARS = 80
 
 
 def refusal(options: argparse.Namespace) -> str | None:
-    """Why this can't be measured here."""
+    """Return why this cannot be measured here."""
     if options.glusterd:
         return rivals.why_not(options.peers)
     return crowd.why_not(options.peers, options.per_process)
 
 
 def measured(options: argparse.Namespace) -> dict[str, Any] | None:
-    """What was found, also when it ended early ("failed" says why); None when nothing was begun."""
+    """Return the results, with "failed" if the run ended early, or None if it never started."""
     experiments: Experiments | Rivals | None = None
     failed = {}
     try:
@@ -91,7 +91,7 @@ def would_lose_results(options: argparse.Namespace) -> bool:
 
 
 def in_a_cell(text: str) -> str:
-    """What failed was told whole already."""
+    """Shorten a value for a table cell. A failure was already printed in full."""
     line = " ".join(text.split())
     return line if len(line) <= CELL_CHARS else f"{line[:CELL_CHARS]} ..."
 

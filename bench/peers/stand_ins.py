@@ -1,8 +1,8 @@
-"""Simulated peers for a pool of real daemons: more members than a machine can hold.
+"""Simulated peers that give a pool of real daemons more members than a machine can hold.
 
-Each has a record in the real store, a copy of a real peer's. Those that would follow a voter really
-do, in TLS, and hold a lease for all who would be below them. So a real daemon holds, hears and
-says what it would in a pool of that size. Stand-ins apply nothing and run no steps.
+Each has a record in the real store, copied from a real peer's. Those that would follow a voter
+really do so over TLS, and hold leases for all peers below them. A real daemon therefore stores,
+receives and sends what it would in a pool of that size. Stand-ins apply nothing and run no steps.
 """
 
 from __future__ import annotations
@@ -36,8 +36,10 @@ FEED = (methods.FOLLOW_FRAMES, methods.FOLLOW_RUN, methods.FOLLOW_STATE)
 
 
 class StandIns:
-    """`like`: the record of the peer whose `state` folder has the key that all of them show.
-    `network`: two bytes of 127/8 whose addresses from .100.1 on are unused. They live in a thread.
+    """The simulated peers, which run in one thread.
+
+    All present the key in the directory `state`, which belongs to the peer record `like`. `network`
+    is two bytes of 127/8 whose addresses from .100.1 on are unused.
     """
 
     def __init__(self, like: model.Peer, state: Path, network: str) -> None:

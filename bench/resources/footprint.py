@@ -1,5 +1,6 @@
-"""`bench footprint`: what there is to carry, beside glusterd and etcd: memory of a daemon at rest,
-its start until it answers, the size of what is installed. Three of each form an empty pool.
+"""`bench footprint`: compares idle memory, start time and installed size with glusterd and etcd.
+
+Three servers of each kind form an empty pool.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ MIB = 1 << 20
 
 
 def _start_s(side: Ours | Etcd | theirs.RealGlusterd) -> float:
-    """From the start of one that was killed, and didn't lead, to its first answer."""
+    """Time a killed follower from its restart to its first response."""
     if isinstance(side, theirs.RealGlusterd):
         return side.restart_s(SIZE - 1)
     side.wait_ready()

@@ -33,7 +33,7 @@ QUESTIONS: dict[str, Callable[[Gd2raft], object]] = {
 
 
 def _fill(pool: Gd2raft, count: int) -> None:
-    """Raises NotDone unless its pages have each of them once."""
+    """Create the volumes. Raises NotDone unless the pages list each of them exactly once."""
     names = [f"v{number:05}" for number in range(count)]
     for name in names:
         pool.create(name, fresh_bricks(pool.hosts, name))

@@ -1,6 +1,4 @@
-"""The peer RPC as one of the pool's peers speaks it, for loads that go past REST: with the identity
-and the key in a peer's state folder.
-"""
+"""Calls the peer RPC as a member does, with the identity and key in a peer's state directory."""
 
 from __future__ import annotations
 
@@ -18,9 +16,9 @@ from gd2raft.rpc.opening import dial
 async def dial_as(
     state: Path, address: str, timeout_s: float, peer_id: str = "", handlers: Handlers | None = None
 ) -> Connection:
-    """`state`: of a peer that has run. `peer_id`: of another one whose record has the same key.
+    """Connect with the `state` of a peer that has run. Raises RpcError or OSError.
 
-    Raises RpcError, OSError.
+    `peer_id` selects another peer whose record has the same key.
     """
     identity = identities.load(state)
     assert identity is not None, f"{state} is no state folder of a peer"

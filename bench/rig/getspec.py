@@ -16,7 +16,7 @@ NO_VERIFIER = bytes(8)
 
 
 def getspec(host: Host, key: str) -> str:
-    """Asked on the machine itself; "" when it has none for that key."""
+    """Request a volfile on the machine itself. Return "" if there is none for that key."""
     ask = pack_dict({"min-op-version": "1", "max-op-version": "110000"})
     body = (
         struct.pack(">6I", 1, 0, 2, PROGRAM, VERSION, GETSPEC)

@@ -169,10 +169,7 @@ class Glusterd:
         return found
 
     def create_replicated(self, volume: str, bricks: Sequence[str]) -> None:
-        """`bricks`:
-
-        "HOST:/path" each, all of one replica set. With force: bricks are on the root file system.
-        """
+        """Create one replica set from "HOST:/path" bricks, with force for the root file system."""
         joined, count = f" {' '.join(bricks)} ", str(len(bricks))
         self._dict_call(
             "volume create",
@@ -212,7 +209,7 @@ class Glusterd:
         self.set_many(volume, [(key, value)])
 
     def set_many(self, volume: str, pairs: Sequence[tuple[str, str]]) -> None:
-        """`volume` may be "all": options of the pool."""
+        """Set several options. The volume "all" sets options of the pool."""
         numbered = {
             f"{word}{n}": text
             for n, pair in enumerate(pairs, 1)
@@ -226,7 +223,7 @@ class Glusterd:
         )
 
     def reset(self, volume: str, key: str, *, force: bool = False) -> None:
-        """`key` "all": every option."""
+        """Reset an option, or every option if `key` is "all"."""
         command = f"volume reset {volume} {key}{' force' if force else ''}"
         self._dict_call(
             "volume reset",

@@ -1,20 +1,19 @@
-"""A rig of machines that are network namespaces on one bridge: what a pool of peers needs of a
-machine, on one kernel.
+"""A rig of machines that are network namespaces on one bridge.
 
     with Rig(3) as rig:
         daemon = rig.hosts[0].popen(["glusterd", "-N"])
         rig.hosts[0].run(["gluster", "peer", "probe", rig.hosts[1].address])
 
-A host has its own network (one address), mounts (/run is an empty tmpfs; /var/lib/glusterd,
-/var/log/glusterfs (where they exist) and /etc/hosts are its own), process ids and host name. The
-rest of the file system is shared, so `host.folder` is the same path inside and out.
+A host has its own network with one address, and its own mounts, process ids and host name. /run is
+an empty tmpfs. /etc/hosts is private, and so are /var/lib/glusterd and /var/log/glusterfs if they
+exist. The rest of the file system is shared, so a host's directory has the same path inside and
+outside.
 
-Nothing is left behind, whatever happens: the namespaces have no names (they live as long as their
-process 1), and process 1 of each ends when the pipe to this process closes, which even `kill -9` of
-this process does (then only the folder stays). Several rigs never meet: each has its own bridge in
-its own namespace, so all of them can use the same addresses.
+Nothing but that directory is left behind, even after `kill -9` of this process. The namespaces have
+no names and live as long as their process 1, which exits when its pipe to this process closes. Each
+rig has its own bridge in its own namespace, so all rigs can use the same addresses.
 
-This file must not know GlusterFS's protocols nor our daemon.
+This file must know neither GlusterFS's protocols nor our daemon.
 """
 
 from __future__ import annotations
@@ -59,8 +58,9 @@ _UNSHARE = [
     "private",
 ]
 
-# Process 1 of a host. bash, because process 1 must reap what is re-parented to it (daemons fork
-# twice); `read` waits for the pipe to close. Arguments: folder, name, address with prefix length.
+# Process 1 of a host. It is bash, because process 1 must reap orphans (daemons fork twice). `read`
+# waits for the pipe to close. The arguments are the directory, the name, and the address with its
+# prefix length.
 _HOST_SCRIPT = """
 set -e
 folder=$1 name=$2 address=$3
@@ -104,14 +104,11 @@ while read -r _; do :; done
 
 
 class RigError(RuntimeError):
-    """The world did not let us build or use the rig: not root, a missing tool, a deadline.
-
-    The text says which.
-    """
+    """The rig could not be built or used: not root, a missing tool, or a timeout."""
 
 
 def why_not() -> str | None:
-    """Why a rig can't be built here, as one line for a person; None when it can."""
+    """Return a one-line reason why a rig cannot be built here, or None if it can."""
     if os.geteuid() != 0:
         return "network namespaces need root"
     missing = [tool for tool in ("ip", "unshare", "nsenter", "bash") if shutil.which(tool) is None]
@@ -146,16 +143,16 @@ class Process(subprocess.Popen[bytes]):
         except RigError:
             if self.poll() is None:
                 raise
-            return  # it ended by itself
+            return  # It has already exited.
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, sig)
         if sig == signal.SIGSTOP:  # nsenter stops itself when its child stops
             self._wait_until_stopped()
-        if sig in (signal.SIGCONT, signal.SIGKILL):  # a stopped nsenter would not tell of the end
+        if sig in (signal.SIGCONT, signal.SIGKILL):  # A stopped nsenter would not report the exit.
             super().send_signal(signal.SIGCONT)
 
     def _wait_until_stopped(self) -> None:
-        """Of nsenter: only then a later SIGCONT can't come too early for it."""
+        """Wait until nsenter has stopped, so that a later SIGCONT cannot arrive too early."""
         deadline = time.monotonic() + END_DEADLINE_S
         while time.monotonic() < deadline and self.poll() is None:
             with contextlib.suppress(OSError):
@@ -182,7 +179,7 @@ class _Space:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            start_new_session=True,  # Ctrl-C is for us; we end it
+            start_new_session=True,  # Ctrl-C must reach only this process.
         )
         self.pid = 0
 
@@ -249,9 +246,10 @@ class Host(_Space):
         env: dict[str, str] | None = None,
         cwd: str | Path | None = None,
     ) -> Process:
-        """Start `command` inside. Output goes to `<folder>/<log>` (by default the program's name +
-        `.log`) unless told otherwise: never to our own pipes by accident, since a brick would
-        inherit them and hold them open.
+        """Start `command` inside, by default with output to `log` in the host's directory.
+
+        `log` defaults to the program's name with `.log`. Output never goes to this process's pipes
+        by accident, because a brick would inherit them and hold them open.
         """
         path = self.folder / (log or f"{Path(os.fspath(command[0])).name}.log")
         with open(path, "ab") as sink:
@@ -272,9 +270,10 @@ class Host(_Space):
         timeout_s: float = 60.0,
         check: bool = True,
     ) -> subprocess.CompletedProcess[str]:
-        """Run `command` inside to its end; output as text. Output goes through files, so that a
-        daemon which the command leaves behind can't hold us. Raises RigError on a non-zero exit
-        (check) and at the deadline.
+        """Run `command` inside, and return its output as text.
+
+        Output goes through files, so that a daemon that the command leaves behind cannot block the
+        caller. Raises RigError on a timeout, and on a non-zero exit if `check` is set.
         """
         with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
             process = self.popen(command, stdout=out, stderr=err)
@@ -301,26 +300,25 @@ class Host(_Space):
         return ["nsenter", f"--target={self.pid}", "--net", "--mount", "--uts", "--pid"]
 
     def install_debian(self, release: int) -> None:
-        """What is started from now on has the programs of that release; what runs goes on."""
+        """Use that release's programs for new processes. Running processes are not affected."""
         self.run(debian.switch(release))
 
     def move_to(self, address: str) -> None:
-        """The machine gets another address instead of the one that it has, and tells its neighbours
-        so.
-        """
+        """Replace the machine's address, and announce the change to its neighbours."""
         moved = f"ip address flush dev eth0 && ip address add {address}/{PREFIX_BITS} dev eth0"
         self.run(["sh", "-c", f"echo 1 > /proc/sys/net/ipv4/conf/eth0/arp_notify && {moved}"])
         self.address = address
 
     def path(self, inside: str) -> Path:
-        """Where a path of the host's private mounts (/run, ...) is found from outside. Links on the
-        way to them (/var/run) are followed here: the kernel would follow an absolute one from our
-        own root.
+        """Return the outside path of a path on the host's private mounts, such as /run.
+
+        Links such as /var/run are resolved here, because the kernel would resolve an absolute link
+        from this process's root.
         """
         return Path(f"/proc/{self.pid}/root") / os.path.realpath(inside).lstrip("/")
 
     def network(self) -> contextlib.AbstractContextManager[None]:
-        """This thread (no other) is in the host's network meanwhile."""
+        """Move only this thread into the host's network for the context."""
         return _network_of(self.pid)
 
     def new_socket(
@@ -359,9 +357,7 @@ class Host(_Space):
         return found
 
     def count_sent(self) -> None:
-        """From now on packets that leave by the cable and carry something are counted: not
-        acknowledgements, and what keeps connections alive.
-        """
+        """Start counting outgoing packets with a payload, without acknowledgements and keepalives."""
         self.run(["nft", _COUNTED])
 
     def sent(self) -> tuple[int, int]:
@@ -381,10 +377,10 @@ class Host(_Space):
 
 
 class Rig:
-    """`size` hosts on one bridge. A context manager; `folder` (made when absent) holds everything
-    the hosts write.
+    """`size` hosts on one bridge, as a context manager. Raises RigError if it cannot be built.
 
-    keep: leave the folder when done, to look at logs. Raises RigError when it can't be built.
+    The hosts write everything below the rig's directory, which is created if necessary. `keep`
+    leaves it in place afterwards, for its logs.
     """
 
     def __init__(self, size: int, *, folder: str | Path | None = None, keep: bool = False) -> None:
@@ -472,7 +468,7 @@ class Rig:
         self._ip([f"link set p{host.number} up"])
 
     def close(self) -> None:
-        """End everything inside. Safe to call twice, and after a failed start."""
+        """Stop everything inside. This is safe to call twice, and after a failed start."""
         spaces: list[_Space] = [*self.hosts, *([self._switch] if self._switch else [])]
         for space in spaces:
             space.close_begin()
@@ -495,8 +491,9 @@ def address_of(number: int) -> str:
 
 @contextlib.contextmanager
 def _network_of(pid: int) -> Iterator[None]:
-    """This thread (no other) is in the network namespace of `pid` meanwhile. setns(2); Python has
-    it only from 3.12.
+    """Move only this thread into the network namespace of `pid` for the context.
+
+    This calls setns(2) directly, because Python has it only from 3.12.
     """
     libc = ctypes.CDLL(None, use_errno=True)
 

@@ -37,19 +37,19 @@ Json = Any  # what json.loads gives
 
 
 def token(secret: str, method: str, path: str) -> str:
-    """What REST wants to see: a JWT of the user gd2 for this very request (path without query)."""
+    """Return a JWT of the user gd2 for exactly this request. The path excludes the query."""
     return _token(secret, method, path, int(time.time()))
 
 
 @functools.lru_cache
 def _token(secret: str, method: str, path: str, now: int) -> str:
-    """Remembered: signing takes the client about as long as a read takes the daemon."""
+    """Cache tokens, because signing takes the client about as long as a read takes the daemon."""
     qsh = hashlib.sha256(f"{method}&{path}".encode()).hexdigest()
     return jwt.encode({"iss": "gd2", "exp": now + TOKEN_LIFETIME_S, "qsh": qsh}, secret, "HS256")
 
 
 class RestFailed(RuntimeError):
-    """An answer of 400 or more. The text has status and the daemon's own words."""
+    """A response with status 400 or higher. The text has the status and the daemon's message."""
 
     def __init__(self, what: str, status: int, body: bytes) -> None:
         super().__init__(f"{what}: {status} {body.decode(errors='replace')[:600]}")
@@ -78,12 +78,12 @@ def request(
 
 
 def decoded(answer: bytes) -> Json:
-    """None for an empty one."""
+    """Decode a response body, or return None if it is empty."""
     return json.loads(answer) if answer else None
 
 
 def settings(folder: Path, address: str, loglevel: str = "INFO") -> str:
-    """The daemon's configuration file: everything of it below the folder, its log on stdout."""
+    """Return a configuration file that keeps all files below the directory and logs to stdout."""
     return (
         f'localstatedir = "{folder}/state"\nrundir = "{folder}/run"\nlogdir = "{folder}/log"\nlogfile = "-"\nloglevel = "{loglevel}"\n'
         f'peeraddress = "{address}:{PEER_PORT}"\nclientaddress = "{address}:{CLIENT_PORT}"\nrestauth = true\n'
@@ -102,10 +102,7 @@ def why_not() -> str | None:
 
 
 class Inside(http.client.HTTPConnection):
-    """An HTTP connection made in the network of a host.
-
-    (Connects again by itself when the server closed it.)
-    """
+    """An HTTP connection in a host's network. It reconnects when the server has closed it."""
 
     def __init__(self, host: Host, call_s: float = CALL_DEADLINE_S) -> None:
         super().__init__(host.address, CLIENT_PORT, timeout=call_s)
@@ -151,7 +148,7 @@ class Peer:
         return hasattr(self, "_process") and self._process.poll() is None
 
     def kill(self) -> None:
-        """kill -9. It is gone when this returns."""
+        """Send SIGKILL, and wait until the daemon has exited."""
         with contextlib.suppress(RigError):
             self._process.kill()
         self._process.wait(EXIT_S)
@@ -192,7 +189,7 @@ class Peer:
             raise
 
     def status(self) -> Json:
-        """What it says about the cluster; None when it does not answer."""
+        """Return the daemon's view of the cluster, or None if it does not respond."""
         try:
             self.forget_secret()
             return self.call("GET", "/v1/cluster/status")
@@ -204,8 +201,11 @@ class Peer:
 
 
 def ailments(peers: Sequence[Peer]) -> str:
-    """What keeps the pool of just these from being whole and at rest; "": every daemon runs and
-    sees all others, and the same leader, at one revision, with nothing left undone."""
+    """Return why the pool of exactly these peers is not complete and idle, or "" if it is.
+
+    Every daemon must run, see all others and the same leader, have the same revision, and have no
+    unfinished work.
+    """
     statuses = [peer.status() if peer.running() else None for peer in peers]
     answers = [status for status in statuses if status is not None]
     if len(answers) < len(peers):
@@ -260,15 +260,13 @@ class Gd2raft:
 
     @functools.cached_property
     def connection(self) -> Glusterd:
-        """To the first peer, as the stock `gluster` has it."""
+        """Connect to the first peer as the stock `gluster` does."""
         made = Glusterd(self.hosts[0].path(SOCKET))
         self._stack.callback(made.close)
         return made
 
     def reconnect(self) -> None:
-        """At the next call: a daemon closes a connection that was idle for long, as while the other
-        side had its turn.
-        """
+        """Reconnect at the next call, because a daemon closes connections that are idle for long."""
         for peer in self.peers:
             peer.close()
 
@@ -278,7 +276,7 @@ class Gd2raft:
         self.until_whole(self._size)
 
     def until_whole(self, size: int, every: float = 0.1) -> float:
-        """Until the first `size` see each other and their voters: seconds."""
+        """Wait until the first `size` peers see each other and their voters. Return the seconds."""
         return wait_for(
             "every peer sees the whole pool and its voters",
             lambda: all(self._sees_pool(peer, size) for peer in self.peers[:size]),

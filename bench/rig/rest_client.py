@@ -1,7 +1,6 @@
-"""One client of the REST APIs of many daemons: a connection to each, made beside it. Not for
-several threads.
+"""A REST client for many daemons, with one connection to each. It is not thread-safe.
 
-This file must not know what is asked, or what is broken meanwhile.
+Each connection is made in its daemon's network. This file must not know the requests or faults.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ class RestClient:
         body: Any = None,
         headers: Mapping[str, str] | None = None,
     ) -> Answer:
-        """Raises OSError, HTTPException: whether it was done is not known then."""
+        """Send a request. After an OSError or HTTPException, its outcome is unknown."""
         secret = (peer.state / "auth").read_text().strip()
         sent = {
             "Authorization": f"Bearer {token(secret, method, path.partition('?')[0])}",

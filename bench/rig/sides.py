@@ -1,7 +1,6 @@
-"""What a benchmark of volume commands asks of a side, and what both sides share: bricks, processes,
-and checks that work was done.
+"""The interface of a side in the benchmarks of volume commands, and helpers for both sides.
 
-A side is a pool of peers, each a Host of its own Rig. This file must not know either side's
+A side is a pool of peers, each a Host of the side's own Rig. This file must not know either side's
 protocol.
 """
 
@@ -22,24 +21,21 @@ BRICK, CLIENT = "glusterfsd", "glusterfs"  # programs: a brick; a self-heal daem
 
 
 class NotDone(RuntimeError):
-    """A side did not do the work that it acknowledged, or did not come up.
-
-    The benchmark's numbers would be worth nothing.
-    """
+    """A side did not start, or did not do acknowledged work. The measurements would be invalid."""
 
 
 @dataclass(frozen=True)
 class Brick:
-    """A folder on a host; its parent exists, it does not."""
+    """A directory on a host. It does not exist yet, but its parent does."""
 
     host: Host
     path: Path
 
 
 class Side(Protocol):
-    """Commands block until acknowledged, and raise what the protocol raises.
+    """A context manager for a formed pool.
 
-    A context manager: up, with a formed pool, inside.
+    Commands block until they are acknowledged, and raise the errors of the side's protocol.
     """
 
     label: str
@@ -51,13 +47,12 @@ class Side(Protocol):
     def start(self, volume: str) -> None: ...
     def set(self, volume: str, key: str, value: str) -> None: ...
     def info(self, volume: str) -> object:
-        """Only asks: what is timed. `seen` makes sense of an answer."""
+        """Send only the request, which is what is timed. `seen` interprets a reply."""
 
     def seen(self, volume: str, via: int) -> tuple[str, dict[str, str]] | None:
-        """(state:
+        """Return (state, options) as peer `via` (from 0) knows them, or None without the volume.
 
-        Created, Started or Stopped; options) as peer `via` (from 0) knows them; None: no such
-        volume.
+        The state is Created, Started or Stopped.
         """
 
     def stop(self, volume: str) -> None: ...
@@ -108,7 +103,7 @@ def fresh_bricks(hosts: Iterable[Host], name: str) -> list[Brick]:
 
 
 def as_installed(host: Host, *names: str) -> None:
-    """Give the host these folders of /var/lib/glusterd, as GlusterFS's package brings them."""
+    """Give the host these directories of /var/lib/glusterd, as GlusterFS's package installs them."""
     for name in names:
         if (folder := Path("/var/lib/glusterd", name)).is_dir():
             shutil.copytree(folder, host.folder / "lib" / name, symlinks=True)

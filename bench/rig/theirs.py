@@ -1,6 +1,4 @@
-"""The opponent: a pool of real glusterds, each in its own namespace, set up from the installed
-Debian package.
-"""
+"""glusterd's side: a pool of real glusterds from the Debian package, each in its own namespace."""
 
 from __future__ import annotations
 
@@ -19,7 +17,7 @@ SOCKET = "/run/glusterd.socket"
 # what the package puts there; never this machine's own volumes or identity
 AS_INSTALLED = ("groups", "hooks")
 STATES = {"0": "Created", "1": "Started", "2": "Stopped"}
-START_S = 3.0  # of a processor, for one (it runs gsyncd 25 times), with something beside
+START_S = 3.0  # CPU time for one start, which runs gsyncd 25 times, plus a margin
 NO_SUCH_VOLUME = 30806  # op_errno EG_NOVOL
 
 
@@ -80,13 +78,13 @@ class RealGlusterd:
 
     @property
     def connection(self) -> Glusterd:
-        """To the first peer."""
+        """Return the connection to the first peer."""
         return self._peers[0]
 
     def revive(self) -> list[str]:
-        """Start those that have died again, and connect anew: what was found.
+        """Restart the glusterds that have died, reconnect, and return what was found.
 
-        A glusterd of 10.3 dies now and then (a race of its own).
+        glusterd 10.3 occasionally dies from a race of its own.
         """
         found = []
         self._disconnect()
@@ -109,17 +107,14 @@ class RealGlusterd:
         return time.monotonic() - began
 
     def join(self, numbers: Iterable[int]) -> None:
-        """Each probed by the first (0), one after the other.
-
-        What the others hear of it comes later: until_whole().
-        """
+        """Probe each peer from the first. The others learn of it later: see until_whole()."""
         for number in numbers:
             self._peers[0].probe(self.hosts[number].address)
 
     def until_whole(
         self, size: int, seconds: float = READY_DEADLINE_S, every: float = 0.05
     ) -> float:
-        """Until each of the first `size` sees the others, connected: seconds."""
+        """Wait until each of the first `size` peers sees the others connected. Return the seconds."""
         first = self._peers[:size]
         return wait_for(
             "every glusterd sees the others",
@@ -130,7 +125,7 @@ class RealGlusterd:
 
     @property
     def pids(self) -> list[int]:
-        """Of the glusterds, seen from outside."""
+        """Return the pids of the glusterds as seen from outside."""
         return [process.inner_pid for process in self._processes]
 
     def _connect(self) -> None:
@@ -172,9 +167,7 @@ class RealGlusterd:
         return STATES[info["status"]], options
 
     def unmount_quota(self, volume: str) -> None:
-        """What `gluster` does after a quota list: glusterd has mounted the volume for it, and
-        leaves it so.
-        """
+        """Unmount the volume that glusterd mounted for a quota list, as `gluster` does."""
         self.hosts[0].run(["umount", f"/run/gluster/{volume}_quota_list"])
 
     def stop(self, volume: str) -> None:

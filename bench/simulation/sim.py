@@ -1,9 +1,8 @@
-"""`bench sim`: simulated lives of whole pools, one per seed, and bugs planted to see that the
-simulator would notice.
+"""`bench sim`: simulates whole pools, one for each seed, and plants bugs to test the simulator.
 
-Each run is the real store on a virtual clock, network and disk (tests/store/sim.py); its checkers
-are the logs' invariants and linearizability of what the clients saw. A run that fails prints its
-seed, what was wrong, and the command that replays it.
+Each run is the real store on a virtual clock, network and disk (tests/store/sim.py). It checks the
+logs' invariants and the linearizability of the clients' histories. A failing run prints its seed,
+the violation, and the command that replays it.
 """
 
 from __future__ import annotations
@@ -71,8 +70,9 @@ def live(seed: int) -> Life:
 
 
 def seeds_until_found(bug: str, first: int = 0) -> tuple[str, int | None, str]:
-    """(bug, how many seeds were needed, None when PLANTED_SEEDS_MAX were not enough; by what it was
-    noticed).
+    """Return the bug, the seeds needed to find it, and the check that found it.
+
+    The number of seeds is None if PLANTED_SEEDS_MAX were not enough.
     """
     for count in range(1, PLANTED_SEEDS_MAX + 1):
         seed = first + count - 1
@@ -115,10 +115,7 @@ def main(words: list[str]) -> int:
 
 
 def kept(file: Path, seeds: range) -> dict[int, Life]:
-    """The lives of these seeds that FILE has from earlier runs on the same commit.
-
-    Ends with a message for a line that is none.
-    """
+    """Load the runs of these seeds that FILE has from the same commit. Exit on an invalid line."""
     lives, commit = {}, report.commit()
     for number, line in enumerate(file.read_text().splitlines() if file.exists() else [], 1):
         try:
@@ -174,7 +171,7 @@ def _watched(
     runs: int,
     show: Callable[[str], None] = lambda text: print(text, file=sys.stderr, flush=True),
 ) -> Any:
-    """Pass the runs on, saying how far they are, and at once what failed."""
+    """Pass the runs on, print the progress, and report each failure immediately."""
     said, failed = time.monotonic(), 0
     for number, life in enumerate(lives, 1):
         if life.problem:

@@ -1,10 +1,9 @@
-"""`bench tree --peers 10000`: the feed tree and liveness of more peers than a machine can hold, on
-a simulated network. SIMULATED, and says so.
+"""`bench tree --peers 10000`: SIMULATES the feed tree and liveness of a very large pool.
 
-Real here: who follows whom (core.membership), who is online (core.liveness), and the daemon's own
-times. Simulated: the clock, the network's delays, what a send costs. The store is not in it: a
-change begins where the leader has applied it. No processor is ever busy, so what it says of times
-is about hops and timers; a pool on one small machine is slower (compare with `bench peers`).
+The choice of upstreams (core.membership), liveness (core.liveness) and the daemon's intervals are
+real. The clock, the network's delays and the cost of a send are simulated. The store is left out,
+so a change begins when the leader has applied it. No CPU is ever busy, so the times reflect only
+hops and timers. A pool on one small machine is slower (see `bench peers`).
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class Tree:
         self._number = 0
 
     def delay(self, one: str, other: str) -> float:
-        """The same both ways, and every time."""
+        """Return the link's delay, which is constant and symmetric."""
         low, high = self.range
         return (
             low

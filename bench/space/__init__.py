@@ -1,6 +1,5 @@
-"""`bench space`: volumes by size come, grow and go while daemons are killed (-9); then the pool's
-records are held against its disks.
+"""`bench space`: creates, grows and deletes volumes by size while daemons are killed.
 
-What is done is in run.py; what is true of records and disks in allocations.py, which knows nothing of what
-was done.
+It then compares the pool's records with its disks. run.py has the sequence, and allocations.py has
+the checks.
 """

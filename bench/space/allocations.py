@@ -1,9 +1,8 @@
-"""What the pool's records say of its devices, what lies on the disks, and where the two differ. This
-file must not know what was done to them.
+"""Compares the pool's records of its devices with the contents of the disks.
 
-Records: `GET /v1/devices` and `GET /v1/volumes`. Disks: image files in the devices' folders, mounts
-in the peers' mount tables, and the kernel's loop devices, which say which file a mount really reads
-and writes.
+The records are `GET /v1/devices` and `GET /v1/volumes`. The disks are the image files in the
+devices' directories, the peers' mount tables, and the kernel's loop devices, which show the file
+behind each mount. This file must not know which commands ran.
 """
 
 from __future__ import annotations
@@ -21,9 +20,9 @@ LOOPS = Path("/sys/block")
 
 
 class Disk(NamedTuple):
-    """A device's folder.
+    """A device's directory.
 
-    `images`: name of file -> bytes. `mounts`: mount point -> file that is behind it.
+    `images` maps file names to sizes in bytes. `mounts` maps mount points to their backing files.
     """
 
     images: Mapping[str, int]
@@ -40,9 +39,9 @@ def backing_files() -> dict[str, str]:
 
 
 def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
-    """Folder -> what is there, for the folders of one host's devices.
+    """Return the contents of each device directory of one host.
 
-    A mount whose file is in none of them is under "".
+    A mount whose file is in none of them is listed under "".
     """
     backing, table = (
         backing_files(),
@@ -69,12 +68,12 @@ def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
 
 
 def loops_below(folder: Path) -> list[str]:
-    """Files below the folder that loop devices hold, removed ones too."""
+    """List the files below the directory that loop devices hold, including deleted ones."""
     return sorted(file for file in backing_files().values() if file.startswith(f"{folder}/"))
 
 
 def sums(devices: Sequence[Mapping[str, Any]]) -> list[str]:
-    """What is wrong with the records alone: they hold at any moment."""
+    """List the inconsistencies within the records, which must be consistent at all times."""
     found = []
     for device in devices:
         size, taken = device["size"], sum(brick["taken"] for brick in device["bricks"])
@@ -98,8 +97,9 @@ def differences(
     volumes: Sequence[Mapping[str, Any]],
     disks: Mapping[str, Mapping[str, Disk]],
 ) -> list[str]:
-    """Every difference between the records, the volumes and the disks (host -> folder -> Disk) of a
-    pool at rest.
+    """List the differences between the records, volumes and disks of an idle pool.
+
+    The disks are given by host and directory.
     """
     found = sums(devices)
     for device in devices:

@@ -1,10 +1,9 @@
-"""`bench space`: exits non-zero when a byte of a device is lost or given away twice, or anything
-else that was promised did not hold.
+"""`bench space`: fails if a byte of a device is lost or allocated twice, or another check fails.
 
-Three peers with devices; clients create, enlarge and delete volumes by size, more than there is
-room for, while daemons are killed (-9). After each round the daemons are left in peace, and records
-and disks are compared; at the end all volumes are deleted, under kills too, and everything must be
-as at the beginning.
+Three peers have devices. Clients create, expand and delete more volumes by size than there is room
+for, while daemons are killed. After each round, the kills pause, and records and disks are
+compared. At the end, all volumes are deleted under kills, and everything must be as it was at the
+start.
 """
 
 from __future__ import annotations
@@ -179,7 +178,7 @@ class Space:
             violations=self._ledger.violations,
         )
 
-    # what goes on meanwhile
+    # background activity
 
     def _clients(self, stack: contextlib.ExitStack) -> list[Client]:
         found = []
@@ -190,10 +189,7 @@ class Space:
         return found
 
     def _under_kills(self, when: str, threads: list[threading.Thread]) -> None:
-        """Start them, and wait until all have ended.
-
-        Raises NotDone when nothing is done any more.
-        """
+        """Start the clients, and wait until all have finished. Raises NotDone if progress stops."""
         with self._kills_at(when), self._watched():
             for thread in threads:
                 thread.start()
@@ -226,7 +222,9 @@ class Space:
 
     @contextlib.contextmanager
     def _watched(self) -> Iterator[None]:
-        """The records are looked at all the time: they must be right at any moment, whoever is asked."""
+        """Check the records continuously, because they must be consistent on every peer at all
+        times.
+        """
         end = threading.Event()
         watcher = threading.Thread(target=self._watch, args=(end,), name="watcher", daemon=True)
         watcher.start()
@@ -256,7 +254,7 @@ class Space:
         """Compare all, with the pool at rest."""
         try:
             wait_for(
-                "the pool is whole and at rest",
+                "the pool is complete and idle",
                 lambda: not ours.ailments(self._pool.peers),
                 REST_S,
                 every=0.25,
@@ -270,7 +268,7 @@ class Space:
             return not found
 
         try:
-            wait_for("records and disks say the same", same, SAME_S, every=1.0)
+            wait_for("records and disks agree", same, SAME_S, every=1.0)
         except NotDone:
             for text in found:
                 self._violate(text)
@@ -312,7 +310,7 @@ class Space:
         return found
 
     def _all_is_back(self) -> None:
-        """After the last volume is gone, nothing is held by anybody."""
+        """Check that no space is held after the last volume is deleted."""
         for device in self._asker.latest("/v1/devices").body:
             if device["size"]["free"] != self._options.gib * volumes.GIB:
                 self._violate(

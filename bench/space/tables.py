@@ -1,6 +1,6 @@
-"""What a run of `bench space` came to, for people, for programs and for bench/RESULTS.md.
+"""The results of `bench space` as text, as JSON and for bench/RESULTS.md.
 
-This file must not know how it was found.
+This file must not know how they were measured.
 """
 
 from __future__ import annotations
@@ -17,10 +17,13 @@ COLUMNS = ("created", "expanded", "deleted", "no space", "failed")
 
 
 class Outcome(NamedTuple):
-    """`done`: (shape, one of COLUMNS) -> how often. `comparisons`: of records and disks, of so many
-    bricks and bytes in all. `fullest`: the largest share of the capacity that was given away
-    whenever somebody looked. `looks`: how often the records were looked at meanwhile. `repeated`: why
-    commands were asked for again."""
+    """The results of one run.
+
+    `done` counts commands by (shape, one of COLUMNS). `comparisons` counts the comparisons of
+    records and disks, which covered that many bricks and bytes in total. `fullest` is the largest
+    allocated share of the capacity that was observed, and `looks` is the number of observations.
+    `repeated` has the reasons for retries.
+    """
 
     seed: int
     volumes: int
@@ -97,7 +100,7 @@ def as_json(outcome: Outcome) -> dict[str, object]:
 
 
 def write_docs(outcome: Outcome, repeat: str) -> None:
-    """The section of bench/RESULTS.md. `repeat`: the arguments that make it again."""
+    """Write the section of bench/RESULTS.md. `repeat` holds the arguments that repeat the run."""
     lines = [
         f"{datetime.datetime.now(datetime.UTC).date()}, commit {report.commit()}, seed {outcome.seed}; {outcome.seconds:.0f} s.",
         f"{report.machine()}; three peers in network namespaces on this one machine, {outcome.devices} devices (directories with XFS images on loop devices) of "

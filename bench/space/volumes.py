@@ -1,8 +1,8 @@
-"""Clients that make, enlarge and delete volumes by size, each with a list of its own. This file
-must not know what else happens.
+"""Clients that create, expand and delete volumes by size, each from its own list.
 
-Whatever a command came to, done, refused or failed in the middle, a client looks what the pool has
-afterwards and goes on from there; what was acknowledged and is not so is a violation.
+After every command, whether done, refused or failed, a client reads the pool's state and continues
+from there. An acknowledged change that is missing is a violation. This file must not know what else
+happens.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ request.
 
 
 class Wish(NamedTuple):
-    """A volume that somebody wants. Bytes; `more`: to be added later, 0 for nothing."""
+    """A requested volume. Sizes are in bytes, and `more` is added later unless it is 0."""
 
     name: str
     shape: str
@@ -73,9 +73,9 @@ def wish(seed: str, number: int) -> Wish:
 
 
 class Ledger:
-    """What all clients know together.
+    """The shared records of all clients.
 
-    `held`: name -> bytes that the pool acknowledged, of volumes that should be there now.
+    `held` maps each volume that should exist now to its acknowledged size in bytes.
     """
 
     def __init__(self) -> None:
@@ -85,7 +85,7 @@ class Ledger:
         self.violations: list[str] = []
 
     def note(self, shape: str, what: str, name: str, size: int | None) -> None:
-        """`size` None: it is gone."""
+        """Record a volume's size, or None if it was deleted."""
         with self._lock:
             self.done[shape, what] += 1
             if size is None:
@@ -103,7 +103,7 @@ class Ledger:
 
 
 class Client:
-    """`orders`: its own. It is one thread's at a time."""
+    """A client with its own `orders`. Only one thread may use it at a time."""
 
     def __init__(self, orders: Orders, ledger: Ledger, seed: str) -> None:
         self.name = f"client {seed}"
@@ -113,7 +113,7 @@ class Client:
         self._mine: list[Wish] = []
 
     def live(self, wishes: Sequence[Wish]) -> None:
-        """Bring these into the world, one after the other."""
+        """Create these volumes in sequence."""
         self._guarded(lambda: self._live(wishes))
 
     def empty(self) -> None:
@@ -124,7 +124,7 @@ class Client:
         try:
             what()
         except Exception as error:
-            # a client that ended early would pass for one that had nothing left to do
+            # A client that exits early would look like one that has finished.
             self._ledger.violate(f"{self.name}: {type(error).__name__}: {error}")
 
     def _live(self, wishes: Sequence[Wish]) -> None:
@@ -133,7 +133,7 @@ class Client:
                 self._remove(self._dice.choice(self._mine))
             if self._create(wanted) and wanted.more:
                 self._expand(self._dice.choice([wish for wish in self._mine if wish.more]))
-        while len(self._mine) > KEPT:  # others have to get on
+        while len(self._mine) > KEPT:  # Leave room for the other clients.
             self._remove(self._dice.choice(self._mine))
 
     def _remove_all(self) -> None:
@@ -143,7 +143,7 @@ class Client:
     # commands
 
     def _create(self, wanted: Wish) -> bool:
-        """Whether there was room, in the end: others hold it, and so do our own."""
+        """Create the volume, and return whether there was eventually room for it."""
         until = time.monotonic() + ROOM_S
         while time.monotonic() < until:
             answer = self.orders.decided(
@@ -168,7 +168,7 @@ class Client:
             self.orders.give(f"/v1/volumes/{wanted.name}/start", {}, final="already started")
 
     def _expand(self, wanted: Wish) -> None:
-        """For want of space, or after a few failures, it stays as it is."""
+        """Expand the volume, unless there is no space or the command fails a few times."""
         before = self._ledger.held[wanted.name]
         for _ in range(EXPAND_TRIES):
             answer = self.orders.decided(
@@ -204,9 +204,9 @@ class Client:
         self._ledger.note(wanted.shape, "deleted", wanted.name, None)
 
     def _capacity(self, wanted: Wish, answer: Answer) -> int:
-        """Bytes that the volume has now; 0: there is none.
+        """Return the volume's current size in bytes, or 0 if it does not exist.
 
-        What a done command says is enough; after another one the pool is asked.
+        A successful command's response is enough. Otherwise the pool is queried.
         """
         if answer.status < 300:
             return int(answer.body["capacity"]) if answer.body else 0

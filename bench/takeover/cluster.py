@@ -37,8 +37,10 @@ BASE_PORT, MAX_PORT = 50000, 50999
 
 
 class Client:
-    """Writes new files, appends to one that stays open, reads old ones back, renames and removes,
-    until it is told to end. `errors`: all that went wrong. `pause_s`: its longest operation."""
+    """Creates, appends to, reads, renames and removes files until it is stopped.
+
+    `errors` lists everything that failed, and `pause_s` is its longest operation.
+    """
 
     def __init__(self, name: str, folder: Path, pace_s: float) -> None:
         self.name = name
@@ -97,7 +99,7 @@ class Client:
             self.errors.append(f"{self.name}: {path.name} has other content than was written")
 
     def goes_on(self, rounds: int = 3) -> bool:
-        """Wait until it has done some more. False: it has ended, or hangs."""
+        """Wait for more operations. Return False if the client has exited or hangs."""
         wanted, deadline = self.rounds + rounds, time.monotonic() + READY_S
         while self.rounds < wanted and not self.errors and time.monotonic() < deadline:
             self._due.set()
@@ -157,10 +159,10 @@ class Cluster:
     # glusterd
 
     def gluster(self, *words: str, at: int = 0, check: bool = True) -> str:
-        """What the stock command prints.
+        """Run the stock command, and return its output.
 
-        Every 3 s a glusterd dials a peer that is over, and counts it as connected until it has the
-        answer: a command of that moment changes nothing, and is typed again.
+        Every 3 s, a glusterd dials a peer that was taken over, and counts it as connected until the
+        reply arrives. A command at that moment changes nothing, and is repeated.
         """
         command = ["gluster", "--mode=script", *words]
         for _ in range(3):
@@ -196,7 +198,7 @@ class Cluster:
         )
 
     def volume(self, name: str, shape: Sequence[str], bricks: int, *, start: bool = True) -> None:
-        """`bricks`, one after the other on each peer; `shape`: the words of `volume create`."""
+        """Create a volume with `bricks` on the peers in turn. `shape` has the create arguments."""
         places = []
         for number in range(bricks):
             peer = self.peers[number % self._size]
@@ -206,7 +208,7 @@ class Cluster:
             self.gluster("volume", "start", name)
 
     def thin_arbiter(self) -> str:
-        """Its process on the clients' machine, as setup-thin-arbiter.sh starts it: HOST:PATH."""
+        """Start it on the clients' machine as setup-thin-arbiter.sh does, and return HOST:PATH."""
         host, path = self.outside, "/run/ta"
         (host.folder / "ta/.glusterfs/indices").mkdir(parents=True)
         host.run(["mount", "--mkdir", "--bind", host.folder / "ta", path])
@@ -237,7 +239,7 @@ class Cluster:
     # gd2raft
 
     def gd2(self, peer: Host, *words: str, check: bool = True) -> str:
-        """What `gd2` prints, also on stderr."""
+        """Run `gd2`, and return its output including stderr."""
         done = peer.run(self.command(peer, *words), check=check, timeout_s=READY_S)
         return done.stdout + done.stderr
 
@@ -250,7 +252,7 @@ class Cluster:
         return self.gd2(peer, "takeover", work, *words, "config", str(config(peer)), check=check)
 
     def take_over(self, peer: Host, *code: str) -> str:
-        """`gd2 takeover run`, and its daemon started: the code for the others."""
+        """Run `gd2 takeover run`, start the daemon, and return the code for the other peers."""
         told = json.loads(
             self.gd2(peer, "--json", "takeover", "run", *code, "config", str(config(peer)))
         )
@@ -263,11 +265,11 @@ class Cluster:
         self.until_answers(peer)
 
     def start_gd2raft(self, peer: Host) -> None:
-        """As this machine's service manager would."""
+        """Start the daemon as the machine's service manager would."""
         peer.popen([PROGRAMS / "gd2raft", "--config", config(peer)])
 
     def until_adopted(self, peer: Host, *volumes: str) -> None:
-        """Until the peer's daemon says that all it knows of these is online."""
+        """Wait until the peer's daemon reports all known processes of these volumes as online."""
 
         def all_online() -> bool:
             text = self.gluster("--xml", "volume", "status", at=peer.number - 1, check=False)
@@ -294,7 +296,7 @@ def _served(
 
 
 def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
-    """What the packages put there, a range of ports, and folders of gd2raft of its own."""
+    """Install the packages' files, a port range, and private directories for gd2raft."""
     for name in ("groups", "hooks"):
         if (INSTALLED / name).is_dir():
             shutil.copytree(INSTALLED / name, peer.folder / "lib" / name, symlinks=True)
@@ -330,7 +332,7 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
 
 
 def alias(peer: Host) -> str:
-    """Another name of it."""
+    """Return another name of the peer."""
     return f"Store-{peer.number}.Example.test"
 
 

@@ -1,5 +1,6 @@
-"""`gd2 takeover run` and `undo`, killed before each thing that they change, and then made to go on
-or to turn round. `./dev bench takeover --kills` tries all points.
+"""Kills `gd2 takeover run` and `undo` before each change, and then resumes or reverses them.
+
+`./dev bench takeover --kills` tries all points.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ sys.addaudithook(count)
 
 
 def at_point(cluster: Cluster, peer: Host, point: int, volume: str, *code: str) -> bool:
-    """All four ways; the peer is glusterd's before and after. False: there is no such point."""
+    """Try all four combinations at this point. Return False if the point does not exist.
+
+    glusterd runs the peer before and afterwards.
+    """
     alone = len(cluster.peers) == 1
     reached = _killed(cluster, peer, point, "run", *code)
     cluster.go_back(peer)

@@ -1,8 +1,7 @@
-"""`./dev bench takeover`: a cluster of real glusterds with every type of volume goes over to gd2raft
-and back, while a client of each volume writes, reads back and compares.
+"""`./dev bench takeover`: moves a glusterd cluster with every volume type to gd2raft and back.
 
-What must be the same before and after is compared: processes, volfiles that port 24007 gives out,
-`gluster volume info`, `status` and `get all`.
+A client of each volume writes and verifies throughout. The processes, the volfiles served on port
+24007, and `gluster volume info`, `status` and `get all` must be the same before and after.
 """
 
 from __future__ import annotations
@@ -111,8 +110,9 @@ def make(cluster: Cluster, more: int) -> list[str]:
 
 
 def _protect_quotad(cluster: Cluster) -> None:
-    """With two volumes, that of glusterd 11 crashes by itself, at times before the takeover. `over`
-    removes the filter again, so that the way back depends on the one that `undo` writes.
+    """Protect glusterd 11's quotad, which crashes with two volumes, even before the takeover.
+
+    `over` removes the filter again, so that the undo depends on the filter that `undo` writes.
     """
     write = 'mkdir -p "${1%/*}"; printf %s "$2" > "$1"; chmod +x "$1"'
     for peer, place in itertools.product(cluster.peers, quotad_filter.places()):
@@ -130,7 +130,7 @@ def elsewhere(cluster: Cluster) -> None:
 
 
 def journey(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
-    """What went wrong, or is other than before."""
+    """Run the takeover and its undo, and return the errors and differences."""
     for volume in volumes:
         cluster.mount(volume)
     yield from over(cluster, volumes)
@@ -171,7 +171,7 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
 
 
 def change(cluster: Cluster, volume: str) -> Iterator[str]:
-    """What has to be there after the way back."""
+    """Make changes that must survive the undo."""
     first = cluster.peers[0]
     cluster.gluster("volume", "set", volume, "performance.cache-size", "77MB")
     cluster.volume("new", [], len(cluster.peers))
@@ -189,7 +189,7 @@ def change(cluster: Cluster, volume: str) -> Iterator[str]:
 
 
 def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
-    """A glusterd that starts lists options in another order, and starts its services anew."""
+    """Undo the takeover. A starting glusterd reorders options and restarts its services."""
     volumes = [*volumes, "new"]
     bricks, before = cluster.processes(), printed(cluster, volumes)
     for peer in cluster.peers:
@@ -208,7 +208,10 @@ def back(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
 
 
 def kills(cluster: Cluster, victim: int) -> Iterator[str]:
-    """Of peer number `victim`; those before it are over. In the end all are glusterd's again."""
+    """Interrupt the takeover of peer `victim`, after taking over the peers before it.
+
+    glusterd runs all peers again at the end.
+    """
     cluster.volume("spread", [], len(cluster.peers))
     client, before = cluster.mount("spread"), cluster.processes()
     code: list[str] = []

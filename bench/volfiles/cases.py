@@ -1,9 +1,8 @@
-"""Random lives of volumes for `bench volfiles`: which command comes next, as the words that the
-`gluster` command would get.
+"""Generates random command sequences for `bench volfiles`, as arguments of `gluster`.
 
-Pure: a seed, and what the volume looks like by now, decide everything. VOL stands for the volume's
-name. Some of what comes out is wrong on purpose: both sides have to refuse it. This file must not
-know how a command is sent, nor what it should do.
+The seed and the volume's current state determine each command. VOL stands for the volume's name.
+Some commands are deliberately invalid, and both sides must refuse them. This file must not know how
+a command is sent or what it should do.
 """
 
 from __future__ import annotations
@@ -117,7 +116,7 @@ GROUPS = (
 LEFT_ALONE = frozenset(
     {
         "cluster.enable-shared-storage",  # creates a volume by a hook script
-        "server.statedump-path",  # glusterd looks whether the folder is there
+        "server.statedump-path",  # glusterd checks that the directory exists
         "cluster.op-version",
         "cluster.max-op-version",
         "cluster.brick-multiplex",
@@ -155,9 +154,7 @@ HARD_ON_BRICKS = (
 
 @dataclass(frozen=True)
 class Seen:
-    """What both sides agree on: state ("" when there is no such volume), kind, bricks "HOST:/path",
-    options.
-    """
+    """The volume as both sides report it: state ("" if absent), kind, bricks and options."""
 
     state: str = ""
     kind: str = ""
@@ -174,7 +171,7 @@ class Seen:
 
 
 class Case:
-    """One random life. `next` is asked until it gives None."""
+    """One random sequence of commands. `next` returns None at its end."""
 
     def __init__(self, seed: int, table: OptionTable) -> None:
         self.seed = seed
@@ -417,7 +414,7 @@ ALMOST: Mapping[str, Words] = {
 
 
 def legal(option: Option, dice: random.Random) -> list[str]:
-    """Values that the table says are possible."""
+    """Return values that the option table allows."""
     if option.values:
         return [*option.values, option.values[0].upper()]
     low, high = (

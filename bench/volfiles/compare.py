@@ -1,6 +1,6 @@
-"""What counts as a difference in `bench volfiles`, and what is meant to differ. Pure.
+"""Defines the differences that `bench volfiles` reports, and the intended ones. It does no I/O.
 
-Volfiles are equal when they are the same graph: blocks in order, types, subvolumes in order,
+Volfiles are equal when they are the same graph: blocks in order, types, subvolumes in order, and
 options as sets.
 """
 
@@ -62,7 +62,7 @@ def blocks_of(text: str) -> list[Block]:
 
 
 def file_differences(theirs: str, ours: str) -> Iterator[str]:
-    """Readable, the most telling first."""
+    """Return readable differences, the most informative first."""
     want, have = blocks_of(theirs), blocks_of(ours)
     names, own = [b[:2] for b in want], [b[:2] for b in have]
     if names != own:
@@ -172,19 +172,14 @@ NOT_COMPLETE = "committed, but its effect isn't complete yet"
 
 
 class Before(NamedTuple):
-    """What a volume was like: the xlators that glusterd asks about a value (asked_xlators), and its
-    options.
-    """
+    """A volume before a command: the xlators that validate values in glusterd, and its options."""
 
     xlators: frozenset[str] = frozenset()
     options: Mapping[str, str] = MappingProxyType({})
 
 
 class Deviation(NamedTuple):
-    """We refuse what glusterd accepts (or the reverse), and mean it.
-
-    `why` is shown in the summary.
-    """
+    """An intended difference in what the two sides accept. `why` is shown in the summary."""
 
     why: str
     holds: Callable[[Words, Outcome, Outcome, Before], bool]
@@ -194,7 +189,7 @@ class Deviation(NamedTuple):
 
 
 def _set_to(words: Words, option: str) -> str | None:
-    """What a set gives this option, by its full or short name, be it one of several."""
+    """Return the value that a `set` gives this option, by its full or short name."""
     pairs = dict(zip(words[2::2], words[3::2], strict=False)) if words[0] == "set" else {}
     return pairs.get(option, pairs.get(option.split(".", 1)[1]))
 

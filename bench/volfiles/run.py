@@ -1,10 +1,9 @@
-"""`bench volfiles`: random volumes live the same life on the real glusterd and on gd2raft; after
-every command both must agree.
+"""`bench volfiles`: runs the same random commands on glusterd and gd2raft, and compares them.
 
-They agree when both accept or both refuse, and when `volume info` and every volfile are equal
-afterwards. A case is its seed; a case that differs is made shorter (commands that it doesn't need
-are left out) and printed with the command that replays it. Where we differ on purpose is said in
-volfile_compare.INTENDED, and counted.
+The sides agree when both accept or both refuse a command, and `volume info` and every volfile are
+equal afterwards. A seed determines each case. A differing case is shrunk by dropping unnecessary
+commands, and printed with the command that replays it. Intended differences are listed in
+compare.INTENDED, and counted.
 """
 
 from __future__ import annotations
@@ -94,7 +93,7 @@ class Pair:
         self._before = Seen()  # the volume, before the command
 
     def live(self, commands: Case | list[Words]) -> Life:
-        """Until the first difference, or the end. The volume is gone afterwards."""
+        """Run until the first difference or the end. The volume is deleted afterwards."""
         self._lives += 1
         self._xlators = frozenset()
         self._before = Seen()
@@ -173,8 +172,9 @@ class Pair:
         return first, found
 
     def _take_back(self, words: Words) -> None:
-        """What only glusterd took is taken from it again, so that the life goes on; where that
-        fails, the sides are seen to differ.
+        """Revert a change that only glusterd accepted, so that the case can continue.
+
+        If that fails, the sides are reported as different.
         """
         name = words[1]
         if words[0] == "create":
@@ -221,7 +221,7 @@ class Pair:
 
 
 class Parted(Exception):
-    """The sides differ on purpose, so they can't be compared any more: this life ends here."""
+    """The sides differ on purpose and can no longer be compared, so the case ends."""
 
 
 def _kind(difference: str) -> str:
@@ -260,9 +260,7 @@ def run_cases(pair: Pair, seeds: Iterable[int], shrink: bool) -> None:
 
 
 def _lived(pair: Pair, seed: int, table: OptionTable) -> Life:
-    """Once more, when glusterd died under the case: what it did with the last command can't be
-    known.
-    """
+    """Run the case, and repeat it if glusterd died, since its last outcome is then unknown."""
     for _ in range(REVIVALS_MAX):
         try:
             return pair.live(Case(seed, table))

@@ -48,9 +48,9 @@ class Volfiles(dict[str, str]):
 
 
 class Theirs:
-    """glusterd:
+    """glusterd's side.
 
-    `run` gives the outcome, `seen` the volume, `volfiles` what is on the first peer's disk.
+    `run` returns the outcome, `seen` the volume, and `volfiles` the files on the first peer's disk.
     """
 
     def __init__(self, pool: RealGlusterd) -> None:
@@ -160,9 +160,9 @@ def replaced(text: str, words: dict[str, str]) -> str:
 
 
 class Ours:
-    """gd2raft: the same three calls.
+    """gd2raft's side, with the same three calls.
 
-    Volfiles are rendered from the description that a daemon gives, by gd2volgen.
+    gd2volgen renders the volfiles from the description that a daemon returns.
     """
 
     def __init__(self, pool: Gd2raft) -> None:

@@ -122,7 +122,7 @@ def made_anew(file: Path) -> bool:
 
 
 def healed(peer: Peer, volume: str, but: int = 0) -> bool:
-    """Return whether no brick has more than the given number of pending heals.
+    """Assert that no brick has more than `but` pending heals, and return True.
 
     This triggers another heal, because self-heal skips files that are in use.
     """

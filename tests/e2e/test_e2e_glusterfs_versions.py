@@ -41,7 +41,7 @@ def has_simple_quota(peer: Peer) -> bool:
 
 
 def mounted(client: Machine, server: Peer) -> Path | None:
-    """Mount volume v on that machine. Yield the path that the test sees, or None on failure."""
+    """Mount volume v on that machine. Return the path that the test sees, or None on failure."""
     target, log = client.folder / "v", client.folder / "v.log"
     target.mkdir(exist_ok=True)
     source = f"{server.address}:/v"

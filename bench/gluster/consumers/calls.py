@@ -1,4 +1,4 @@
-"""What the package glustercli makes of `gluster`, without the values that never come twice."""
+"""Prints what the package glustercli parses from `gluster`, without values that vary by run."""
 
 import json
 import re
