@@ -39,11 +39,14 @@ def free_address() -> str:
 @asynccontextmanager
 async def black_hole() -> AsyncIterator[str]:
     """Start a listener that accepts connections and never responds."""
-    server = await asyncio.start_server(lambda r, w: None, "127.14.0.8", 0)
+    held: list[asyncio.StreamWriter] = []  # Python 3.13 closes a writer that nothing refers to.
+    server = await asyncio.start_server(lambda _, writer: held.append(writer), "127.14.0.8", 0)
     try:
         yield f"127.14.0.8:{server.sockets[0].getsockname()[1]}"
     finally:
         server.close()
+        for writer in held:
+            writer.close()
 
 
 def test_many_callers_share_one_dial_and_one_connection() -> None:
