@@ -383,7 +383,7 @@ class Demo:
     def lose_a_daemon(self) -> None:
         victim, before = self.peers[0], self.all_bricks()
         say(
-            "\nThe daemon that served this mount is killed. Bricks and mount go on, and the other two take changes."
+            "\nThe daemon that served this mount is killed. Bricks and mount keep running, and the other two take changes."
         )
         victim.kill()
         (self.mount_point / "while-it-is-away").write_text("written without it\n")
@@ -416,9 +416,9 @@ class Demo:
             f"    .venv/bin/gd2 cluster status\n"
             f"    .venv/bin/gd2 volume status demo        # then kill -9 a brick by its pid, and look again\n"
             f"    .venv/bin/gd2 volume get demo all\n"
-            f"    kill -9 $(cat {self.folder}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume goes on\n"
+            f"    kill -9 $(cat {self.folder}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
             f"    .venv/bin/gd2raft --config {first.config}    # and back\n"
-            f"The logs are in {self.folder}/peer*/daemon.log. Ctrl-C here ends everything and removes the folder."
+            f"The logs are in {self.folder}/peer*/daemon.log. Ctrl-C here ends everything and removes the directory."
         )
 
 

@@ -32,7 +32,7 @@ struct before { /* what a pwrite wrote over, newest first */
 static struct { char seen, ours; off_t size; struct before *since; } files[FILES]; /* since the last good sync */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* Whether it is a file (or folder) of the daemon's state; found out once for each descriptor. */
+/* Whether it is a file (or directory) of the daemon's state; found out once for each descriptor. */
 static int is_ours(int fd) {
     char link[64], path[PATH_MAX];
     const char *state = getenv("CHAOS_STATE");

@@ -132,9 +132,9 @@ def _options(words: list[str]) -> argparse.Namespace:
         help="the daemons go before all else that runs here: for times on a busy machine",
     )
     parser.add_argument(
-        "--folder", default=None, help="where logs go (default: the folder for temporary files)"
+        "--folder", default=None, help="where logs go (default: the directory for temporary files)"
     )
-    parser.add_argument("--keep", action="store_true", help="keep that folder in any case")
+    parser.add_argument("--keep", action="store_true", help="keep that directory in any case")
     arguments.output(parser)
     options = parser.parse_args(words)
     if not _choice(options):
@@ -323,7 +323,7 @@ class Chaos:
     def _check_alive(self, pool: Pool) -> None:
         for daemon in pool.fallen():
             self._violate(
-                f"{daemon.host.name} ended by itself ({daemon.process.returncode}): {daemon.log_tail()}"
+                f"{daemon.host.name} exited unexpectedly ({daemon.process.returncode}): {daemon.log_tail()}"
             )
             daemon.start()
 
@@ -366,7 +366,7 @@ class Chaos:
     # verdict
 
     def _judge(self, pool: Pool) -> None:
-        self._say("everything is mended; judging")
+        self._say("everything is repaired; judging")
         try:
             pool.wait_healthy()
         except NotDone as error:

@@ -200,7 +200,7 @@ class EveryCommand(Round):
         self._give("replace-brick", orders.replace_brick(bricks[0], new))
         self._serves(running)
         self._give("reset-brick start", orders.reset_brick(new, "start"))
-        self._check("the brick is away", lambda: count(self.side.hosts, BRICK) == PEERS - 1)
+        self._check("the brick is offline", lambda: count(self.side.hosts, BRICK) == PEERS - 1)
         self._give("reset-brick commit", orders.reset_brick(new, "commit"))
         self._serves(running)
         # their daemons have to find the bricks of the new graph first

@@ -108,7 +108,7 @@ def _options(words: list[str]) -> argparse.Namespace:
     parser.add_argument(
         "--folder",
         default=None,
-        help="where the data goes (default: the folder for temporary files)",
+        help="where the data goes (default: the directory for temporary files)",
     )
     arguments.output(parser, "write the section of bench/RESULTS.md, and its plot")
     return parser.parse_args(words)

@@ -47,7 +47,7 @@ def count(text: str) -> int:
 def folder(text: str) -> Path:
     """Parse the path of an existing directory, as an argparse type."""
     if not Path(text).is_dir():
-        raise argparse.ArgumentTypeError(f"there is no folder {text}")
+        raise argparse.ArgumentTypeError(f"there is no directory {text}")
     return Path(text)
 
 

@@ -48,7 +48,7 @@ class Killer(threading.Thread):
         for peer in self._peers:
             if not peer.running():
                 self._violate(
-                    f"{peer.host.name} ended by itself ({peer.process.returncode}): {peer.log_tail()}"
+                    f"{peer.host.name} exited unexpectedly ({peer.process.returncode}): {peer.log_tail()}"
                 )
                 peer.start()
         victims = self._choose()

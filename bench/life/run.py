@@ -87,7 +87,7 @@ def _options(words: list[str]) -> argparse.Namespace:
         default=DISK,
         help="where bricks, states and logs go (default %(default)s)",
     )
-    parser.add_argument("--keep", action="store_true", help="keep that folder in any case")
+    parser.add_argument("--keep", action="store_true", help="keep that directory in any case")
     arguments.output(parser)
     return parser.parse_args(words)
 

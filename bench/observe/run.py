@@ -185,7 +185,7 @@ class Watched(Experiments):
                 time.sleep(WINDOW_S)
                 began, host = time.monotonic(), self.crowd.address(victim)
                 self.crowd.kill([victim])
-                self.crowd.until(f"{host} is told offline", functools.partial(told.get, host))
+                self.crowd.until(f"{host} is reported offline", functools.partial(told.get, host))
                 took.append(told[host] - began)
             self.note(
                 killed_leader_told_s=took.pop(),
@@ -280,7 +280,7 @@ def parse(words: list[str]) -> argparse.Namespace:
         help="seconds between forming the pool and measuring (default: %(default)s)",
     )
     parser.add_argument(
-        "--pictures", type=Path, help="save pictures of the dashboard in this folder"
+        "--pictures", type=Path, help="save pictures of the dashboard in this directory"
     )
     parser.add_argument(
         "--volumes",
@@ -288,7 +288,7 @@ def parse(words: list[str]) -> argparse.Namespace:
         default=3,
         help="made for the pictures, after measuring (default: %(default)s)",
     )
-    parser.add_argument("--folder", type=Path, help="where the daemons' folders go")
+    parser.add_argument("--folder", type=Path, help="where the daemons' directories go")
     parser.set_defaults(seed=1)
     arguments.output(parser)
     options = parser.parse_args(words)

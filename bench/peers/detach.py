@@ -33,7 +33,7 @@ def detach(pool: Pool) -> None:
     times = []
     while old or time.monotonic() < changed + OLD_TAKEN_S + 1:
         if time.monotonic() > began + ALL_S:
-            raise NotDone(f"after {ALL_S:.0f} s {len(old)} files have the keys of before")
+            raise NotDone(f"after {ALL_S:.0f} s {len(old)} files have the old keys")
         times.append(command(pool, pool.rng.choice(others), pool.rng.choice(others)))
         if old:
             old = {file: text for file, text in old.items() if file.read_bytes() == text}

@@ -140,7 +140,7 @@ def main(words: list[str]) -> int:
         "--folder",
         type=Path,
         default=None,
-        help="where the daemons' folders go (default: the system's for temporary files)",
+        help="where the daemons' directories go (default: the system's for temporary files)",
     )
     arguments.output(
         parser, "write bench/results/peers-N.json (glusterd-N.json), and the table and plots"
@@ -148,7 +148,7 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--report",
         action="store_true",
-        help="measure nothing: write table and plots of docs/ anew from the kept results",
+        help="measure nothing: regenerate the table and plots from the kept results",
     )
     options = parser.parse_args(words)
     if options.report:

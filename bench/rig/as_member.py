@@ -21,7 +21,7 @@ async def dial_as(
     `peer_id` selects another peer whose record has the same key.
     """
     identity = identities.load(state)
-    assert identity is not None, f"{state} is no state folder of a peer"
+    assert identity is not None, f"{state} is not the state directory of a peer"
     tls = await open_tls(state, identity.peer_id, identity.pool_id, identity.pool_key)
     info = HelloInfo(peer_id or identity.peer_id, identity.pool_id, feature_level=FEATURE_LEVEL)
     policy = HelloPolicy(lambda: info, lambda _: identity.key())

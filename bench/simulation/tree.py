@@ -23,7 +23,7 @@ from gd2raft.replication.feed import STATE_AT_REST_S
 from gd2raft.replication.follower import LEASE_EVERY_S, RETRY_S
 
 NETWORKS = {"rack": (0.00005, 0.0003), "site": (0.0002, 0.002), "world": (0.005, 0.08)}
-"""One-way delays in seconds, from and to, drawn anew for each pair of peers."""
+"""One-way delays in seconds, from and to, drawn separately for each pair of peers."""
 SEND_S = 0.00003
 """What one more follower costs a feed, one after the other."""
 DIAL_TRIPS = 4

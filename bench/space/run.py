@@ -88,7 +88,7 @@ def _options(words: list[str]) -> argparse.Namespace:
         default=FOLDER,
         help="where devices, states and logs go (default %(default)s)",
     )
-    parser.add_argument("--keep", action="store_true", help="keep that folder in any case")
+    parser.add_argument("--keep", action="store_true", help="keep that directory in any case")
     arguments.output(parser)
     options = parser.parse_args(words)
     if options.gib < 5:

@@ -30,7 +30,7 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench takeover", description=__doc__)
     parser.add_argument("--peers", type=int, default=3)
     parser.add_argument("--volumes", type=int, default=0, help="so many more, of replica 3")
-    parser.add_argument("--keep", action="store_true", help="leave the folder with all logs")
+    parser.add_argument("--keep", action="store_true", help="leave the directory with all logs")
     parser.add_argument("--ipv6", action="store_true", help="machines have no IPv4")
     parser.add_argument("--kills", action="store_true", help="kill run and undo at every point")
     parser.add_argument("--at", type=int, help="of --kills: on this peer (default: the second)")

@@ -379,7 +379,7 @@ HALF_WRITTEN = (
     "a command that both refuse changes nothing; what glusterd notices only at its commit (two options that exclude each other) is in its "
     "files of the bricks by then"
 )
-"""Until its next command that succeeds, which writes them anew."""
+"""This lasts until its next successful command, which rewrites them."""
 
 
 def volfiles_meant_to_differ(seen: Seen, theirs: Outcome, ours: Outcome) -> str | None:

@@ -31,7 +31,7 @@ def test_a_volume_survives_every_phase_under_kill_9_without_losing_a_file(
     told = json.loads(out.splitlines()[-1])
     assert told["wrong"] == told["missing"] == told["errors"] == told["violations"] == 0
     assert told["files"] > FILES and told["kills"] >= 3
-    assert told["moved"] >= FILES // 2, "a run that is begun anew may not count its last files"
+    assert told["moved"] >= FILES // 2, "a restarted run may not count its last files"
 
 
 @pytest.mark.parametrize(

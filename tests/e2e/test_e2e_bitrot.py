@@ -77,7 +77,7 @@ def a_file_is_signed_on_every_brick(pool: Pool, mount: Mount) -> str:
     def signed() -> str:
         """A brick of 10.3 that bitd has just asked for news may send none (its changelog translator
         lists the asker with those that have not answered, if the answer comes at once): a new bitd
-        asks anew, and another file is tried."""
+        asks again, and another file is tried."""
         name = next(names)
         (mount.path / "d" / name).write_bytes(GOOD)
         left = list(pool.peers)

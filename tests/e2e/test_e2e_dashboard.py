@@ -120,7 +120,7 @@ def create(page: Page, pool: Pool) -> None:
 
 
 def see_the_past(page: Page, pool: Pool) -> None:
-    """What was written before the page is opened is shown."""
+    """Check that the page shows writes from before it was opened."""
     pool[0].must("POST", f"/v1/volumes/{NAME}/profile/start")
     mount = pool.mount(NAME)
 

@@ -83,7 +83,7 @@ class Receiver:
 
     def wait_for(self, name: str, caused_at: float) -> None:
         """Wait for the first event of this name, and print its delay."""
-        found = until(lambda: [b for b in self.taken if b["event"] == name], f"{name} is told")
+        found = until(lambda: [b for b in self.taken if b["event"] == name], f"{name} is reported")
         delay_s = self.at[found[0]["id"]] - caused_at
         print(f"{name}: {delay_s:.2f} s")
 

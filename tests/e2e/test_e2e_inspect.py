@@ -152,7 +152,7 @@ def bricks_begin_new_logs(pool: Pool) -> None:
         )
         old = kept.stat().st_size
         assert old > 0
-        until(lambda log=log: tells(log), f"{log} is written anew", 30, every=0.5)
+        until(lambda log=log: tells(log), f"{log} is recreated", 30, every=0.5)
         assert kept.stat().st_size - old < 4096, "the brick has left the old log"
     assert (
         len(pool[0].gd2_done("--json", "volume", "log", "rotate", "v1", pool[0].brick("v1")).json)

@@ -187,7 +187,7 @@ def test_a_detached_machines_credentials_become_invalid_without_failing_any_requ
     held = (first.state / "auth").read_text()
     first.gd2_done(*["peer", "probe", gone.start().ready().address])
     pool.whole()
-    assert (gone.state / "auth").read_text() == held, "who joins has the secret of now"
+    assert (gone.state / "auth").read_text() == held, "a joining peer has the current secret"
     ran = first.gd2_done("peer", "detach", gone.address, "--keep-secret")
     assert "the pool's secret is unchanged" in ran.err
 

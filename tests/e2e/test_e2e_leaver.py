@@ -150,7 +150,7 @@ def a_mount_without_a_daemon_is_told(peer: Peer, client: Machine) -> None:
 def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
     lines = volfile(peer, "tls").splitlines(keepends=True)
     text = b"".join(line for line in lines if b"tls/volumes" not in line)
-    assert mounts(client, text), "with its files of before the detach"
+    assert mounts(client, text), "with its files from before the detach"
     assert "CLIENT_KEYS_OLD" in health(peer)
     before = trusted.read_text()
     peer.gd2_done("client", "rekey", "start")

@@ -63,7 +63,7 @@ def test_a_lost_brick_directory_is_named_and_the_volume_stays_stopped(pool: Pool
     assert "does not exist" in start.message
     assert pool.settled()["v"]["state"] == "Stopped"
     assert not any(p.brick_pids() for p in pool.peers), "other bricks were started"
-    assert not lost.exists(), "a lost brick must not be made anew: it would be healed from nothing"
+    assert not lost.exists(), "a lost brick must not be recreated: it would be healed from nothing"
 
     lost.mkdir()  # The disk is not mounted, so there is an empty directory instead.
     start = pool[0].call("POST", "/v1/volumes/v/start")
@@ -188,7 +188,7 @@ def test_changes_made_while_a_peer_is_down_reach_it_when_it_returns(pool: Pool) 
     assert away.address in refused.message
     assert "force" in refused.message
     assert list(pool[1].volumes()) == ["with"]
-    assert away.brick_pids(), "the brick of the peer that is away can't have ended yet"
+    assert away.brick_pids(), "the brick of the offline peer cannot have stopped yet"
 
     away.start()
     pool.whole()

@@ -308,7 +308,7 @@ def test_a_copied_state_directory_at_another_address_does_not_replace_the_peer(
         assert copy.ended(90.0) != 0
         assert "must not run twice" in copy.log_tail()
         assert copy.brick_pids() | original.brick_pids() == bricks, (
-            "a second process uses the folder of a brick"
+            "a second process uses the directory of a brick"
         )
     finally:
         copy.kill()
@@ -370,5 +370,5 @@ def test_a_machine_that_gets_another_address_under_a_running_daemon_keeps_its_br
             lambda: new in client_hosts(mount.path), "the mounted client has received the new host"
         )
         writer.more()
-    assert sorted(pool.online("v").values()) == pids, "a brick was started anew"
+    assert sorted(pool.online("v").values()) == pids, "a brick was restarted"
     takes_changes(pool)

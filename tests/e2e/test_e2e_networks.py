@@ -76,7 +76,7 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
         pool[1].gd2_done("peer", "probe", "node1")  # as users of glusterd do
         assert "node1" in {p["name"] for p in pool[1].peers()}
         reaches_all(path, "after", [peer.brick_folder("d") for peer in pool.peers])
-        assert pool.online("d") == pids, "a brick was started anew"
+        assert pool.online("d") == pids, "a brick was restarted"
 
 
 def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:

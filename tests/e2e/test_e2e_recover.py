@@ -82,7 +82,7 @@ def test_a_pool_of_five_that_lost_three_is_recovered_offline_and_the_others_rejo
     assert list((follows.state / "left").iterdir()), "its old log is archived"
     assert set(pool.settled()) == {"precious"}
     pool.online("precious")
-    assert all_bricks(pool) == bricks, "a brick was started anew"
+    assert all_bricks(pool) == bricks, "a brick was restarted"
     options = {o["key"]: o for o in lost[0].get("/v1/cluster/options")}
     assert options["cluster.server-quorum-ratio"]["value"] == "61%", (
         "what was decided by the recovered pool counts"
@@ -141,7 +141,7 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     pool.remove("kept")
     first.kill(signal.SIGTERM)
     assert "already begun" not in done(recover(first, "begin")).out, (
-        "its daemon went on since the restore"
+        "its daemon has run since the restore"
     )
 
 

@@ -221,7 +221,7 @@ def test_a_peer_that_dies_in_the_middle_holds_no_lock_and_undoes_its_part_when_i
     cast.dead.start().ready()
     until(lambda: not cast.asked.status["leftovers"], "the returned peer has done its undo")
     assert mark_of(cast.dead.brick_folder("v1")) is None
-    assert not cast.dead.brick_folder("v1").exists(), "the folder that was made for it"
+    assert not cast.dead.brick_folder("v1").exists(), "the directory that was made for it"
     assert list(cast.pool.settled()) == ["v1"]
     assert cast.asked.get("/v1/transactions") == []
     for peer in cast.pool.peers:

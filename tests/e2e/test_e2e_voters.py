@@ -252,7 +252,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     for peer in members:  # reads are local: the original has it when the leader has found it again
         until(
             lambda peer=peer: ratio(peer) == "60%",
-            f"{peer} has what was acknowledged, and didn't go on with the copy",
+            f"{peer} has what was acknowledged, and did not follow the copy",
         )
 
 

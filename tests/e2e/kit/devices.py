@@ -48,7 +48,7 @@ def mounted(peer: Peer) -> set[str]:
 
 
 def records_match_disks(pool: Pool) -> bool:
-    """What the state says of each device is what lies in its folder."""
+    """Check that the records of each device match the contents of its directory."""
     for peer in pool.peers:
         written = {
             f"{b['id'].replace('-', '')}.img" for b in devices(pool[0])[peer.address]["bricks"]

@@ -22,7 +22,7 @@ for ask in asks:
 
 
 def asked(by: Peer, of: Peer, asks: list[tuple[int, int, int, bytes]], uid: int = 0) -> list[bytes]:
-    """What GlusterFS's port of a peer answers to a process on another one's machine."""
+    """Return the replies of a peer's GlusterFS port to a process on another peer's machine."""
     words = json.dumps([(*ask[:3], ask[3].hex()) for ask in asks])
     done = by.machine.run([sys.executable, "-c", ASK, of.address, str(REST_PORT), str(uid), words])
     assert done.returncode == 0, done.stderr

@@ -171,7 +171,7 @@ class Peer:
             return self.process.wait(seconds)
         except subprocess.TimeoutExpired:
             raise AssertionError(
-                f"the daemon of {self} did not end by itself within {seconds:g} s: {self.log_tail()[-600:]}"
+                f"the daemon of {self} did not exit within {seconds:g} s: {self.log_tail()[-600:]}"
             ) from None
 
     def log_tail(self) -> str:
