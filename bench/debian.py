@@ -88,8 +88,8 @@ def command(release: int, words: Sequence[str | os.PathLike[str]]) -> list[str]:
 def root(release: int) -> Path:
     """Return the release's root, creating it if needed. It is shared, so change only an overlay."""
     packages = CLIENT_PACKAGES + (() if release in CLIENTS_ONLY else SERVER_PACKAGES)
-    folder = CACHE / f"debian{release}-{_digest(*packages)}"
-    return _once(folder, lambda: _bootstrap(release, folder, packages))
+    directory = CACHE / f"debian{release}-{_digest(*packages)}"
+    return _once(directory, lambda: _bootstrap(release, directory, packages))
 
 
 def mirror() -> str:
@@ -102,8 +102,8 @@ def mirror() -> str:
 
 def minimal_root(release: int) -> Path:
     """Return a system with only python3 and git, as on a newcomer's machine. It is shared too."""
-    folder = CACHE / f"debian{release}-minimal"
-    return _once(folder, lambda: _bootstrap(release, folder, ("python3", "git")))
+    directory = CACHE / f"debian{release}-minimal"
+    return _once(directory, lambda: _bootstrap(release, directory, ("python3", "git")))
 
 
 def _bootstrap(release: int, folder: Path, packages: Sequence[str]) -> None:
@@ -129,43 +129,43 @@ def _locked_packages(release: int) -> Path:
     lock = re.sub(r" +# via .*\n", "", (CHECKOUT / "requirements.lock").read_text())
     entries = re.split(r"\n(?=\S)", lock)
     wanted = [entry for entry in entries if not NOT_INSTALLED.match(entry)]
-    folder = CACHE / f"python{release}-{_digest(*wanted)}"
+    directory = CACHE / f"python{release}-{_digest(*wanted)}"
 
     def make() -> None:
         system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
-        _run(_after(system, ["/usr/bin/python3", "-m", "venv", folder]))
-        pip = [f"{folder}/bin/pip", "install", "--require-hashes", "--no-deps"]
+        _run(_after(system, ["/usr/bin/python3", "-m", "venv", directory]))
+        pip = [f"{directory}/bin/pip", "install", "--require-hashes", "--no-deps"]
         for part in ([entry for entry in wanted if entry.startswith("setuptools==")], wanted):
-            (folder / "wanted.txt").write_text("\n".join(part))
-            _run(_after(system, [*pip, "--no-build-isolation", "-r", folder / "wanted.txt"]))
+            (directory / "wanted.txt").write_text("\n".join(part))
+            _run(_after(system, [*pip, "--no-build-isolation", "-r", directory / "wanted.txt"]))
 
-    return _once(folder, make)
+    return _once(directory, make)
 
 
 def _environment(release: int) -> Path:
     """Build the replacement for .venv, with the release's Python and packages."""
     locked = _locked_packages(release)
     made_of = _digest(str(locked), str(CHECKOUT), (CHECKOUT / "pyproject.toml").read_text())
-    folder = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
+    directory = CHECKOUT / ".dev" / f"debian{release}-{made_of}"
 
     def make() -> None:
         (shared,) = locked.glob("lib/*/site-packages")
-        site = folder / shared.relative_to(locked)
+        site = directory / shared.relative_to(locked)
         site.mkdir(parents=True)
         (site / "locked.pth").write_text(f"{shared}\n")
         for ours in Path(sysconfig.get_path("purelib")).glob("*gd2raft*"):
             _run(["cp", "-r", ours, site])
-        shutil.copy(locked / "pyvenv.cfg", folder)
-        (folder / "bin").mkdir()
+        shutil.copy(locked / "pyvenv.cfg", directory)
+        (directory / "bin").mkdir()
         for script in ("gd2", "gd2raft", "pytest"):
-            shutil.copy(Path(sys.prefix, "bin", script), folder / "bin")
+            shutil.copy(Path(sys.prefix, "bin", script), directory / "bin")
         for python in Path(sys.prefix, "bin").glob("python*"):
-            (folder / "bin" / python.name).symlink_to("/usr/bin/python3")
+            (directory / "bin" / python.name).symlink_to("/usr/bin/python3")
         system = ["sh", "-c", _SWITCH, "sh", str(root(release))]
         sources = [CHECKOUT / name for name in ("gd2raft", "cli", "volgen")]
         _run(_after(system, ["/usr/bin/python3", "-m", "compileall", "-q", *sources]))
 
-    return _once(folder, make)
+    return _once(directory, make)
 
 
 def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> list[str]:

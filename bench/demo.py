@@ -181,7 +181,7 @@ def undo_killed() -> list[Path]:
 
     Other users' records are left alone.
     """
-    folders = []
+    directories = []
     notes = {
         note: Path(f"/proc/{note.stem.rpartition('-')[2]}").exists()
         for note in sorted(SHARED.glob("gd2raft-bench-*.json"))
@@ -197,8 +197,8 @@ def undo_killed() -> list[Path]:
         for name in left["remove"]:
             Path(name).unlink(missing_ok=True)
         say(f"{note}: undone what a killed benchmark had set")
-        folders.append(Path(left["folder"]))
-    return [folder for folder in folders if folder.exists()]
+        directories.append(Path(left["folder"]))
+    return [directory for directory in directories if directory.exists()]
 
 
 def clean() -> int:
@@ -208,21 +208,21 @@ def clean() -> int:
     """
     place = Path(tempfile.gettempdir())
     found = {known.parent for known in place.glob(f"{BENCH_PREFIX}*/bench.pid")}
-    folders = [*sorted(place.glob(f"{PREFIX}*")), *sorted(found.union(undo_killed()))]
-    for folder in folders:
-        if pid := owner_alive(folder):
+    directories = [*sorted(place.glob(f"{PREFIX}*")), *sorted(found.union(undo_killed()))]
+    for directory in directories:
+        if pid := owner_alive(directory):
             say(
-                f"{folder}: whose it is still runs as pid {pid}; end that with Ctrl-C or kill {pid}"
+                f"{directory}: whose it is still runs as pid {pid}; end that with Ctrl-C or kill {pid}"
             )
             continue
-        count = len(processes_of(folder))
-        end_all(folder)
-        while folder.exists():
+        count = len(processes_of(directory))
+        end_all(directory)
+        while directory.exists():
             # Its owner may be exiting and removing it too.
             with contextlib.suppress(FileNotFoundError):
-                shutil.rmtree(folder)
-        say(f"{folder}: removed, {count} processes ended")
-    if not folders:
+                shutil.rmtree(directory)
+        say(f"{directory}: removed, {count} processes ended")
+    if not directories:
         say("no demo or benchmark left anything behind")
     return 0
 
@@ -423,13 +423,13 @@ class Demo:
 
 
 def show(once: bool) -> int:
-    folder = Path(tempfile.mkdtemp(prefix=PREFIX))
-    (folder / "demo.pid").write_text(f"{os.getpid()}\n")
+    directory = Path(tempfile.mkdtemp(prefix=PREFIX))
+    (directory / "demo.pid").write_text(f"{os.getpid()}\n")
     code = 1
     try:
-        code = perform(folder, once)
+        code = perform(directory, once)
     finally:
-        code = finish(folder, code)
+        code = finish(directory, code)
     return code
 
 

@@ -252,13 +252,13 @@ class Pool:
 
     def leader(self) -> int | None:
         """Return the number of the leader that most responding daemons report."""
-        said = [
+        leaders = [
             status["leader"]
             for daemon in self.daemons
             if daemon.running() and (status := daemon.status()) is not None
         ]
         ids = [daemon.id for daemon in self.daemons]
-        known = [leader for leader in said if leader in ids]
+        known = [leader for leader in leaders if leader in ids]
         return ids.index(max(known, key=known.count)) if known else None
 
     def wait_caught_up(self, daemons: list[Daemon]) -> None:

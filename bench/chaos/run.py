@@ -54,27 +54,28 @@ def main(words: list[str]) -> int:
     if reason := no_rig() or why_not():
         print(f"bench chaos: {reason}", file=sys.stderr)
         return 1
-    folder = Path(tempfile.mkdtemp(prefix="bench-chaos-", dir=options.folder))
+    directory = Path(tempfile.mkdtemp(prefix="bench-chaos-", dir=options.folder))
     print(
-        f"seed {options.seed}, {options.peers} peers, {options.minutes:g} min, in {folder}",
+        f"seed {options.seed}, {options.peers} peers, {options.minutes:g} min, in {directory}",
         file=sys.stderr,
         flush=True,
     )
     try:
-        outcome = Chaos(options, folder).run()
+        outcome = Chaos(options, directory).run()
     except (NotDone, RigError, OSError) as error:
         print(
-            f"bench chaos: seed {options.seed}: {error}\n  what is left: {folder}", file=sys.stderr
+            f"bench chaos: seed {options.seed}: {error}\n  what is left: {directory}",
+            file=sys.stderr,
         )
         return 1
     tables.show(outcome)
     if outcome.violations:
         print(
-            f"seed {options.seed}: {len(outcome.violations)} violations; logs and histories: {folder}",
+            f"seed {options.seed}: {len(outcome.violations)} violations; logs and histories: {directory}",
             file=sys.stderr,
         )
     elif not options.keep:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
     if options.write_docs:
         tables.write_docs(
             outcome, options.state, report.commit(), _repeat(options), first=options.first

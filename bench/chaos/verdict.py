@@ -145,8 +145,8 @@ def states_on_disk(daemons: list[Daemon]) -> list[State]:
 
 def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
     """Apply a peer's log snapshot and its log, up to entry `last` or to the end."""
-    folder = next((Path(daemon.state) / "raft").glob("*/raft.wal")).parent
-    disk = RealDisk(folder)
+    directory = next((Path(daemon.state) / "raft").glob("*/raft.wal")).parent
+    disk = RealDisk(directory)
     try:
         loaded = load(disk, daemon.id)
     finally:
@@ -170,8 +170,8 @@ def _state_on_disk(daemon: Daemon, last: int = 0) -> State:
 
 def judge_states(states: list[State]) -> list[str]:
     """Check that all idle peers have exactly the same state."""
-    told = {(state.entry, state.revision, state.digest) for state in states}
-    if len(told) == 1:
+    distinct = {(state.entry, state.revision, state.digest) for state in states}
+    if len(distinct) == 1:
         return []
     lines = [
         f"{state.peer}: entry {state.entry}, revision {state.revision}, {state.digest[:16]}"

@@ -91,7 +91,7 @@ def main(words: list[str]) -> int:
         "check",
         options,
         f"{options.files} files and {options.mib} MiB",
-        lambda folder: _measure(options, folder),
+        lambda directory: _measure(options, directory),
         cannot=no_rig() or ours.why_not() or missing,
         show=lambda outcome: report.show(outcome.table()),
         write_docs=lambda outcome: report.write_section(

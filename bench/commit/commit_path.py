@@ -165,9 +165,9 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench commit-path", description=__doc__)
     arguments.output(parser)
     options = parser.parse_args(words)
-    with tempfile.TemporaryDirectory(prefix="bench-commit-") as folder:
-        parts, counted = _measure(Path(folder))
-        sync, trip = run.measure_floor(Path(folder))
+    with tempfile.TemporaryDirectory(prefix="bench-commit-") as directory:
+        parts, counted = _measure(Path(directory))
+        sync, trip = run.measure_floor(Path(directory))
     floor = (sync, 2 * trip)  # One round trip reaches the leader, and one reaches a follower.
     total, least = sum(parts), 1000 * sum(floor)
     rows = [

@@ -171,8 +171,8 @@ class Ours(Processes):
         self.wait_ready()
 
     def _configure(self, number: int) -> None:
-        folder, address = self.folders[number], self.addresses[number]
-        (folder / "gd2raft.toml").write_text(settings(folder, address))
+        directory, address = self.folders[number], self.addresses[number]
+        (directory / "gd2raft.toml").write_text(settings(directory, address))
 
     def start(self, number: int) -> None:
         self.launch(

@@ -40,12 +40,12 @@ def newest() -> Path:
     print(f"building etcd {VERSION} into {cache} (once, some minutes)", file=sys.stderr)
     cache.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=cache) as name:
-        folder = Path(name)
-        (folder / "main.go").write_text(MAIN)
-        _go(folder, "mod", "init", "etcd")
-        _go(folder, "get", f"{MODULE}/etcdmain@v{VERSION}")
-        _go(folder, "build", "-trimpath", "-ldflags=-s -w", "-o", "etcd")
-        (folder / "etcd").replace(program)
+        directory = Path(name)
+        (directory / "main.go").write_text(MAIN)
+        _go(directory, "mod", "init", "etcd")
+        _go(directory, "get", f"{MODULE}/etcdmain@v{VERSION}")
+        _go(directory, "build", "-trimpath", "-ldflags=-s -w", "-o", "etcd")
+        (directory / "etcd").replace(program)
     return program
 
 

@@ -55,10 +55,10 @@ def main(words: list[str]) -> int:
     try:
         options.etcd = options.etcd or etcd_build.newest()
         version = etcd_build.version_of(options.etcd)
-        with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.folder) as folder:
-            _measure(Path(folder), options, numbers)
-            floor = measure_floor(Path(folder))
-            kind = report.file_system(Path(folder))
+        with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.folder) as directory:
+            _measure(Path(directory), options, numbers)
+            floor = measure_floor(Path(directory))
+            kind = report.file_system(Path(directory))
     except (NotDone, OSError) as error:
         print(f"bench commit: {error}", file=sys.stderr)
         return 1

@@ -53,24 +53,24 @@ def proved(
     if cannot:
         print(f"bench {name}: can't run: {cannot}", file=sys.stderr)
         return 2
-    folder = Path(tempfile.mkdtemp(prefix=f"bench-{name}-", dir=options.folder))
-    print(f"seed {options.seed}, {of}, in {folder}", file=sys.stderr, flush=True)
+    directory = Path(tempfile.mkdtemp(prefix=f"bench-{name}-", dir=options.folder))
+    print(f"seed {options.seed}, {of}, in {directory}", file=sys.stderr, flush=True)
     try:
-        outcome = run(folder)
+        outcome = run(directory)
     except FAILURES as error:
         print(
-            f"bench {name}: seed {options.seed}: {type(error).__name__}: {error}\n  what is left: {folder}",
+            f"bench {name}: seed {options.seed}: {type(error).__name__}: {error}\n  what is left: {directory}",
             file=sys.stderr,
         )
         return 1
     show(outcome)
     if outcome.violations:
         print(
-            f"seed {options.seed}: {len(outcome.violations)} violations; logs: {folder}",
+            f"seed {options.seed}: {len(outcome.violations)} violations; logs: {directory}",
             file=sys.stderr,
         )
     elif not options.keep:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
     if options.write_docs:
         write_docs(outcome)
     if options.json:

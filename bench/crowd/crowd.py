@@ -125,7 +125,7 @@ class Crowd:
         self.folder = folder
         self.pids: dict[int, int] = {}
         self.ended: list[int] = []  # in order
-        self._told = threading.Condition()
+        self._changed = threading.Condition()
         self._secret: str | None = None
         self._network = ""
         self._zygote: subprocess.Popen[bytes] | None = None
@@ -220,7 +220,7 @@ class Crowd:
         assert self._zygote and self._zygote.stdout
         for line in self._zygote.stdout:
             word, *rest = line.decode().split()
-            with self._told:
+            with self._changed:
                 if word == "ready":
                     self._ready.set()
                 elif word == "started":
@@ -229,7 +229,7 @@ class Crowd:
                     gone = int(rest[0])
                     self.ended += [number for number, pid in self.pids.items() if pid == gone]
                     self.pids = {number: pid for number, pid in self.pids.items() if pid != gone}
-                self._told.notify_all()
+                self._changed.notify_all()
 
     def start(self, numbers: Iterable[int]) -> None:
         """Fork the daemons without waiting for them."""
@@ -239,8 +239,8 @@ class Crowd:
         for _, together in itertools.groupby(wanted, self._process_of):
             self._zygote.stdin.write(f"{' '.join(map(str, together))}\n".encode())
         self._zygote.stdin.flush()
-        with self._told:
-            if not self._told.wait_for(
+        with self._changed:
+            if not self._changed.wait_for(
                 lambda: self.ended or all(number in self.pids for number in wanted),
                 CALL_S + len(wanted) / 2,
             ):
@@ -259,8 +259,8 @@ class Crowd:
         for number in doomed:
             self.board.forget(number)
             os.kill(self.pids[number], how)
-        with self._told:
-            if not self._told.wait_for(
+        with self._changed:
+            if not self._changed.wait_for(
                 lambda: not any(number in self.pids for number in doomed), END_S
             ):
                 raise NotDone("killed daemons don't end")

@@ -42,10 +42,10 @@ def main(arguments: list[str]) -> None:
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     _load()
     Probe(Board(Path(arguments[0]))).attach()
-    folder = Path(arguments[2])
+    directory = Path(arguments[2])
     first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
-    warm.live_once(folder, (first, last))
-    shutil.rmtree(folder)
+    warm.live_once(directory, (first, last))
+    shutil.rmtree(directory)
     immortal.make_all_immortal()
     holes.settle()
     print("ready", flush=True)
@@ -58,7 +58,7 @@ def main(arguments: list[str]) -> None:
                 return
             *lines, waiting = (waiting + data).split(b"\n")
             for line in lines:
-                places = [folder.with_name(number) for number in line.decode().split()]
+                places = [directory.with_name(number) for number in line.decode().split()]
                 pid = _start(places)
                 print(*(f"started {place.name} {pid}" for place in places), sep="\n", flush=True)
         _reap()
@@ -179,9 +179,11 @@ class Probe:
     def _tell(self) -> None:
         for parts in self._daemons.values():
             place = parts.config.state.parent
-            said = {method: tally.as_dict() for method, tally in parts.traffic.by_method.items()}
+            counters = {
+                method: tally.as_dict() for method, tally in parts.traffic.by_method.items()
+            }
             new = place / "traffic.new"
-            new.write_text(json.dumps(said))
+            new.write_text(json.dumps(counters))
             new.replace(place / "traffic.json")
 
 

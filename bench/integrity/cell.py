@@ -130,8 +130,8 @@ class Cell:
             now = time.monotonic()
             since = first_seen.setdefault(frozenset(found), now)
             if now > min(began + SETTLE_S, since + STANDSTILL_S):
-                told = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
-                raise NotDone(f"{volume} does not become healthy: {told}")
+                summary = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
+                raise NotDone(f"{volume} does not become healthy: {summary}")
             if self.kind.redundant and now > max(since, crawled) + CRAWL_S:
                 pool.gluster("volume", "heal", volume, check=False)
                 crawled = now

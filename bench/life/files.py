@@ -150,10 +150,10 @@ def _sum_of(path: Path) -> str | None:
 
 
 def _listing(root: Path) -> Iterator[str]:
-    for folder, inner, names in os.walk(root):
+    for directory, inner, names in os.walk(root):
         inner[:] = [name for name in inner if name not in NOT_DATA]
         for name in names:
-            yield str((Path(folder) / name).relative_to(root))
+            yield str((Path(directory) / name).relative_to(root))
 
 
 def lacking(brick: Path, names: Iterable[str], ledger: Ledger) -> list[str]:

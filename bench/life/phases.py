@@ -101,7 +101,7 @@ class Volume:
         self._orders.give(f"/v1/volumes/{VOLUME}/heal")
         until, places = (
             time.monotonic() + HEAL_FIRST_S,
-            {str(folder) for folder in self.folders(self.first)},
+            {str(directory) for directory in self.folders(self.first)},
         )
         while time.monotonic() < until:
             counts = self._orders.read(f"/v1/volumes/{VOLUME}/heal-count")
@@ -116,7 +116,7 @@ class Volume:
         changed on only some bricks of a set. It leaves a complete one if a file was moved while a
         brick was unreachable, and self-heal copies it back. No rebalance moves either kind.
         """
-        left = [name for folder in self.folders(self.first) for name in files.left_on(folder)]
+        left = [name for directory in self.folders(self.first) for name in files.left_on(directory)]
         return bool(left) and not self.strays()
 
     def strays(self) -> list[str]:
@@ -124,9 +124,9 @@ class Volume:
         (kept, *_) = self.folders(self.second[1:])
         return [
             name
-            for folder in self.folders(self.first)
-            for name in files.left_on(folder)
-            if not files.is_duplicate(folder, kept, name)
+            for directory in self.folders(self.first)
+            for name in files.left_on(directory)
+            if not files.is_duplicate(directory, kept, name)
         ]
 
     def replace_dead(self) -> None:
@@ -148,12 +148,12 @@ class Volume:
 
         Its counters never reach zero while clients write.
         """
-        (folder,) = self.folders([self.spare])
-        seconds = HEAL_S + HEAL_EACH_S * lacking(folder)
+        (directory,) = self.folders([self.spare])
+        seconds = HEAL_S + HEAL_EACH_S * lacking(directory)
         self._until(
             seconds,
             "files are missing on the new brick, until there is none",
-            lambda: lacking(folder),
+            lambda: lacking(directory),
             lambda left: left == 0,
         )
 
@@ -173,12 +173,12 @@ class Volume:
         """
 
         def connected() -> list[int]:
-            folders = [
+            directories = [
                 list(mount.glob(f".meta/graphs/active/{VOLUME}-client-*")) for mount in mounts
             ]
             lines = [
-                [(folder / "private").read_text().splitlines() for folder in found]
-                for found in folders
+                [(directory / "private").read_text().splitlines() for directory in found]
+                for found in directories
             ]
             return [
                 sum("connected = 1" in line for line in found) if len(found) == BRICKS else 0
@@ -222,13 +222,13 @@ class Volume:
     def _until(
         self, seconds: float, what: str, look: Callable[[], Any], good: Callable[[Any], bool]
     ) -> Any:
-        began = said = time.monotonic()
+        began = printed_at = time.monotonic()
         while not good(found := look()):
             now = time.monotonic()
             if now - began > seconds:
                 raise NotDone(f"{what}: not within {seconds:g} s: {found}")
-            if now - said > PROGRESS_S:
-                said = now
+            if now - printed_at > PROGRESS_S:
+                printed_at = now
                 self._say(f"  {what}: {_in_short(found) if isinstance(found, dict) else found}")
             time.sleep(0.5)
         return found

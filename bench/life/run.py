@@ -43,7 +43,7 @@ def main(words: list[str]) -> int:
         "life",
         options,
         f"{options.files} files",
-        lambda folder: Life(options, folder).run(),
+        lambda directory: Life(options, directory).run(),
         cannot=no_rig() or ours.why_not(),
         show=tables.show,
         write_docs=lambda outcome: tables.write_docs(outcome, _repeat(options)),
@@ -167,7 +167,7 @@ class Life:
                 volume.replace_dead()
             with self._phase("heal"):
                 before = set(self._ledger.sums)
-                volume.heal(lambda folder: len(files.lacking(folder, before, self._ledger)))
+                volume.heal(lambda directory: len(files.lacking(directory, before, self._ledger)))
                 self._informed = sum(volume.knows_new_brick(mount) for mount in mounts)
         finally:
             for writer in self._writers:
@@ -255,25 +255,25 @@ class Life:
     def _bricks(self) -> list[str]:
         """List the violations on the bricks' disks."""
         volume, names = self._volume, set(self._ledger.sums)
-        said = []
-        for folder in volume.folders(volume.second):
+        violations = []
+        for directory in volume.folders(volume.second):
             left: list[str] = list(names)
 
-            def full(folder: Path = folder, left: list[str] = left) -> bool:
-                left[:] = files.lacking(folder, left, self._ledger)
+            def full(directory: Path = directory, left: list[str] = left) -> bool:
+                left[:] = files.lacking(directory, left, self._ledger)
                 return not left
 
             try:
-                wait_for(f"{folder} holds every file", full, SAME_S, every=1.0)
+                wait_for(f"{directory} holds every file", full, SAME_S, every=1.0)
             except NotDone as error:
-                said.append(f"{error}: {len(left)} are not there, such as {sorted(left)[:3]}")
+                violations.append(f"{error}: {len(left)} are not there, such as {sorted(left)[:3]}")
         if strays := volume.strays():
-            said.append(
+            violations.append(
                 f"{len(strays)} files are left on bricks that were removed, such as {sorted(strays)[:3]}"
             )
         if "glusterfsd" in [Path(argv[0]).name for argv in volume.doomed.host.processes().values()]:
-            said.append(f"{volume.doomed.host.name} runs a brick again that was replaced")
-        return said
+            violations.append(f"{volume.doomed.host.name} runs a brick again that was replaced")
+        return violations
 
     def _violate(self, text: str) -> None:
         self._violations.append(text)

@@ -174,23 +174,29 @@ class Watched(Experiments):
         )
 
     def time_events(self) -> None:
-        """From SIGKILL to the webhook's PEER_DISCONNECT: the slowest of some learners; the leader."""
+        """Time SIGKILL to the webhook's PEER_DISCONNECT, for the leader and the slowest of some
+        learners.
+        """
         learners = sorted(set(self.alive()) - self.feeders())
         victims = [*self.rng.sample(learners, min(len(learners), KILLED)), self.leader()]
         self.feeders_first()  # and the receiver, which would wait behind all peers that the news wake
-        with offline_hosts() as (url, told):
+        with offline_hosts() as (url, reported_at):
             self.crowd.ask(self.host, "POST", "/v1/events/webhook", {"url": url})
             took = []
             for victim in victims:
                 time.sleep(WINDOW_S)
                 began, host = time.monotonic(), self.crowd.address(victim)
                 self.crowd.kill([victim])
-                self.crowd.until(f"{host} is reported offline", functools.partial(told.get, host))
-                took.append(told[host] - began)
+                self.crowd.until(
+                    f"{host} is reported offline", functools.partial(reported_at.get, host)
+                )
+                took.append(reported_at[host] - began)
             self.note(
                 killed_leader_told_s=took.pop(),
                 killed_learner_told_s=max(took, default=0.0),
-                false_alarms=sum(self.crowd.address(number) in told for number in self.alive()),
+                false_alarms=sum(
+                    self.crowd.address(number) in reported_at for number in self.alive()
+                ),
             )
 
     def create_volumes(self) -> None:
@@ -220,20 +226,22 @@ class Watched(Experiments):
 @contextlib.contextmanager
 def offline_hosts() -> Iterator[tuple[str, dict[str, float]]]:
     """Yield a webhook receiver's URL, and the times at which hosts were reported offline."""
-    told: dict[str, float] = {}
+    reported_at: dict[str, float] = {}
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
             if body["event"] == "PEER_DISCONNECT":
-                told.update(dict.fromkeys(body["message"]["host"].split(", "), time.monotonic()))
+                reported_at.update(
+                    dict.fromkeys(body["message"]["host"].split(", "), time.monotonic())
+                )
             self.send_response_only(204)
             self.end_headers()
 
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}/", told
+            yield f"http://127.0.0.1:{server.server_port}/", reported_at
         finally:
             server.shutdown()
 
@@ -308,9 +316,9 @@ def main(words: list[str]) -> int:
     try:
         with ended_by_signals(), contextlib.ExitStack() as stack:
             temporary = tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
-            folder = Path(stack.enter_context(temporary))
-            stack.enter_context(traces.noted(folder, crowd.limits(options.peers)))
-            pool = Watched(stack.enter_context(Crowd(options.peers, folder / "p")), options)
+            directory = Path(stack.enter_context(temporary))
+            stack.enter_context(traces.noted(directory, crowd.limits(options.peers)))
+            pool = Watched(stack.enter_context(Crowd(options.peers, directory / "p")), options)
             pool.measure(stack)
     except (NotDone, OSError, http.client.HTTPException) as error:
         print(f"bench observe: {error}", file=sys.stderr)

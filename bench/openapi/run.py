@@ -53,16 +53,16 @@ def main(words: list[str]) -> int:
     if reason := why_not() or ours.why_not():
         print(f"bench openapi: can't run: {reason}", file=sys.stderr)
         return 2
-    folder = Path(tempfile.mkdtemp(prefix="bench-openapi-", dir=PARENT))
+    directory = Path(tempfile.mkdtemp(prefix="bench-openapi-", dir=PARENT))
     try:
-        found = check(options, folder)
+        found = check(options, directory)
     except (NotDone, RigError, RestFailed, OSError) as error:
         print(
-            f"bench openapi: {type(error).__name__}: {error}\n  what is left: {folder}",
+            f"bench openapi: {type(error).__name__}: {error}\n  what is left: {directory}",
             file=sys.stderr,
         )
         return 1
-    shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(directory, ignore_errors=True)
     rows = [["", "operations", "cases", "findings", "seconds"]]
     rows += [
         [
@@ -79,14 +79,14 @@ def main(words: list[str]) -> int:
         if each.findings:
             print(f"\n{each.document}:\n{each.output[-SHOWN_CHARS_MAX:]}", file=sys.stderr)
     if options.json:
-        told = {each.document: each._asdict() | {"output": ""} for each in found}
+        summary = {each.document: each._asdict() | {"output": ""} for each in found}
         print(
             json.dumps(
                 {
                     "name": "openapi",
                     "seed": options.seed,
                     "findings": sum(each.findings for each in found),
-                    **told,
+                    **summary,
                 }
             )
         )
@@ -161,17 +161,17 @@ def fill(peer: Peer) -> dict[str, Sequence[str]]:
 
     `placed` is on the device and `named` is on a directory. Both are started, and `idle` is not.
     """
-    device, folders = peer.folder / "disk", [peer.folder / name for name in ("b1", "b2", "b3")]
-    for folder in (device, *folders):
-        folder.mkdir()
+    device, directories = peer.folder / "disk", [peer.folder / name for name in ("b1", "b2", "b3")]
+    for directory in (device, *directories):
+        directory.mkdir()
     made = peer.call(
         "POST",
         "/v1/devices/" + peer.id,
         {"device": str(device), "provisioner": "loop", "size": DEVICE_BYTES},
     )
     peer.call("POST", "/v1/volumes", {"name": "placed", "size": VOLUME_BYTES})
-    for name, used in (("named", folders[:1]), ("idle", folders[1:])):
-        bricks = [f"{peer.host.address}:{folder}" for folder in used]
+    for name, used in (("named", directories[:1]), ("idle", directories[1:])):
+        bricks = [f"{peer.host.address}:{directory}" for directory in used]
         peer.call("POST", "/v1/volumes", {"name": name, "bricks": bricks, "force": True})
     for name in ("placed", "named"):
         peer.call("POST", f"/v1/volumes/{name}/start")

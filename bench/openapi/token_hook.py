@@ -40,7 +40,7 @@ def token(method: str, path: str) -> str:
 
 
 def sign(request: Any) -> Any:
-    """As `auth` of the library requests: called with what is about to be sent."""
+    """Sign a request just before it is sent. This is an `auth` callable of requests."""
     request.headers["Authorization"] = f"Bearer {token(request.method, urlsplit(request.url).path)}"
     return request
 

@@ -131,10 +131,10 @@ class Experiments(Pool):
         everybody = self.alive()
 
         def quiet() -> bool:
-            said = self.said(everybody, JOIN)
+            sent = self.said(everybody, JOIN)
             sheds = self.size > fan_out.FOLLOWERS_MAX  # which begins after a pause
             time.sleep(SETTLED_S + sheds * fan_out.SETTLED_S)
-            return self.said(everybody, JOIN) == said
+            return self.said(everybody, JOIN) == sent
 
         self.crowd.until("every peer has found its upstream", quiet, 240)
         before, fed_before = self.said_each(everybody, JOIN), self.said(everybody, FEED)
@@ -195,7 +195,7 @@ class Experiments(Pool):
         concerned = [leader, *(n for n in hosts if n != leader)]
         times: dict[str, list[float]] = defaultdict(list)
         # messages and bytes of each of those concerned
-        said: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
+        sent: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
         cpu: list[float] = []
         bystanders = self.said(unconcerned)
         for number in range(COMMANDS):
@@ -208,11 +208,11 @@ class Experiments(Pool):
                 times[what].append(time.monotonic() - began)
                 if what == "create":
                     cpu.append(self.crowd.cpu_s([leader]) - used)
-                said[what].append(grown_by(before, self.said_each(concerned)))
+                sent[what].append(grown_by(before, self.said_each(concerned)))
         self.note(
             **{f"{what}_ms": 1000 * statistics.median(found) for what, found in times.items()},
-            **per_command(said, "messages", 0),
-            **per_command(said, "bytes", 1),
+            **per_command(sent, "messages", 0),
+            **per_command(sent, "bytes", 1),
             messages_of_bystanders=self.said(unconcerned)[0] - bystanders[0],
             leader_cpu_ms_per_create=1000 * statistics.median(cpu),
         )
@@ -449,7 +449,7 @@ def grown_by(
 
 
 def per_command(
-    said: Mapping[str, list[list[tuple[int, int]]]], unit: str, field: int
+    sent: Mapping[str, list[list[tuple[int, int]]]], unit: str, field: int
 ) -> dict[str, object]:
     """Return the medians of what the peers sent for each command, in total and by peer.
 
@@ -457,7 +457,7 @@ def per_command(
     {'bytes_per_set': 101.0, 'bytes_per_set_by_peer': [71.0, 30.0]}
     """
     found: dict[str, object] = {}
-    for what, runs in said.items():
+    for what, runs in sent.items():
         counts = [[each[field] for each in run] for run in runs]
         found[f"{unit}_per_{what}"] = statistics.median(map(sum, counts))
         found[f"{unit}_per_{what}_by_peer"] = [

@@ -170,8 +170,8 @@ def main(words: list[str]) -> int:
         print(f"bench growth: {reason}", file=sys.stderr)
         return 2
     with (
-        tempfile.TemporaryDirectory(prefix="gd2-growth-") as folder,
-        Crowd(real, Path(folder) / "p") as daemons,
+        tempfile.TemporaryDirectory(prefix="gd2-growth-") as directory,
+        Crowd(real, Path(directory) / "p") as daemons,
     ):
         found = Growing(daemons, options).run(options.sizes)
     rows = [["peers", *map(str, found), "grows as"]]

@@ -174,15 +174,15 @@ class Pool(Findings):
         traffic, chosen = self.crowd.traffic(set(numbers)), tuple(methods)
         found = []
         for number in numbers:
-            said = [
+            sent = [
                 tally
                 for name, tally in traffic.get(number, {}).items()
                 if (name in chosen if chosen else name not in OWN_RHYTHM)
             ]
             found.append(
                 (
-                    sum(tally["frames_out"] for tally in said),
-                    sum(tally["bytes_out"] for tally in said),
+                    sum(tally["frames_out"] for tally in sent),
+                    sum(tally["bytes_out"] for tally in sent),
                 )
             )
         return found

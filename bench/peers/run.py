@@ -44,15 +44,15 @@ def measured(options: argparse.Namespace) -> dict[str, Any] | None:
     failed = {}
     try:
         with contextlib.ExitStack() as stack:
-            folder = stack.enter_context(
+            directory = stack.enter_context(
                 tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
             )
             limits = rivals.limits if options.glusterd else crowd.limits
-            stack.enter_context(traces.noted(Path(folder), limits(options.peers)))
+            stack.enter_context(traces.noted(Path(directory), limits(options.peers)))
             experiments = (
-                Rivals(options, Path(folder))
+                Rivals(options, Path(directory))
                 if options.glusterd
-                else ours(stack, options, Path(folder))
+                else ours(stack, options, Path(directory))
             )
             try:
                 experiments.run()

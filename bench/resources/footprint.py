@@ -40,14 +40,14 @@ def _start_s(side: Ours | Etcd | theirs.RealGlusterd) -> float:
     return wait_for(f"{side.label} answers", functools.partial(side.answers, number), every=POLL_S)
 
 
-def _said(*words: str | Path) -> str:
+def _output_of(*words: str | Path) -> str:
     return subprocess.run(words, capture_output=True, text=True, check=True, timeout=900).stdout
 
 
 def _installed_mib(package: Path, etcd: Path) -> list[float]:
     """glusterd is its package and the xlator that holds its code; etcd its server alone."""
-    ours = int(_said("dpkg-deb", "--field", package, "Installed-Size")) / 1024
-    server = int(_said("dpkg-query", "-Wf", "${Installed-Size}", "glusterfs-server")) / 1024
+    ours = int(_output_of("dpkg-deb", "--field", package, "Installed-Size")) / 1024
+    server = int(_output_of("dpkg-query", "-Wf", "${Installed-Size}", "glusterfs-server")) / 1024
     (xlator,) = Path("/usr/lib").glob("*/glusterfs/*/xlator/mgmt/glusterd.so")
     return [ours, server + xlator.stat().st_size / MIB, etcd.stat().st_size / MIB]
 
@@ -86,14 +86,16 @@ def main(words: list[str]) -> int:
         return _against_release(options)
     etcd = etcd_build.newest()
     with contextlib.ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-footprint-")))
-        package = options.package or folder / "gd2raft.deb"
+        directory = Path(
+            stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-footprint-"))
+        )
+        package = options.package or directory / "gd2raft.deb"
         if not options.package:
-            _said(sys.executable, report.DOCS / "deploy/package/debian.py", package)
+            _output_of(sys.executable, report.DOCS / "deploy/package/debian.py", package)
         sides = (
-            stack.enter_context(Ours(folder / "ours")),
+            stack.enter_context(Ours(directory / "ours")),
             stack.enter_context(theirs.RealGlusterd(SIZE)),
-            stack.enter_context(Etcd(folder / "etcd", etcd)),
+            stack.enter_context(Etcd(directory / "etcd", etcd)),
         )
         time.sleep(REST_S)
         memory = [

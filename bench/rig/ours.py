@@ -217,9 +217,9 @@ def ailments(peers: Sequence[Peer]) -> str:
         }
         if offline or not status["quorum"] or len(status["peers"]) != len(peers) or open_ends:
             return f"{status['peer-id']}: quorum {status['quorum']}, offline {offline}, {len(status['peers'])} peers, open {open_ends}"
-    told = {(status["leader"], status["revision"]) for status in answers}
+    views = {(status["leader"], status["revision"]) for status in answers}
     return (
-        "" if len(told) == 1 and answers[0]["leader"] else f"leaders and revisions differ: {told}"
+        "" if len(views) == 1 and answers[0]["leader"] else f"leaders and revisions differ: {views}"
     )
 
 

@@ -105,5 +105,5 @@ def fresh_bricks(hosts: Iterable[Host], name: str) -> list[Brick]:
 def as_installed(host: Host, *names: str) -> None:
     """Give the host these directories of /var/lib/glusterd, as GlusterFS's package installs them."""
     for name in names:
-        if (folder := Path("/var/lib/glusterd", name)).is_dir():
-            shutil.copytree(folder, host.folder / "lib" / name, symlinks=True)
+        if (directory := Path("/var/lib/glusterd", name)).is_dir():
+            shutil.copytree(directory, host.folder / "lib" / name, symlinks=True)

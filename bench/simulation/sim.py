@@ -172,15 +172,15 @@ def _watched(
     show: Callable[[str], None] = lambda text: print(text, file=sys.stderr, flush=True),
 ) -> Any:
     """Pass the runs on, print the progress, and report each failure immediately."""
-    said, failed = time.monotonic(), 0
+    printed_at, failed = time.monotonic(), 0
     for number, life in enumerate(lives, 1):
         if life.problem:
             failed += 1
             show(
                 f"FAILED: {life.problem}\n  replay: python -m {kind_of(life.seed).__name__} {life.seed}"
             )
-        if time.monotonic() - said > PROGRESS_EVERY_S:
-            said = time.monotonic()
+        if time.monotonic() - printed_at > PROGRESS_EVERY_S:
+            printed_at = time.monotonic()
             show(f"{number} of {runs} runs, {failed} failed")
         yield life
 

@@ -49,7 +49,7 @@ class Tree:
         self.liveness = {
             p: Liveness(p) for p in {self.leader, *self.voters, *self.upstream.values()}
         }
-        self.told: dict[str, frozenset[str]] = {}
+        self.reported: dict[str, frozenset[str]] = {}
         self.dead: set[str] = set()
         self.messages = 0
         self.now = 0.0
@@ -114,9 +114,9 @@ class Tree:
             return
         upstream = self.upstream[peer]
         below = self.liveness[peer].below(self.now) if peer in self.liveness else frozenset()
-        before = self.told.get(peer)
+        before = self.reported.get(peer)
         came, went = (below, frozenset()) if before is None else (below - before, before - below)
-        self.told[peer] = below
+        self.reported[peer] = below
         self.messages += 1
         self.after(
             self.delay(peer, upstream),
@@ -154,7 +154,7 @@ class Tree:
 
     def rehome(self, peer: str, to: str) -> None:
         self.upstream[peer] = to
-        self.told.pop(peer, None)
+        self.reported.pop(peer, None)
         self.liveness.setdefault(to, Liveness(to)).lease(peer, (), self.now)
 
     def online(self) -> frozenset[str]:

@@ -54,11 +54,11 @@ def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
     }
     ours = {point: file for point, file in mounts.items() if point.startswith(f"{host.folder}/")}
     found = {
-        str(folder): Disk(
-            {e.name: e.stat().st_size for e in os.scandir(folder) if ".img" in e.name},
-            {point: file for point, file in ours.items() if Path(file).parent == folder},
+        str(directory): Disk(
+            {e.name: e.stat().st_size for e in os.scandir(directory) if ".img" in e.name},
+            {point: file for point, file in ours.items() if Path(file).parent == directory},
         )
-        for folder in folders
+        for directory in folders
     }
     known = {point for disk in found.values() for point in disk.mounts}
     return {
@@ -107,10 +107,10 @@ def differences(
             f"{name_of(device)}: {text}"
             for text in _of_device(device, disks[device["host"]][device["device"]])
         ]
-    for host, folders in disks.items():
+    for host, directories in disks.items():
         found += [
             f"{host}: {point} is a mount of {file}, which is no device's"
-            for point, file in folders[""].mounts.items()
+            for point, file in directories[""].mounts.items()
         ]
     allocated = {
         (d["peer-id"], b["path"]): (b["volume"], b["size"]) for d in devices for b in d["bricks"]

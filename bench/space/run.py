@@ -43,7 +43,7 @@ def main(words: list[str]) -> int:
         "space",
         options,
         f"{options.volumes} volumes",
-        lambda folder: Space(options, folder).run(),
+        lambda directory: Space(options, directory).run(),
         cannot=no_rig()
         or ours.why_not()
         or (None if shutil.which("mkfs.xfs") else "mkfs.xfs is missing (apt-get install xfsprogs)"),
@@ -296,7 +296,9 @@ class Space:
             disks[mine[0]["host"]] = allocations.look(
                 host, [Path(device["device"]) for device in mine]
             )
-        images = sum(len(disk.images) for folders in disks.values() for disk in folders.values())
+        images = sum(
+            len(disk.images) for directories in disks.values() for disk in directories.values()
+        )
         held = allocations.loops_below(self._pool.hosts[0].folder.parent)
         found = allocations.differences(devices, there, disks)
         if len(held) != images:

@@ -226,9 +226,9 @@ def share(numbers: range, clients: int, seed: str) -> list[list[Wish]]:
 def devices_of(peers: Sequence[Peer], orders: Orders, per_peer: int, size: int) -> None:
     for peer in peers:
         for number in range(per_peer):
-            folder = peer.host.folder / f"disk{number}"
-            folder.mkdir()
+            directory = peer.host.folder / f"disk{number}"
+            directory.mkdir()
             orders.give(
                 f"/v1/devices/{peer.id}",
-                {"device": str(folder), "provisioner": "loop", "size": size},
+                {"device": str(directory), "provisioner": "loop", "size": size},
             )

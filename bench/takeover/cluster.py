@@ -253,12 +253,12 @@ class Cluster:
 
     def take_over(self, peer: Host, *code: str) -> str:
         """Run `gd2 takeover run`, start the daemon, and return the code for the other peers."""
-        told = json.loads(
+        reported = json.loads(
             self.gd2(peer, "--json", "takeover", "run", *code, "config", str(config(peer)))
         )
-        if not told["started"]:
+        if not reported["started"]:
             self.start_gd2raft(peer)
-        return str(told["code"])
+        return str(reported["code"])
 
     def go_back(self, peer: Host) -> None:
         self.takeover(peer, "undo")

@@ -266,17 +266,17 @@ def detours(cluster: Cluster) -> Iterator[str]:
 def _back_with_the_same_bricks(
     cluster: Cluster, peers: Sequence[Host], *volumes: str
 ) -> Iterator[str]:
-    def told(at: int) -> list[str]:
+    def reported(at: int) -> list[str]:
         lines = cluster.gluster("volume", "info", at=at).splitlines()
         return sorted(line for line in lines if line != "nfs.disable: on")
 
-    began, bricks, before = time.monotonic(), cluster.processes(), told(1)
+    began, bricks, before = time.monotonic(), cluster.processes(), reported(1)
     for peer in peers:
         cluster.go_back(peer)
     cluster.until_connected()
     for peer in peers:
         cluster.until_adopted(peer, *volumes)
-        yield from _lines(f"volume info on {peer.name}", before, told(peer.number - 1))
+        yield from _lines(f"volume info on {peer.name}", before, reported(peer.number - 1))
     yield from _goes_on(cluster, f"{', '.join(peer.name for peer in peers)} back", began)
     yield from different(bricks, cluster.processes())
 
@@ -311,7 +311,7 @@ def printed(cluster: Cluster, volumes: Sequence[str]) -> dict[str, list[str]]:
 
 
 def volfiles(cluster: Cluster, volumes: Sequence[str]) -> dict[tuple[str, str], str]:
-    """By machine and key: of every process that runs, and of clients."""
+    """Return the volfiles of all running processes and of clients, by machine and key."""
     found = {}
     for peer in cluster.peers:
         for key in (*_keys(cluster, peer), *volumes):

@@ -111,13 +111,13 @@ class Pair:
                 if words is None:
                     return life
                 life.words.append(words)
-                theirs_said, life.differences = self._step(
+                their_outcome, life.differences = self._step(
                     tuple(word.replace(VOLUME, name) for word in words)
                 )
                 if life.differences:
                     life.differences = [text.replace(name, VOLUME) for text in life.differences]
                     return life
-                if words[0] == "remove-brick" and theirs_said.accepted:
+                if words[0] == "remove-brick" and their_outcome.accepted:
                     leaving = " ".join(words[2:-1]) if words[-1] == "start" else ""
                 seen = self._template(self.their.seen(name), name)
         except GlusterdBroken:
@@ -143,7 +143,9 @@ class Pair:
             if (
                 meant := intended(words, first, second, Before(self._xlators, self._before.options))
             ) is None:
-                return first, [f"glusterd {_said(first)}; ours {_said(second)}"]
+                return first, [
+                    f"glusterd {_describe_outcome(first)}; ours {_describe_outcome(second)}"
+                ]
             self.tally.deviations[meant.why] += 1
             if meant.parts:
                 raise Parted(words)
@@ -193,14 +195,15 @@ class Pair:
     def _clean(self, name: str) -> None:
         for side in (self.their, self.our):
             if side.seen(name).state == "Started":
-                said = side.run(("stop", name))
-                if not said.accepted and side.seen(name).state == "Started":
-                    said = side.run(("stop", name, "force"))
+                outcome = side.run(("stop", name))
+                if not outcome.accepted and side.seen(name).state == "Started":
+                    outcome = side.run(("stop", name, "force"))
             if side.seen(name).state:
-                said = side.run(("delete", name))
-                if not said.accepted:
+                outcome = side.run(("delete", name))
+                if not outcome.accepted:
                     print(
-                        f"  {type(side).__name__}: {name} stays: {said.text[:200]}", file=sys.stderr
+                        f"  {type(side).__name__}: {name} stays: {outcome.text[:200]}",
+                        file=sys.stderr,
                     )
         if self._used_all:
             self.their.run(("reset", "all", "force"))
@@ -228,7 +231,7 @@ def _kind(difference: str) -> str:
     return difference.split("=")[0][:60]
 
 
-def _said(outcome: Outcome) -> str:
+def _describe_outcome(outcome: Outcome) -> str:
     return "accepted" if outcome.accepted else f"refused ({outcome.text[:300]})"
 
 

@@ -117,16 +117,16 @@ class Theirs:
 
     def volfiles(self, volume: str) -> Volfiles:
         lib = self.host.folder / "lib"
-        folder = lib / "vols" / volume
+        directory = lib / "vols" / volume
         bricks = {_brick_file(volume, brick) for brick in self.seen(volume).bricks}
-        names = {path: path.name for path in folder.glob("*.vol") if "gfproxy" not in path.name}
+        names = {path: path.name for path in directory.glob("*.vol") if "gfproxy" not in path.name}
         names = {
             path: name
             for path, name in names.items()
             if not _of_a_brick(name, volume) or name in bricks
         }
         names |= {lib / where: name for where, name in SERVICES.items() if (lib / where).exists()}
-        secrets = self._secrets(folder)
+        secrets = self._secrets(directory)
         return Volfiles({name: replaced(path.read_text(), secrets) for path, name in names.items()})
 
     def _secrets(self, folder: Path) -> dict[str, str]:

@@ -40,9 +40,9 @@ def test_a_short_run_with_faults_violates_no_guarantee(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=report.ROOT, capture_output=True, text=True, timeout=RUN_S)
     # The violations come last, because a summary keeps the end.
     assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-3000:]
-    told = json.loads(done.stdout.splitlines()[-1])
-    assert told["lost"] == told["violations"] == 0
-    assert told["faults"] >= 2 and told["acknowledged"] > 100
+    result = json.loads(done.stdout.splitlines()[-1])
+    assert result["lost"] == result["violations"] == 0
+    assert result["faults"] >= 2 and result["acknowledged"] > 100
 
 
 @pytest.mark.parametrize(
@@ -87,7 +87,7 @@ OUTCOME = Outcome(
 def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    told = tables.as_json(OUTCOME)
+    result = tables.as_json(OUTCOME)
     wanted = {
         "name": "chaos",
         "minutes": 1.0,
@@ -98,7 +98,7 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
         "violations": 0,
         "seed": 7,
     }
-    assert wanted.items() <= told.items()
+    assert wanted.items() <= result.items()
     monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     tables.write_docs(OUTCOME, "disk", "abc1234", "--kill-all --seed 7")
@@ -214,22 +214,24 @@ def test_leftovers_of_a_command_are_a_violation() -> None:
 
 @pytest.mark.fast
 def test_a_lost_append_is_distinguished_from_a_refused_one() -> None:
-    class Told(appends.Appender):
+    class FakeAppender(appends.Appender):
         def __init__(self, fates: dict[str, appends.Fate]) -> None:
             self.fates = fates
             self.twice = []
 
-    told = Told({"chaos/1": "done", "chaos/2": "refused", "chaos/3": "unknown", "chaos/4": "done"})
+    result = FakeAppender(
+        {"chaos/1": "done", "chaos/2": "refused", "chaos/3": "unknown", "chaos/4": "done"}
+    )
     assert appends.judge(
-        [told], "peer1", {key: appends.value_of(key) for key in ("chaos/1", "chaos/4")}
+        [result], "peer1", {key: appends.value_of(key) for key in ("chaos/1", "chaos/4")}
     ) == ([], 0)
     found, lost = appends.judge(
-        [told], "peer1", {key: appends.value_of(key) for key in ("chaos/2", "chaos/3", "chaos/4")}
+        [result], "peer1", {key: appends.value_of(key) for key in ("chaos/2", "chaos/3", "chaos/4")}
     )
     assert lost == 1 and [
         "is lost" in text or "was refused and is there" in text for text in found
     ] == [True, True]
-    told.twice.append("chaos/9")
+    result.twice.append("chaos/9")
     assert appends.judge(
-        [told], "peer1", {key: appends.value_of(key) for key in ("chaos/1", "chaos/4")}
+        [result], "peer1", {key: appends.value_of(key) for key in ("chaos/1", "chaos/4")}
     )[0] == ["chaos/9 was written twice"]

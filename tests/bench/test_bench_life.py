@@ -28,10 +28,10 @@ def test_a_volume_survives_every_phase_under_kill_9_without_losing_a_file(
     code = run.main(words.split())
     out, err = capsys.readouterr()
     assert code == 0, err[-3000:] + out[-2000:]
-    told = json.loads(out.splitlines()[-1])
-    assert told["wrong"] == told["missing"] == told["errors"] == told["violations"] == 0
-    assert told["files"] > FILES and told["kills"] >= 3
-    assert told["moved"] >= FILES // 2, "a restarted run may not count its last files"
+    result = json.loads(out.splitlines()[-1])
+    assert result["wrong"] == result["missing"] == result["errors"] == result["violations"] == 0
+    assert result["files"] > FILES and result["kills"] >= 3
+    assert result["moved"] >= FILES // 2, "a restarted run may not count its last files"
 
 
 @pytest.mark.parametrize(

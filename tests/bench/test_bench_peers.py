@@ -168,8 +168,8 @@ print(counts == [*map(sys.getrefcount, before)], sys.getrefcount(after) - count,
     done = subprocess.run(
         [python, "-c", program], cwd=ROOT, capture_output=True, text=True, timeout=60
     )
-    count, said = done.stdout.splitlines()
-    assert int(count) > 10_000 and said == 'True 10 43.0 {"a": [1, null]}', done.stderr
+    count, output = done.stdout.splitlines()
+    assert int(count) > 10_000 and output == 'True 10 43.0 {"a": [1, null]}', done.stderr
 
 
 @pytest.mark.fast
@@ -327,12 +327,12 @@ def test_a_run_stopped_by_a_signal_reports_its_results_and_cleans_up(tmp_path: P
     )
     assert process.stderr
     try:
-        said = "".join(iter_until(process.stderr, "experiment: rest"))
+        output = "".join(iter_until(process.stderr, "experiment: rest"))
         process.send_signal(signal.SIGTERM)
         out, err = process.communicate(timeout=60)
     finally:
         process.kill()
-    assert process.returncode == 1, said + err
+    assert process.returncode == 1, output + err
     found = json.loads(out.splitlines()[-1])
     assert "SIGTERM" in found["failed"] and found["form_s"] > 0 and "idle_cores" not in found
     assert not os.listdir(tmp_path)

@@ -25,9 +25,9 @@ def test_a_failing_seed_is_shown_with_its_replay_command(monkeypatch: pytest.Mon
         raise AssertionError(f"seed {seed}: a write was lost")
 
     monkeypatch.setattr(sim, "run", broken)
-    said: list[str] = []
-    lives = list(bench_sim._watched(iter([bench_sim.live(77)]), 1, said.append))
-    assert said == [
+    output: list[str] = []
+    lives = list(bench_sim._watched(iter([bench_sim.live(77)]), 1, output.append))
+    assert output == [
         "FAILED: AssertionError: seed 77: a write was lost\n  replay: python -m tests.store.sim 77"
     ]
     shown = bench_sim._json(lives, lives, [("stale_read", 64, "...")])

@@ -138,7 +138,7 @@ def mix_up(devices: list[Json], there: list[Json], disks: dict[str, dict[str, Di
 
 @pytest.mark.fast
 @pytest.mark.parametrize(
-    ("spoil", "told"),
+    ("spoil", "expected"),
     [
         (lose_image, "one:/disk: bone.img is in the records and not on the disk"),
         (leave_image, "two:/disk: old.img is on the disk and not in the records"),
@@ -167,9 +167,9 @@ def mix_up(devices: list[Json], there: list[Json], disks: dict[str, dict[str, Di
     ],
 )
 def test_a_difference_between_records_and_disks_is_found(
-    spoil: Callable[[list[Json], list[Json], dict[str, dict[str, Disk]]], None], told: str
+    spoil: Callable[[list[Json], list[Json], dict[str, dict[str, Disk]]], None], expected: str
 ) -> None:
     devices, there, disks = pool()
     assert allocations.differences(devices, there, disks) == []
     spoil(devices, there, disks)
-    assert told in allocations.differences(devices, there, disks)
+    assert expected in allocations.differences(devices, there, disks)

@@ -130,15 +130,15 @@ class Machines:
             "ANSIBLE_NOCOLOR": "1",
             "HOME": str(self.files),
         }
-        said = self.hosts[-1].run(
+        output = self.hosts[-1].run(
             ["env", *(f"{key}={value}" for key, value in settings.items()), *command],
             timeout_s=PLAY_S,
             check=False,
         )
-        assert said.returncode == code, (
-            f"{playbook}: exit {said.returncode}\n{said.stdout[-6000:]}\n{said.stderr[-3000:]}"
+        assert output.returncode == code, (
+            f"{playbook}: exit {output.returncode}\n{output.stdout[-6000:]}\n{output.stderr[-3000:]}"
         )
-        return said.stdout
+        return output.stdout
 
     def on(self, host: Host, command: str, check: bool = True) -> str:
         """Run a shell command in the host's own root, and return its output without trailing space."""

@@ -101,14 +101,14 @@ def newer_wheel(wheel: bytes) -> bytes:
     return made.getvalue()
 
 
-def changes(said: str, hosts: int = PEERS + 1) -> dict[str, tuple[int, int]]:
+def changes(output: str, hosts: int = PEERS + 1) -> dict[str, tuple[int, int]]:
     """{host: (changed, unreachable)} of a play's recap; nothing may have failed."""
     found = {
         host: (int(changed), int(unreachable))
-        for host, changed, unreachable, failed in RECAP.findall(said)
+        for host, changed, unreachable, failed in RECAP.findall(output)
         if failed == "0"
     }
-    assert len(found) == hosts, said[-3000:]
+    assert len(found) == hosts, output[-3000:]
     return found
 
 

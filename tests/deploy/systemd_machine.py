@@ -127,9 +127,9 @@ class SystemdMachine:
         return Said(done.returncode, done.stdout + done.stderr)
 
     def done(self, command: str) -> str:
-        said = self.type(command)
-        assert said.code == 0, f"# {command}\n{said.out}"
-        return said.out.strip()
+        output = self.type(command)
+        assert output.code == 0, f"# {command}\n{output.out}"
+        return output.out.strip()
 
     def without_gsyncd(self) -> None:
         """Stub out gsyncd, which glusterd runs dozens of times at each start."""
@@ -226,7 +226,7 @@ def _loop(file: Path, size: int) -> Iterator[str]:
 
 def _emptied(group: Path) -> bool:
     with contextlib.suppress(OSError):
-        for folder in sorted((path for path in group.rglob("*") if path.is_dir()), reverse=True):
-            folder.rmdir()
+        for directory in sorted((path for path in group.rglob("*") if path.is_dir()), reverse=True):
+            directory.rmdir()
         group.rmdir()
     return not group.exists()

@@ -58,14 +58,14 @@ def test_the_expressions_of_the_dashboard_are_valid(tmp_path: Path) -> None:
 @pytest.mark.system
 @needs_promtool
 def test_without_a_leader_the_dashboard_does_not_show_a_healthy_pool(tmp_path: Path) -> None:
-    told = {"leader": "0", "peers": "3", "peers_online": "3"}
+    values = {"leader": "0", "peers": "3", "peers_online": "3"}
     panels = {p["title"]: p["targets"][0] for p in json.loads(DASHBOARD.read_text())["panels"]}
     targets = [panels[title] for title in ("Errors", "Warnings", "Peers offline")]
     assert all(target["instant"] for target in targets), "or the last value stays for hours"
     case = {
         "interval": "1m",
         "input_series": [
-            {"series": f'gd2raft_{name}{{job="$job"}}', "values": n} for name, n in told.items()
+            {"series": f'gd2raft_{name}{{job="$job"}}', "values": n} for name, n in values.items()
         ],
         "promql_expr_test": [{"expr": target["expr"], "exp_samples": []} for target in targets],
     }
@@ -78,9 +78,9 @@ def test_rules_and_dashboard_use_only_exported_metrics_that_have_a_help_text(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:
     with open_pool(1, tmp_path_factory.mktemp("p")) as pool:
-        told = pool.start()[0].text("/metrics")
+        values = pool.start()[0].text("/metrics")
     ours = "".join(
-        line + "\n" for line in told.splitlines() if re.match(r"(# \w+ )?gd2raft_", line)
+        line + "\n" for line in values.splitlines() if re.match(r"(# \w+ )?gd2raft_", line)
     )
     known = set(re.findall(r"^# TYPE (\w+)", ours, re.M)) | set(re.findall(r"^\w+", ours, re.M))
     named = set(re.findall(r"(?<!:)gd2raft_\w+", " ".join(expressions())))

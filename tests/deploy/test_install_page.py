@@ -88,10 +88,10 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
     machine: SystemdMachine,
 ) -> None:
     before = written(machine)
-    said = typed(machine, "", UPGRADE, __version__)
-    assert f"gd2 {__version__}" in said and HEALTHY in PAGE.read_text()
-    assert any(each.startswith(HEALTHY) for each in said), said
-    assert any("Active: active (running)" in each for each in said), said
+    output = typed(machine, "", UPGRADE, __version__)
+    assert f"gd2 {__version__}" in output and HEALTHY in PAGE.read_text()
+    assert any(each.startswith(HEALTHY) for each in output), output
+    assert any("Active: active (running)" in each for each in output), output
     assert "/dev/sdb on /bricks type xfs" in machine.done("mount")
 
     machine.done("gd2 volume create v1 $(hostname):/bricks/v1 && gd2 volume start v1")
@@ -99,8 +99,8 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
     brick = bricks(machine)
     what_systemd_does(machine, brick)
 
-    said = typed(machine, UPGRADE, REMOVAL)
-    assert said[-1].startswith("healthy: 1 peer, 1 volume (1 started)"), said[-1]
+    output = typed(machine, UPGRADE, REMOVAL)
+    assert output[-1].startswith("healthy: 1 peer, 1 volume (1 started)"), output[-1]
     assert machine.done("gd2 --version") == f"gd2 {NEWER}" and bricks(machine) == brick
 
     machine.done("gd2 -y volume stop v1 && gd2 -y volume delete v1")

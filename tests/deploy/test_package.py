@@ -157,8 +157,8 @@ def beside_glusterd(machine: SystemdMachine) -> None:
     machine.done("systemctl start glusterd && gluster volume create w peer1:/bricks/w")
     machine.done("gluster volume start w")
     before = machine.done("pgrep gluster")
-    said = machine.done(f"{INSTALL} ./now.deb")
-    assert "gd2 takeover check" in said
+    output = machine.done(f"{INSTALL} ./now.deb")
+    assert "gd2 takeover check" in output
     assert machine.type("systemctl is-active gd2raft").out.strip() == "inactive"
     assert machine.type("systemctl enable --now gd2raft").code != 0
     assert "glusterd has volumes" in machine.done("journalctl -u gd2raft -o cat")

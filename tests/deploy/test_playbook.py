@@ -156,9 +156,9 @@ def is_upgraded_under_a_client_at_work(there: Machines, another: Path) -> None:
     assert there.on(first, "gd2raft --version") == f"gd2raft {__version__}"
 
     with client_at_work(there, client):
-        said = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
-    assert said.rindex("[peer1]") < said.index("[peer2]"), "one after the other"
-    assert len(re.findall(r"Enter maintenance\] \*+\nchanged", said)) == PEERS, said
+        output = there.play("upgrade.yml", "-e", bundle).partition("PLAY RECAP")[0]
+    assert output.rindex("[peer1]") < output.index("[peer2]"), "one after the other"
+    assert len(re.findall(r"Enter maintenance\] \*+\nchanged", output)) == PEERS, output
     assert all(
         daemon(peer).isdisjoint(old) for peer, old in zip((first, second), daemons, strict=True)
     )

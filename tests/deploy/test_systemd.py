@@ -60,11 +60,14 @@ def daemon(folder: Path, address: str) -> subprocess.Popen[bytes]:
         "--hooksdir",
         f"{folder}/hooks",
     ]
-    told = {"NOTIFY_SOCKET": f"{folder}/notify", "WATCHDOG_USEC": str(int(WATCHDOG_S * 1_000_000))}
+    variables = {
+        "NOTIFY_SOCKET": f"{folder}/notify",
+        "WATCHDOG_USEC": str(int(WATCHDOG_S * 1_000_000)),
+    }
     with (folder / "out").open("wb") as out:
         return subprocess.Popen(
             [DAEMON, *dirs, *addresses],
-            env={**os.environ, **told},
+            env={**os.environ, **variables},
             stdin=subprocess.DEVNULL,
             stdout=out,
             stderr=out,
@@ -85,7 +88,7 @@ def test_the_service_notifies_systemd_that_it_is_ready_alive_and_stopping(
 
     process.send_signal(signal.SIGSTOP)
     systemd.setblocking(False)
-    while said_now(systemd):
+    while receive_now(systemd):
         pass
     systemd.settimeout(WATCHDOG_S / 2)
     with pytest.raises(TimeoutError):
@@ -112,7 +115,7 @@ def test_the_watchdog_is_pinged_three_times_in_each_period(monkeypatch: pytest.M
     assert pauses == [10.0]
 
 
-def said_now(sock: socket.socket) -> bytes:
+def receive_now(sock: socket.socket) -> bytes:
     try:
         return sock.recv(100)
     except BlockingIOError:
@@ -137,7 +140,7 @@ def test_systemd_variables_are_not_passed_to_bricks_and_hook_scripts() -> None:
 
 @pytest.mark.fast
 @pytest.mark.parametrize(
-    "told",
+    "expected",
     [
         {},
         {"WATCHDOG_USEC": "2000000", "WATCHDOG_PID": "8"},
@@ -145,8 +148,8 @@ def test_systemd_variables_are_not_passed_to_bricks_and_hook_scripts() -> None:
         {"WATCHDOG_USEC": "-1"},
     ],
 )
-def test_a_watchdog_for_another_process_is_ignored(told: dict[str, str]) -> None:
-    assert Supervisor.of({"NOTIFY_SOCKET": "/run/notify", **told}, 7).watchdog_s == 0
+def test_a_watchdog_for_another_process_is_ignored(expected: dict[str, str]) -> None:
+    assert Supervisor.of({"NOTIFY_SOCKET": "/run/notify", **expected}, 7).watchdog_s == 0
 
 
 @pytest.mark.fast

@@ -23,17 +23,17 @@ def make_pool(
     have tens of thousands of directories, which pytest would take minutes to delete at the end. The
     paths of `tmp_path` are too long for sockets.
     """
-    folders: list[Path] = []
+    directories: list[Path] = []
     with contextlib.ExitStack() as stack:
 
         def make(size: int, setting: str = USUAL, spare: int = 0) -> Pool:
-            folders.append(tmp_path_factory.mktemp("p"))
-            return stack.enter_context(open_pool(size, folders[-1], setting, spare))
+            directories.append(tmp_path_factory.mktemp("p"))
+            return stack.enter_context(open_pool(size, directories[-1], setting, spare))
 
         yield make
     if request.node.stash.get(tmppath_result_key, {}).get("call"):
-        for folder in folders:
-            shutil.rmtree(folder, ignore_errors=True)
+        for directory in directories:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 @pytest.fixture(scope="module")

@@ -115,8 +115,8 @@ def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> Non
     assert asyncio.run(thin_kernel.has_room("own-pool-tpool")), "the kernel's status is understood"
     scenario.post("snapshots", volname="own", snapname="last")
     occupy(scenario.disks.shared[0] / "big", 760 * MIB, chunk=64 << 10)
-    said = peer.call("POST", "/v1/snapshots", {"volname": "own", "snapname": "more"}).message
-    assert "thin pool own/pool has used 8" in said
+    output = peer.call("POST", "/v1/snapshots", {"volname": "own", "snapname": "more"}).message
+    assert "thin pool own/pool has used 8" in output
     assert "thin pool own/pool" in finding(peer, "THIN_POOL_FULL")
     peer.must("DELETE", "/v1/snapshots/last")
     scenario.post("volumes/own/stop")
@@ -137,8 +137,8 @@ def test_a_restore_keeps_an_enlarged_volume_and_spares_its_thin_pool(peer: Peer)
     sh(f"fallocate -l 200M {shared}/deeper/brick/big")
     assert post("snapshots", volname="grown", snapname="small").status == 201
     assert "gd2_" in Path("/etc/lvm/backup/grown").read_text()
-    said = peer.gd2_done("snapshot", "schedule", "grown", "--monthly", "1").err
-    assert "no room reserved for snapshots" in said
+    output = peer.gd2_done("snapshot", "schedule", "grown", "--monthly", "1").err
+    assert "no room reserved for snapshots" in output
     eventually(lambda: "grown-auto" in str(peer.get("/v1/snapshots")), "the schedule has run")
     eventually(lambda: post("volumes/grown/stop").status == 200, "the volume stops")
     sh(f"lvextend -L 2G grown/grown; xfs_growfs {alone}")

@@ -169,8 +169,8 @@ RaftStore.commit = busy
 def test_recovery_is_not_advised_while_the_pool_has_its_quorum(make_pool: MakePool) -> None:
     pool = make_pool(1)
     pool[0].altered(NO_COMMITS, after_imports=True)
-    told = pool.start()[0].gd2("peer", "invite").err
-    assert "in flight" in told and "try again" in told and "recover" not in told
+    stderr = pool.start()[0].gd2("peer", "invite").err
+    assert "in flight" in stderr and "try again" in stderr and "recover" not in stderr
 
 
 def test_webhook_secrets_are_not_echoed_and_plain_http_gets_a_warning(

@@ -29,7 +29,7 @@ def test_a_file_that_rots_on_a_disk_is_found(make_pool: MakePool) -> None:
     bad_settings_are_refused_and_say_why(pool)
     name = a_file_is_signed_on_every_brick(pool, mount)
     a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(pool, mount, name)
-    a_bad_copy_is_mended_as_the_guide_says(pool, mount, name)
+    a_bad_copy_is_repaired_as_the_guide_says(pool, mount, name)
     the_daemons_are_started_again_and_adopted(pool)
     a_paused_scrub_can_not_be_begun(pool)
     disable_ends_the_daemons(pool)
@@ -129,7 +129,7 @@ def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
     assert (mount.path / "d" / name).read_bytes() == GOOD
 
 
-def a_bad_copy_is_mended_as_the_guide_says(pool: Pool, mount: Mount, name: str) -> None:
+def a_bad_copy_is_repaired_as_the_guide_says(pool: Pool, mount: Mount, name: str) -> None:
     brick = pool[1].brick_folder("v1")
     assert "bitrot" in pool[0].gd2_done("volume", "repair", "v1", "--wait").out
     assert (brick / "d" / name).read_bytes() == GOOD

@@ -107,7 +107,7 @@ def is_of_one_moment(folder: Path, at_least: int, at_most: int) -> bool:
     return True
 
 
-def made_anew(file: Path) -> bool:
+def recreate(file: Path) -> bool:
     """Delete the last file and write it again.
 
     Self-heal skips a file whose creation or write missed some bricks, if their pending marks do not
@@ -151,10 +151,10 @@ def test_a_clone_captures_its_source_at_one_instant_while_a_client_writes(
     with Writer(mount.path / "w").writing() as writer:
         writer.more(6)
         before = writer.made
-        said = asked.gd2_done("volume", "clone", "v1", "c1").out
+        output = asked.gd2_done("volume", "clone", "v1", "c1").out
         after = writer.made
         writer.more(3)
-    assert "volume clone: c1: success" in said and records_match_disks(pool)
+    assert "volume clone: c1: success" in output and records_match_disks(pool)
     assert pool[1].gd2("volume", "clone", "v1", "c1").code != 0, "the name is in use"
     asked.must("POST", "/v1/volumes/c1/start")
     pool.online("c1")
@@ -169,7 +169,7 @@ def test_a_clone_captures_its_source_at_one_instant_while_a_client_writes(
         )
         assert is_of_one_moment(clone.path / "w", before, after)
         last = max((clone.path / "w").iterdir())
-        until(lambda: made_anew(last), "the unfinished file can be recreated", HEAL_S)
+        until(lambda: recreate(last), "the unfinished file can be recreated", HEAL_S)
         until(lambda: healed(asked, "c1"), "nothing waits to be healed", HEAL_S, every=0.5)
         assert is_of_one_moment(clone.path / "w", before, after)
 
@@ -311,20 +311,20 @@ def test_a_daemon_without_clone_support_joins_a_pool_with_a_clone_only_after_an_
     )
     member.gd2_done("volume", "create", "v1", "--size", "1GiB", "--distribute", "1")
     member.gd2_done("volume", "clone", "v1", "c1")
-    said = member.gd2("peer", "probe", old.address)
+    output = member.gd2("peer", "probe", old.address)
     assert (
-        said.code == 1
+        output.code == 1
         and f"peer {old.address} runs a daemon that does not support clones, and volume c1 of this pool is a clone"
-        in said.err
+        in output.err
     )
-    assert "upgrade its daemon first" in said.err and len(member.get("/v1/peers")) == 1
+    assert "upgrade its daemon first" in output.err and len(member.get("/v1/peers")) == 1
     pool.remove("c1")
     member.gd2_done("peer", "probe", old.address)
     pool.whole()
-    said = member.gd2("volume", "clone", "v1", "c1")
+    output = member.gd2("volume", "clone", "v1", "c1")
     assert (
-        said.code == 1
-        and f"peer {old.address} runs a daemon that does not support clones" in said.err
+        output.code == 1
+        and f"peer {old.address} runs a daemon that does not support clones" in output.err
     )
     old.kill()
     old.altered("")

@@ -115,20 +115,20 @@ def test_a_command_sends_messages_only_to_the_peers_of_its_bricks(large: Pool) -
         )
         before = [sent(p) for p in large.peers]
         leader.must(method, path, wanted)
-        told = spoken(large, before)
+        messages = spoken(large, before)
         unconcerned = {
             i for i, p in enumerate(large.peers) if p is not leader and p not in concerned
         }
-        assert {i for i, p in enumerate(large.peers) if p in steps_at} <= told.keys(), (
-            f"{method} {path} did not reach its peers: {told}"
+        assert {i for i, p in enumerate(large.peers) if p in steps_at} <= messages.keys(), (
+            f"{method} {path} did not reach its peers: {messages}"
         )
-        assert not unconcerned & told.keys(), f"{method} {path}: {told}"
-        steps = sum(counts["step.run"] for counts in told.values())
+        assert not unconcerned & messages.keys(), f"{method} {path}: {messages}"
+        steps = sum(counts["step.run"] for counts in messages.values())
         rounds = 3 if path.endswith("/start") else 2  # A start checks, runs and follows.
         assert steps <= rounds * 2 * len(concerned), (
-            f"{method} {path} took {steps} messages about steps: {told}"
+            f"{method} {path} took {steps} messages about steps: {messages}"
         )
         # A forced create also compares the copies that its bricks may already hold, and a
         # change of options asks whether the bricks have applied it.
         expected = {"step.run", "volume.ask"} if wanted in (body, cache) else {"step.run"}
-        assert set().union(*told.values(), ()) <= expected, f"{method} {path}: {told}"
+        assert set().union(*messages.values(), ()) <= expected, f"{method} {path}: {messages}"

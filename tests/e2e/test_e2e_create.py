@@ -102,7 +102,7 @@ def refused(pool: Pool, answer: Answer, status: int, *words: str) -> None:
         assert word in answer.message, f"{word!r} is not in: {answer.message}"
     assert pool.settled() == {}
     for peer in pool.peers:
-        left = [folder for folder in peer.bricks.iterdir() if mark_of(folder)]
+        left = [directory for directory in peer.bricks.iterdir() if mark_of(directory)]
         assert not left, f"marks were left on {left}"
 
 
@@ -110,9 +110,9 @@ def refused(pool: Pool, answer: Answer, status: int, *words: str) -> None:
 def clean(pool: Pool) -> None:
     """Remove the bricks of deleted volumes, so that any volume-id comes from this test."""
     for peer in pool.peers:
-        for folder in peer.bricks.iterdir():
-            if folder.is_dir():
-                os.rename(folder, peer.folder / f"old-{os.urandom(8).hex()}")
+        for directory in peer.bricks.iterdir():
+            if directory.is_dir():
+                os.rename(directory, peer.folder / f"old-{os.urandom(8).hex()}")
 
 
 @pytest.mark.usefixtures("clean")
@@ -161,10 +161,10 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     pool: Pool, tmp_path: Path
 ) -> None:
     peer = pool[1]
-    file, link, folder = peer.bricks / "file", peer.bricks / "link", peer.bricks / "folder"
+    file, link, directory = peer.bricks / "file", peer.bricks / "link", peer.bricks / "folder"
     file.write_text("data")
-    folder.mkdir()
-    link.symlink_to(folder)
+    directory.mkdir()
+    link.symlink_to(directory)
     refused(pool, place(pool, file), 500, str(file), "is not a directory")
     refused(pool, place(pool, link), 500, str(link), "symbolic link")
     refused(pool, place(pool, file / "below"), 500, str(file))
@@ -174,7 +174,7 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own directory")
     refused(pool, place(pool, "relative/path"), 400, "PEER:/path")
     assert file.read_text() == "data"
-    assert not folder.exists() or not list(folder.iterdir())
+    assert not directory.exists() or not list(directory.iterdir())
 
 
 @pytest.mark.usefixtures("clean")
@@ -246,13 +246,13 @@ def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged
 def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(pool: Pool) -> None:
     if USUAL != "loopback":
         pytest.skip("these peers share no file system")
-    folder = pool[0].brick_folder("shared")
-    both = [f"{peer.address}:{folder}" for peer in (pool[0], pool[1])]
+    directory = pool[0].brick_folder("shared")
+    both = [f"{peer.address}:{directory}" for peer in (pool[0], pool[1])]
     answer = pool[0].call("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both})
     refused(pool, answer, 500, "both peers see the same file system")
-    assert not folder.exists()
+    assert not directory.exists()
     pool[0].must("POST", "/v1/volumes", {"name": "holder", "force": True, "bricks": both[:1]})
-    before = mark_of(folder)
+    before = mark_of(directory)
     for started, says in (
         (False, "a brick of volume holder on peer"),
         (True, "is in use: glusterfsd with pid"),
@@ -263,10 +263,10 @@ def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(poo
             "POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both[1:]}
         )
         assert answer.status == 500 and says in answer.message, answer.message
-        assert set(pool.settled()) == {"holder"} and mark_of(folder) == before
+        assert set(pool.settled()) == {"holder"} and mark_of(directory) == before
     pool.remove("holder")
     pool[0].must("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both[1:]})
-    assert mark_of(folder) != before, "what a deleted volume left may be taken"
+    assert mark_of(directory) != before, "what a deleted volume left may be taken"
 
 
 @pytest.mark.usefixtures("clean")

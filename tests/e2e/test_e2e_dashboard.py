@@ -63,10 +63,10 @@ def test_an_operator_follows_an_incident_in_the_dashboard(make_pool: MakePool) -
 
 def scene(page: Page, name: str) -> None:
     """Check that users' text created no elements, and that the page fits a phone."""
-    if folder := os.environ.get("GD2_PICTURES"):
+    if directory := os.environ.get("GD2_PICTURES"):
         for file, width in ((f"{name}-phone", PHONE), (name, WIDE)):
-            page.picture(Path(folder, f"{file}-dark.png"), width, "dark")
-            page.picture(Path(folder, f"{file}.png"), width)
+            page.picture(Path(directory, f"{file}-dark.png"), width, "dark")
+            page.picture(Path(directory, f"{file}.png"), width)
     page.resize(PHONE)
     found = page.run("return [document.querySelector('b'), document.documentElement.scrollWidth]")
     assert found == [None, PHONE], name
@@ -140,8 +140,8 @@ def see_the_past(page: Page, pool: Pool) -> None:
 
 
 def lose_a_brick(page: Page, pool: Pool) -> None:
-    folder, pids = pool[1].brick_folder("b"), pool.online(NAME)
-    away = folder.rename(folder.with_name("away"))  # This prevents an immediate restart.
+    directory, pids = pool[1].brick_folder("b"), pool.online(NAME)
+    away = directory.rename(directory.with_name("away"))  # This prevents an immediate restart.
     page.run(NOTE_WHEN_RED)
     pool[1].kill_process(pids[pool[1].brick("b")])
     killed_at = time.time()
@@ -159,7 +159,7 @@ def lose_a_brick(page: Page, pool: Pool) -> None:
     page.browser.back()
     page.find(".note", "No figures from")
     scene(page, "no-figures")
-    away.rename(folder)
+    away.rename(directory)
     pool[0].must("POST", f"/v1/volumes/{NAME}/start", {"force-start-bricks": True})
     page.find(".head .status.ok", "serving")
 

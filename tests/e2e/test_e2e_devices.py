@@ -104,12 +104,12 @@ def test_a_volume_by_size_is_used_expanded_moved_off_a_failed_device_and_freed(
     assert host not in {b["host"] for b in moved} and len(moved) == 4
     assert all_there(mount.path, texts)
     owners = {p.address: p for p in pool.peers}
-    folders = [owners[b["host"]].machine.seen(Path(b["path"])) for b in moved]
+    directories = [owners[b["host"]].machine.seen(Path(b["path"])) for b in moved]
     copies = [
         path
-        for folder in folders
+        for directory in directories
         for path in texts
-        if (folder / path).exists() and (folder / path).read_bytes() == texts[path]
+        if (directory / path).exists() and (directory / path).read_bytes() == texts[path]
     ]
     assert sorted(copies) == sorted([*texts, *texts]), "every file has both copies"
     asked.gd2_done("device", "set", failed["id"], "online")
@@ -171,12 +171,12 @@ def test_a_device_that_cannot_be_set_up_is_refused_with_a_hint_and_left_untouche
 ) -> None:
     """The default kind is lvm, which may not be installed."""
     asked, peer = equipped[0], equipped[1]
-    folder, link = peer.folder / "disk2", peer.folder / "link"
-    peer.machine.seen(folder).mkdir(exist_ok=True)
+    directory, link = peer.folder / "disk2", peer.folder / "link"
+    peer.machine.seen(directory).mkdir(exist_ok=True)
     peer.machine.seen(link).unlink(missing_ok=True)
     peer.machine.seen(link).symlink_to(disk_of(peer))
     for path, why in (
-        (folder, f"{folder} provisioner loop"),
+        (directory, f"{directory} provisioner loop"),
         (peer.folder / "none", "lsblk"),
         (disk_of(peer) / "sub", "counted twice"),
     ):
@@ -189,9 +189,9 @@ def test_a_device_that_cannot_be_set_up_is_refused_with_a_hint_and_left_untouche
     until(lambda: asked.get("/v1/transactions") == [], "no transaction is left")
     assert equipped.settled() == {}
     asked.gd2_done(
-        "device", "add", peer.address, str(folder), "provisioner", "loop", "size", "1GiB"
+        "device", "add", peer.address, str(directory), "provisioner", "loop", "size", "1GiB"
     )
-    asked.gd2_done("-y", "device", "remove", f"{peer.address}:{folder}")
+    asked.gd2_done("-y", "device", "remove", f"{peer.address}:{directory}")
 
 
 def test_a_device_is_removed_only_without_bricks_and_leaves_nothing_behind(equipped: Pool) -> None:

@@ -86,10 +86,10 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
 
     shell(peer, f"mount -t tmpfs none {peer.bricks}")
     pool.made("memory")
-    said = refusal("memory")
-    assert peer.brick("memory") in said and "(tmpfs on none) cannot make snapshots" in said
-    said = peer.gd2_done("snapshot", "schedule", "memory", "--daily", "1").err
-    assert peer.brick("memory") in said and "will fail" in said and "(tmpfs on none)" in said
+    output = refusal("memory")
+    assert peer.brick("memory") in output and "(tmpfs on none) cannot make snapshots" in output
+    output = peer.gd2_done("snapshot", "schedule", "memory", "--daily", "1").err
+    assert peer.brick("memory") in output and "will fail" in output and "(tmpfs on none)" in output
     peer.gd2_done("snapshot", "schedule", "memory", "off")
 
     shell(peer, f"fallocate -l 7000M {disk}/big; sync -f {disk}")

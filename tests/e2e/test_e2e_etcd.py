@@ -235,12 +235,12 @@ def test_a_daemon_with_an_unreachable_etcd_reports_it_and_does_not_start(
     for _ in range(2):
         pool[0].start()
         assert pool[0].ended() == 1
-        said = pool[0].log_tail()
+        output = pool[0].log_tail()
         assert (
-            f"{pool[0].address}:1" in said
-            and "Check that etcd is running" in said
-            and "Traceback" not in said
-            and "cannot be moved" not in said
+            f"{pool[0].address}:1" in output
+            and "Check that etcd is running" in output
+            and "Traceback" not in output
+            and "cannot be moved" not in output
         )
 
 

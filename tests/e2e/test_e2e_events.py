@@ -118,8 +118,10 @@ def test_a_killed_brick_is_reported_and_nothing_is_lost_with_the_leader(
     assert receiver.url in by.gd2_done("webhook", "list").out
     three.made("v1", peers=(0, 1, 2), replica=3)
     until(lambda: "VOLUME_START" in receiver.names(), "the volume's start is reported")
-    told = [(b["event"], b["message"]["name"]) for b in receiver.taken if "VOLUME" in b["event"]]
-    assert told == [("VOLUME_CREATE", "v1"), ("VOLUME_START", "v1")]
+    reported = [
+        (b["event"], b["message"]["name"]) for b in receiver.taken if "VOLUME" in b["event"]
+    ]
+    assert reported == [("VOLUME_CREATE", "v1"), ("VOLUME_START", "v1")]
     assert {"id", "name", "data", "origin", "timestamp"} <= receiver.taken[1].keys(), "GlusterD2's"
 
     (pid,) = three[1].brick_pids()
@@ -201,16 +203,16 @@ def test_glusterfs_events_are_accepted_only_from_its_processes_and_are_deduplica
             sock.bind((source, 0))
             sock.sendto(text.format(sender, file).encode(), (host, GLUSTER_PORT))
 
-    def told() -> list[str]:
+    def reported() -> list[str]:
         return [e["data"]["file"] for e in peer.get("/v1/events") if e["name"] == "AFR_SPLIT_BRAIN"]
 
     send("127.0.0.99", 1, "of-an-outsider")
     for sender in range(20):
         send(LOCAL, sender, "a")
-    until(lambda: told(), "a brick's event is accepted")
+    until(lambda: reported(), "a brick's event is accepted")
     send(LOCAL, 1, "b")
-    until(lambda: "<gfid:b>" in told(), "another file is another event")
-    assert told() == ["<gfid:a>", "<gfid:b>"]
+    until(lambda: "<gfid:b>" in reported(), "another file is another event")
+    assert reported() == ["<gfid:a>", "<gfid:b>"]
 
 
 @pytest.mark.parametrize(
@@ -242,10 +244,10 @@ def test_heals_and_what_clients_notice_are_reported(
     for name in ("v-1", "v-2"):
         peer.brick_folder(f"{name}.away").rename(peer.brick_folder(name))
     peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
-    said = until(
+    output = until(
         lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "the brick reconnects"
     )
-    receiver.wait_for(up, datetime.fromisoformat(said[0]["timestamp"]).timestamp())
+    receiver.wait_for(up, datetime.fromisoformat(output[0]["timestamp"]).timestamp())
     index = peer.machine.seen(peer.brick_folder("v") / INDEX)
 
     def healed() -> bool:
@@ -314,7 +316,7 @@ def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_withou
             path.with_suffix(".new").replace(path)
         return time.time()
 
-    def told(name: str, caused_at: float) -> None:
+    def reported(name: str, caused_at: float) -> None:
         found = until(lambda: [e for e in peer.get("/v1/events") if e["name"] == name], name)
         delay_s = datetime.fromisoformat(found[0]["timestamp"]).timestamp() - caused_at
         print(f"{name} is noted after {delay_s:.2f} s")
@@ -326,16 +328,16 @@ def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_withou
         peer.must("POST", "/v1/volumes/v/options", {"options": options})
         peer.must("POST", "/v1/volumes/v/start")
         certify(SOON_S + 3)
-        told("CERTIFICATE_ENDS", max(time.time(), certificate_ends(options) - SOON_S))
+        reported("CERTIFICATE_ENDS", max(time.time(), certificate_ends(options) - SOON_S))
         assert "CERTIFICATE_ENDS" in codes(peer)
-        told("CERTIFICATE_RENEWED", certify(2 * SOON_S))
+        reported("CERTIFICATE_RENEWED", certify(2 * SOON_S))
 
         filler = peer.machine.seen(disk) / "filler"
         filler.write_bytes(bytes(19 << 20))
-        told("BRICK_NEARLY_FULL", time.time())
+        reported("BRICK_NEARLY_FULL", time.time())
         assert "BRICK_FULL" in codes(peer)
         filler.unlink()
-        told("BRICK_HAS_SPACE", time.time())
+        reported("BRICK_HAS_SPACE", time.time())
         assert not codes(peer).keys() & {"BRICK_FULL", "CERTIFICATE_ENDS"}
 
 
@@ -366,13 +368,13 @@ def test_a_daemon_restart_neither_resolves_nor_repeats_open_findings(make_pool: 
         until(lambda: {"BRICK_OFFLINE", "HEAL_PENDING"} <= codes(peer).keys(), "both are found")
         before, last = since(), peer.get("/v1/events")[-1]["id"]
 
-        def told() -> set[str]:
+        def reported() -> set[str]:
             return {e["name"] for e in peer.get("/v1/events") if e["id"] > last}
 
         peer.kill()
         peer.restart()
-        until(lambda: "LEADER_CHANGED" in told(), "the daemon records events again")
+        until(lambda: "LEADER_CHANGED" in reported(), "the daemon records events again")
         assert since() == before
         waiting.unlink()
-        until(lambda: "HEAL_DONE" in told(), "the end of the earlier finding is reported")
-        assert not told() & {"BRICK_CONNECTED", "BRICK_NEARLY_FULL", "HEAL_PENDING"}
+        until(lambda: "HEAL_DONE" in reported(), "the end of the earlier finding is reported")
+        assert not reported() & {"BRICK_CONNECTED", "BRICK_NEARLY_FULL", "HEAL_PENDING"}

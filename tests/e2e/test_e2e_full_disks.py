@@ -198,7 +198,7 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
     for options in ("bind", "remount,bind,ro"):
         run_well(stuck.machine, ["mount", "-o", options, stuck.state, stuck.state])
     stuck.start().ready()
-    folders = [peer.brick_folder("v") for peer in pool.peers[1:]]
+    directories = [peer.brick_folder("v") for peer in pool.peers[1:]]
     with mounted(client, f"{stuck.address}:/v") as path:
         until(
             lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")),
@@ -216,7 +216,7 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
             every=0.5,
         )
         (path / "new").mkdir()
-        assert all((folder / "new").is_dir() for folder in folders)
+        assert all((directory / "new").is_dir() for directory in directories)
     target = client.folder / "second"
     target.mkdir()
     mount = ["mount", "-t", "glusterfs", f"{stuck.address}:/v", target]

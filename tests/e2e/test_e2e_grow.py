@@ -159,8 +159,8 @@ def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failur
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pids = pool.online("v")
     second = pool[0].brick("v-1")
-    folder = pool[0].brick_folder("v-1")
-    folder.rename(folder.with_name("away"))  # This prevents an automatic restart.
+    directory = pool[0].brick_folder("v-1")
+    directory.rename(directory.with_name("away"))  # This prevents an automatic restart.
     pool[0].kill_process(pids[second])
     until(lambda: not all(b["online"] for b in pool.brick_status("v")), "the brick is down")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [second]})
@@ -174,7 +174,7 @@ def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failur
             JOB_S,
         )
         assert failed["status"] == "failed", failed
-    folder.with_name("away").rename(folder)
+    directory.with_name("away").rename(directory)
 
 
 def test_gd2_shows_every_stage_of_growing_and_shrinking(make_pool: MakePool) -> None:

@@ -105,11 +105,13 @@ def test_heketi_cli_loads_a_topology_and_all_its_commands_work(
     cli = Cli(pool.start())
     file = topology_file(pool, tmp_path)
 
-    said = cli("topology", "load", f"--json={file}", peer=0)
-    assert said.count("Creating node") == 3 and said.count("OK") == 6 and "Unable" not in said, said
+    output = cli("topology", "load", f"--json={file}", peer=0)
+    assert (
+        output.count("Creating node") == 3 and output.count("OK") == 6 and "Unable" not in output
+    ), output
     pool.whole()
-    said = cli("topology", "load", f"--json={file}")
-    assert said.count("Found node") == 3 and said.count("Found device") == 6, said
+    output = cli("topology", "load", f"--json={file}")
+    assert output.count("Found node") == 3 and output.count("Found device") == 6, output
     (cluster,) = cli.json("topology", "info")["clusters"]
     nodes = {node["hostnames"]["manage"][0]: node for node in cluster["nodes"]}
     assert {host: node["zone"] for host, node in nodes.items()} == {
@@ -214,7 +216,7 @@ def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
     assert "Durability Type: none" in cli(
         "volume", "create", "--size=1", "--durability=none", "--name=none"
     )
-    said = cli(
+    output = cli(
         "volume",
         "create",
         "--size=2",
@@ -223,8 +225,8 @@ def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
         "--redundancy=1",
         "--name=ec",
     )
-    assert "Disperse Data Count: 2" in said and "Disperse Redundancy Count: 1" in said
-    said = cli(
+    assert "Disperse Data Count: 2" in output and "Disperse Redundancy Count: 1" in output
+    output = cli(
         "volume",
         "create",
         "--size=1",
@@ -232,7 +234,7 @@ def volumes(cli: Cli, pool: Pool, cluster: str) -> None:
         "--persistent-volume-endpoint=ep",
         "--name=kept",
     )
-    assert json.loads(said)["spec"]["glusterfs"] == {"endpoints": "ep", "path": "kept"}
+    assert json.loads(output)["spec"]["glusterfs"] == {"endpoints": "ep", "path": "kept"}
     refusals = {
         ("--durability=foo",): "Unknown durability type",
         ("--replica=5",): "Invalid replica value",

@@ -136,7 +136,7 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
 def nginx(peer: Peer) -> Iterator[None]:
     """Run the documented configuration, and other servers that keep nginx's defaults."""
     certificate, key, _ = site_certificate(peer)
-    folder, upstream = peer.folder, f"{peer.address}:{REST_PORT}"
+    directory, upstream = peer.folder, f"{peer.address}:{REST_PORT}"
     documented = CONFIGURATION.read_text()
     for example, actual in {
         "listen 443": f"listen {peer.address}:{DOCUMENTED}",
@@ -146,7 +146,7 @@ def nginx(peer: Peer) -> Iterator[None]:
         "/var/lib/gd2raft/tls/services/ca.pem": ca_of(peer),
     }.items():
         documented = documented.replace(example, str(actual))
-    (folder / "passwords").write_text("ann:{PLAIN}word\n")
+    (directory / "passwords").write_text("ann:{PLAIN}word\n")
     others = {
         DEFAULTS: f"proxy_pass http://{upstream};",
         WITH_PASSWORD: f"proxy_pass http://{upstream}; auth_basic x; auth_basic_user_file passwords;",
@@ -160,15 +160,15 @@ def nginx(peer: Peer) -> Iterator[None]:
     )
     kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     temporary = "".join(f"{kind}_temp_path nginx-{kind};" for kind in kinds)
-    (folder / "nginx.conf").write_text(
+    (directory / "nginx.conf").write_text(
         "daemon off; master_process off; pid nginx.pid; events {}\n"
         f"http {{ access_log off; {temporary}\n{documented}{servers}}}"
     )
     program = shutil.which("nginx") or "/usr/sbin/nginx"
-    command = [program, "-p", str(folder), "-c", "nginx.conf", "-e", "stderr"]
+    command = [program, "-p", str(directory), "-c", "nginx.conf", "-e", "stderr"]
     with subprocess.Popen(command) as process:
         try:
-            until((folder / "nginx.pid").exists, "nginx listens")
+            until((directory / "nginx.pid").exists, "nginx listens")
             yield
         finally:
             process.kill()

@@ -23,17 +23,17 @@ def test_a_hung_brick_is_unhealthy_until_it_resumes(make_pool: MakePool) -> None
     pid = pool.online("v")[peer.brick("v")]
     until((peer.brick_folder("v") / FILE).exists, "its first health check")
 
-    def told() -> list[str]:
+    def reported() -> list[str]:
         found = peer.get("/v1/health")["findings"]
         return [f["what"] for f in found if f["severity"] != "info"]
 
     os.kill(pid, signal.SIGSTOP)
     try:
-        assert until(told, "health reports the brick") == [
+        assert until(reported, "health reports the brick") == [
             f"volume v: brick {peer.brick('v')} hangs"
         ]
     finally:
         os.kill(pid, signal.SIGCONT)
-    until(lambda: not told(), "the brick resumes")
+    until(lambda: not reported(), "the brick resumes")
     names = [event["name"] for event in peer.get("/v1/events")]
     assert names[-2:] == ["BRICK_HANGS", "BRICK_WORKS"]

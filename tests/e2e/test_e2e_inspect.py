@@ -101,12 +101,12 @@ def a_statedump_is_written_where_it_says(pool: Pool) -> None:
     dumps = pool[0].gd2_done("--json", "volume", "statedump", "v1", "mem", "callpool").json
     assert sorted(d["pid"] for p in dumps for d in p["dumps"]) == sorted(pool.online("v1").values())
     machines = {peer.id: peer.machine for peer in pool.peers}
-    for told in dumps:
-        folder = machines[told["peer-id"]].seen(Path(told["folder"]))
-        for pid in (d["pid"] for d in told["dumps"]):
+    for dump in dumps:
+        directory = machines[dump["peer-id"]].seen(Path(dump["folder"]))
+        for pid in (d["pid"] for d in dump["dumps"]):
             found = until(
-                lambda pid=pid, folder=folder: list(folder.glob(f"*.{pid}.dump.*")),
-                f"the dump of {pid} is in {folder}",
+                lambda pid=pid, directory=directory: list(directory.glob(f"*.{pid}.dump.*")),
+                f"the dump of {pid} is in {directory}",
             )
             found[0].unlink()
 
@@ -127,13 +127,13 @@ def locks_of_a_file_are_given_up(pool: Pool, mount: Mount) -> None:
     with (mount.path / "f").open("r+b") as held:
         fcntl.lockf(held, fcntl.LOCK_EX)
         assert not taken()
-        said = (
+        output = (
             pool[1]
             .gd2_done("--json", "volume", "clear-locks", "v1", "/f", "kind", "granted", "posix")
             .json
         )
         # GlusterFS 10.3 counts none of kind posix, and clears them
-        assert said["lines"] and taken()
+        assert output["lines"] and taken()
     assert pool[1].gd2("volume", "clear-locks", "v1", "/nope", "kind", "all", "inode").code == 4
 
 
@@ -250,10 +250,10 @@ def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
     assert pool[0].gd2("volume", "heal", "v2").code == 1, "a heal was begun that is switched off"
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "bigger-file", "/f")
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "source-brick", bricks[0], "/h")
-    folders = [pool[i].brick_folder("v2") for i in (0, 1)]
+    directories = [pool[i].brick_folder("v2") for i in (0, 1)]
     until(
         lambda: (
-            [(f / name).read_bytes() for f in folders for name in "fh"]
+            [(f / name).read_bytes() for f in directories for name in "fh"]
             == [b"b" * 20, b"a" * 10] * 2
         ),
         "both copies are the chosen ones",

@@ -141,7 +141,7 @@ def test_a_detached_machines_credentials_become_invalid_without_failing_any_requ
     ):
         assert heard(files, first, "a-guest", call=call) == "no-member"
 
-    def ann_is_told(authority: Path) -> str:
+    def response_to_ann(authority: Path) -> str:
         who = "--user", "ann", "--secret-file", tmp_path / "ann", "--cacert", authority
         return second.gd2_done(*who, "--endpoints", second, "peer", "list").err
 
@@ -159,7 +159,7 @@ def test_a_detached_machines_credentials_become_invalid_without_failing_any_requ
         """Throughout the context, each peer's `auth` file is accepted by all peers."""
         now = [(peer.state / "auth").read_text().strip() for peer in (first, second)]
         assert [asked(secret) for secret in now] == [[0, 0], [0, 0]]
-        ann_is_told(files / ca)
+        response_to_ann(files / ca)
         return kept not in now and now[0] == now[1]
 
     until(changed, "both peers have a new secret")
@@ -180,8 +180,8 @@ def test_a_detached_machines_credentials_become_invalid_without_failing_any_requ
         lambda: once != (second.state / ca).read_text() == (first.state / ca).read_text(),
         "a third authority",
     )
-    assert "replace your copy" in ann_is_told(files / ca)
-    assert ann_is_told(first.state / ca) == ""
+    assert "replace your copy" in response_to_ann(files / ca)
+    assert response_to_ann(first.state / ca) == ""
 
     gone.kill()
     held = (first.state / "auth").read_text()

@@ -77,8 +77,8 @@ def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) 
         (trusted,) = peer.state.glob("tls/volumes/*/glusterfs.ca")
         before = trusted.read_text()
 
-        said = peer.gd2_done("peer", "detach", leaver.address).err
-        assert "new passwords" in said and "gd2 client rekey" in said
+        output = peer.gd2_done("peer", "detach", leaver.address).err
+        assert "new passwords" in output and "gd2 client rekey" in output
         changes(trusted, before)
         open_mounts_lose_their_rights(peer, *left_open)
         until(lambda: not writes(by_password), "its address is rejected", every=0.3)
@@ -92,7 +92,7 @@ def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) 
         assert not any(mounts(leaver.machine, text) for text in kept)
         assert mounts(peer.machine, volfile(peer, "tls"))
         clients_get_new_files(peer, client, trusted)
-        a_mount_without_a_daemon_is_told(peer, client)
+        a_mount_without_a_daemon_is_reported(peer, client)
         peer.must("POST", "/v1/volumes/tls/options", {"options": {"auth.allow": client.address}})
         assert mounts(peer.machine, volfile(peer, "tls")), "peers need no place in the list"
 
@@ -136,7 +136,7 @@ def open_mounts_lose_their_rights(peer: Peer, tls: Path, squashed: Path) -> None
     assert not writes(tls)
 
 
-def a_mount_without_a_daemon_is_told(peer: Peer, client: Machine) -> None:
+def a_mount_without_a_daemon_is_reported(peer: Peer, client: Machine) -> None:
     with mounted(client, volfile(peer, "plain")):
         health_says(peer, "CLIENT_NO_DAEMON", "volume plain", client.address)
         assert client.address in peer.call("POST", "/v1/volumes/plain/tls", {"tls": "on"}).message

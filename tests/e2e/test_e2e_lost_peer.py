@@ -31,7 +31,7 @@ def damage_log(pool: Pool, peer: Peer) -> str:
     return peer.log_tail()
 
 
-def begin_anew(pool: Pool, peer: Peer, number: int) -> None:
+def restart_wiped(pool: Pool, peer: Peer, number: int) -> None:
     peer.state.rename(peer.folder / f"state.away{number}")
     peer.start().ready()
     until(
@@ -40,10 +40,10 @@ def begin_anew(pool: Pool, peer: Peer, number: int) -> None:
     )
 
 
-def way_out(told: str, peer: Peer, address: Peer) -> list[str]:
+def way_out(message: str, peer: Peer, address: Peer) -> list[str]:
     """Return the command that the message suggests, with its two placeholders filled in."""
-    found = re.search(r"gd2 (peer replace) PEER ADDRESS", told)
-    assert found is not None and "move the state directory" in told, told
+    found = re.search(r"gd2 (peer replace) PEER ADDRESS", message)
+    assert found is not None and "move the state directory" in message, message
     return [*shlex.split(found[1]), peer.address, address.address]
 
 
@@ -66,11 +66,11 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     mount = pool.mount("v1")
     fill(mount.path, "before")
     lost, old = pool[2], pool[2].id
-    told = damage_log(pool, lost)
+    message = damage_log(pool, lost)
     fill(mount.path, "while-away", folders=1)
     wanted = tree(mount.path)
-    begin_anew(pool, lost, 1)
-    pool[0].gd2_done(*way_out(told, lost, lost))
+    restart_wiped(pool, lost, 1)
+    pool[0].gd2_done(*way_out(message, lost, lost))
     assert lost.id != old, "it came back under the identity that it had voted by"
     serves(pool, mount.path, wanted)
     healed(lost.brick_folder("v1"), mount)
@@ -78,8 +78,8 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
 
     kill_machine(lost)  # now the disk of the brick is lost too
     shutil.rmtree(lost.brick_folder("v1"))
-    begin_anew(pool, lost, 2)
-    command = way_out(told, lost, lost)
+    restart_wiped(pool, lost, 2)
+    command = way_out(message, lost, lost)
     refused = pool[1].gd2(*command)
     assert refused.code == 1 and "does not exist" in refused.err, refused.err
     assert "add force" in refused.err and "reset-brick" not in refused.err
@@ -101,12 +101,12 @@ def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(
     wiped.kill()
     shutil.rmtree(wiped.state)
     wiped.start().ready()
-    told = [foreign_daemon_notice(peer, wiped) for peer in others]
-    assert len(set(told)) == 1
+    message = [foreign_daemon_notice(peer, wiped) for peer in others]
+    assert len(set(message)) == 1
     assert (
-        old in told[0]
-        and f"a fresh daemon of another pool (peer {wiped.id}, pool " in told[0]
-        and "Its disk may have been wiped" in told[0]
+        old in message[0]
+        and f"a fresh daemon of another pool (peer {wiped.id}, pool " in message[0]
+        and "Its disk may have been wiped" in message[0]
     )
     leader = pool.leader(others)
     assert (
@@ -115,7 +115,7 @@ def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(
         )
         == 1
     )
-    command = told[0].partition("gd2 peer replace ")[2].split()
+    command = message[0].partition("gd2 peer replace ")[2].split()
     others[0].gd2_done("peer", "replace", *command)
     assert "PEER_STRANGER" not in others[0].gd2_done("health").out
     pool.whole()
@@ -124,12 +124,10 @@ def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(
         "the pool is healthy again",
         every=0.5,
     )
-    a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(pool, tmp_path)
+    a_wiped_peer_with_another_join_secret_is_reported_too(pool, tmp_path)
 
 
-def a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
-    pool: Pool, tmp_path: Path
-) -> None:
+def a_wiped_peer_with_another_join_secret_is_reported_too(pool: Pool, tmp_path: Path) -> None:
     leader = pool.leader()  # later the wiped one leads a pool, too
     wiped = next(peer for peer in pool.peers if peer is not leader)
     wiped.kill()
@@ -139,8 +137,8 @@ def a_wiped_peer_that_was_given_another_join_secret_is_told_of_too(
     secret.chmod(0o600)
     wiped.configure(joinsecretfile=str(secret))
     wiped.start().ready()
-    told = foreign_daemon_notice(leader, wiped)
-    assert "with a different join secret" in told and "joinsecretfile" in told
+    message = foreign_daemon_notice(leader, wiped)
+    assert "with a different join secret" in message and "joinsecretfile" in message
 
 
 def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
@@ -150,9 +148,9 @@ def foreign_daemon_notice(asked: Peer, where: Peer) -> str:
         findings = asked.get("/v1/health")["findings"]
         return next((str(f["what"]) for f in findings if f["code"] == "PEER_STRANGER"), "")
 
-    told = until(found, f"{asked} tells who answers at {where}", every=0.5)
-    assert told.startswith(f"{where.address}:24008, the address of peer ")
-    return told
+    message = until(found, f"{asked} tells who answers at {where}", every=0.5)
+    assert message.startswith(f"{where.address}:24008, the address of peer ")
+    return message
 
 
 def test_a_peer_that_is_online_is_not_replaced(make_pool: MakePool) -> None:

@@ -144,11 +144,11 @@ def client_hosts(mounted: Path) -> set[str]:
 
 
 def not_healed(pool: Pool, volume: str) -> int:
-    told = pool[0].gd2("volume", "heal", volume, "info", "summary")
-    assert told.code == 0, told.err
+    result = pool[0].gd2("volume", "heal", volume, "info", "summary")
+    assert result.code == 0, result.err
     return sum(
         int(line.rpartition(":")[2])
-        for line in told.out.splitlines()
+        for line in result.out.splitlines()
         if line.startswith("Total Number of entries")
     )
 
@@ -276,8 +276,8 @@ def test_force_sets_the_future_address_of_a_peer_that_is_down(pool: Pool) -> Non
     mover.kill()
     asked = others(pool, mover)[0]
     new = unused_address(mover)
-    told = asked.gd2_done("peer", "edit", old, "address", new, "zone", "rack7", "force").out
-    assert new in told and mover_id in told and "rack7" in told
+    result = asked.gd2_done("peer", "edit", old, "address", new, "zone", "rack7", "force").out
+    assert new in result and mover_id in result and "rack7" in result
     assert place_of(mover_id, asked)[:3] == (f"{new}:{PEER_PORT}", f"{new}:{REST_PORT}", new)
     settle_at(mover, new)
     mover.start().ready()

@@ -215,8 +215,8 @@ def test_commands_report_a_name_that_lacks_the_address_family(make_pool: MakePoo
     first.gd2_done("volume", "create", "v", "replica", 2, *bricks, "force")
     family = {"options": {"transport.address-family": "inet6"}}
     first.gd2_done("volume", "start", "v")
-    said = warnings_of(first, "/v1/volumes/v/options", family)
-    assert "replace 127.0.1.1 with the host's IPv6 address" in said
+    output = warnings_of(first, "/v1/volumes/v/options", family)
+    assert "replace 127.0.1.1 with the host's IPv6 address" in output
     with dns(second.machine, [first.machine]) as answers:
         answers({"node1": "fd00::1"})
         knows(first.machine, "127.0.1.1 node1", "fd00::2 six2")
@@ -232,8 +232,8 @@ def test_commands_report_a_name_that_lacks_the_address_family(make_pool: MakePoo
     by_ipv6, by_ipv4 = brick(second, "six2", "v"), second.brick("v")
     assert "six2 has no IPv4 address" in refused("add-brick", "v", "replica", 3, by_ipv6)
     with firewall(second.machine, "tcp dport >= 49152 tcp flags syn / syn,ack drop"):
-        said = refused("replace-brick", "v", brick(first, "node1", "b"), by_ipv4, "commit")
-        assert "does not answer (check the firewall" in said and "baseport to maxport" in said
+        output = refused("replace-brick", "v", brick(first, "node1", "b"), by_ipv4, "commit")
+        assert "does not answer (check the firewall" in output and "baseport to maxport" in output
     first.gd2_done("volume", "add-brick", "v", "replica", 3, by_ipv4, "force")
 
 

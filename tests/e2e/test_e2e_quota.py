@@ -241,12 +241,12 @@ def disable_ends_quotad_and_takes_every_mark_away(pool: Pool, mount: Mount) -> N
     }
 
     def clean() -> bool:
-        folders = [
+        directories = [
             peer.brick_folder("v1") / name
             for peer in pool.peers
             for name in ("", "renamed", "renamed/below", "e")
         ]
-        return not [x for folder in folders for x in os.listxattr(folder) if "quota" in x]
+        return not [x for directory in directories for x in os.listxattr(directory) if "quota" in x]
 
     until(clean, "no mark of quota is left on the bricks")
     assert exceeded(mount.path / "renamed" / "unlimited", 6) == 0

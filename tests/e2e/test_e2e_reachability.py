@@ -49,9 +49,9 @@ def test_firewalls_between_members_are_named_by_probe_start_and_health(make_pool
         third.machine,
         'iifname "eth0" tcp dport >= 49152 tcp flags syn / syn,ack reject with tcp reset',
     ):
-        said = replicated(pool, "v", ("peer1", "peer2", "peer3"))
+        output = replicated(pool, "v", ("peer1", "peer2", "peer3"))
         closed = f"{third.address}:{pool.brick_status('v')[2]['port']}: Connection refused"
-        assert closed in said
+        assert closed in output
         health_says(third, "BRICK_UNREACHABLE", "brick peer3:", "peer2", closed)
     healthy(first)
 

@@ -142,7 +142,7 @@ def test_a_program_with_an_open_directory_finds_its_files_however_a_rebalance_en
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pool.online("v")
     filler = Writer(pool.mount("v").path)
-    here, below = ([f"{folder}file{n}" for n in range(20)] for folder in ("", "below/"))
+    here, below = ([f"{directory}file{n}" for n in range(20)] for directory in ("", "below/"))
     for name in (*here, *below):
         filler.write(f"folder/{name}", 100)
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})

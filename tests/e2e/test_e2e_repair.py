@@ -120,23 +120,23 @@ def a_reset_brick_comes_back_with_what_it_had_and_what_it_missed(pool: Pool, mou
 
 
 def a_reset_brick_comes_back_on_an_empty_disk(pool: Pool, mount: Mount) -> None:
-    brick, folder = pool[1].brick("v1"), pool[1].brick_folder("v1")
+    brick, directory = pool[1].brick("v1"), pool[1].brick_folder("v1")
     pool[1].gd2_done("volume", "reset-brick", "v1", brick, "start")
     until(
         lambda: (
             not [
                 b
                 for b in pool.brick_status("v1")
-                if b["online"] and b["info"]["path"] == str(folder)
+                if b["online"] and b["info"]["path"] == str(directory)
             ]
         ),
         "the brick is offline",
     )
-    shutil.rmtree(folder)
-    folder.mkdir()
+    shutil.rmtree(directory)
+    directory.mkdir()
     pool[0].gd2_done("volume", "reset-brick", "v1", brick, brick, "commit", "force")
     pool.online("v1")
-    healed(folder, mount)
+    healed(directory, mount)
 
 
 def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) -> None:

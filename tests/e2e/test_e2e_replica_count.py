@@ -36,17 +36,17 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
         pool.online("v")
     one.check()
     assert mount.path.stat().st_mode & 0o777 == 0o751
-    folders = [pool[p].brick_folder(name) for p, name in zip(added, names, strict=True)]
+    directories = [pool[p].brick_folder(name) for p, name in zip(added, names, strict=True)]
     good = [pool[p].brick_folder("v") for p in first]
     by = len(added) // len(first) or 1  # new ones for each old one
-    pairs = [(good[n // by], new) for n, new in enumerate(folders)]
+    pairs = [(good[n // by], new) for n, new in enumerate(directories)]
     until(
         lambda: all(same(old, new) for old, new in pairs),
         f"self-heal fills {what}",
         JOB_S,
         every=0.5,
     )
-    assert {f.stat().st_mode & 0o777 for f in folders} == {0o751}
+    assert {f.stat().st_mode & 0o777 for f in directories} == {0o751}
     one.check()
 
 

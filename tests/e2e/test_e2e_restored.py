@@ -122,14 +122,14 @@ def test_a_restored_peer_that_took_changes_diverges_until_a_side_is_chosen(
     diverged(voter)
     learner.start().ready()
 
-    said = voter.gd2_done("cluster", "recover", "keep", learner.address).out
-    assert "option user.side changes from second-1 to first-1" in said
+    output = voter.gd2_done("cluster", "recover", "keep", learner.address).out
+    assert "option user.side changes from second-1 to first-1" in output
     set_option(voter, "v", "user.after", "1")
     agree(pool, side="first-1", after="1")
 
     fork("2")
-    said = voter.gd2_done("cluster", "recover", "keep", voter.address).out
-    assert "option user.after changes from 1 to its default" in said
+    output = voter.gd2_done("cluster", "recover", "keep", voter.address).out
+    assert "option user.after changes from 1 to its default" in output
     set_option(learner, "v", "user.after", "2")
     agree(pool, side="second-2", after="2")
     assert "no peer has diverged" in voter.gd2("cluster", "recover", "keep", voter.address).err

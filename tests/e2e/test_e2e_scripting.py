@@ -54,9 +54,9 @@ def test_the_examples_of_the_page_work(
         for step in block.steps:
             command = step.command.replace("node1", peer.address)
             command = command.replace("/run/gd2raft/", f"{peer.state}/tls/services/")
-            said = shells[block.mark].run(command)
-            assert said.code == 0, (command, said.lines)
-            assert block.mark == "on-peer" or said.lines == step.output, command
+            output = shells[block.mark].run(command)
+            assert output.code == 0, (command, output.lines)
+            assert block.mark == "on-peer" or output.lines == step.output, command
     assert peer.volumes()["data"]["options"]["performance.cache-size"] == "64MB"
     for private in ("ann.secret", "ann.token", "config/gd2/contexts/prod/secret"):
         assert (tmp_path / private).stat().st_mode & 0o777 == 0o600

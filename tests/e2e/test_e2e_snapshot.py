@@ -78,10 +78,10 @@ def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Po
     first, second, third = pool.peers
     live = volume(pool, "rep", replica=3)
     monday = fill(live.path, "monday")
-    said = gluster(
+    output = gluster(
         first, "snapshot", "create", "mon", "rep", "no-timestamp", "description", "a <b>"
     )
-    assert said == "snapshot create: success: Snap mon created successfully\n"
+    assert output == "snapshot create: success: Snap mon created successfully\n"
     tuesday = fill(live.path, "tuesday")
     gluster(first, "volume", "set", "rep", "features.uss", "enable")
     later = xml(second, "create", "tue", "rep").findtext("snapCreate/snapshot/name") or ""
@@ -257,8 +257,8 @@ def test_a_schedule_catches_up_on_a_missed_run_and_auto_delete_frees_the_oldest(
     first = pool[0]
     volume(pool, "timed", (0,)).detach()
     first.must("POST", "/v1/volumes/timed/stop")
-    said = first.gd2_done("snapshot", "schedule", "timed", "--daily", "2", "--weekly", "1")
-    assert "will fail" not in said.err
+    output = first.gd2_done("snapshot", "schedule", "timed", "--daily", "2", "--weekly", "1")
+    assert "will fail" not in output.err
     assert "not started" in until(lambda: findings(first).get("SNAPSHOT_MISSED"), "it is reported")
     first.must("POST", "/v1/volumes/timed/start")
     (group,) = until(lambda: first.get("/v1/snapshots"), "the run is repeated", 60)

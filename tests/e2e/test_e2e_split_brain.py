@@ -35,14 +35,14 @@ def test_health_reports_a_split_brain_until_latest_mtime_keeps_the_copy_that_was
         (peer.bricks / "away").rename(away)
         peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
 
-    def told() -> list[str]:
+    def reported() -> list[str]:
         found = peer.get("/v1/health")["findings"]
         return [f["command"] for f in found if f["code"] == "SPLIT_BRAIN"]
 
     # No self-heal daemon runs and nothing is mounted, so GlusterFS itself reports nothing.
-    commands = until(told, "health reports the split-brain", 90, every=0.5)
+    commands = until(reported, "health reports the split-brain", 90, every=0.5)
     assert commands == ["gd2 volume heal v info split-brain"]
     assert not peer.get("/v1/health")["healthy"]
     peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
     assert [(brick / "file").read_text() for brick in (first, second)] == ["both later"] * 2
-    until(lambda: not told(), "it is settled")
+    until(lambda: not reported(), "it is settled")

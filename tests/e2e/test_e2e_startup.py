@@ -344,8 +344,8 @@ def test_a_peer_with_a_full_disk_does_not_stop_the_others(
             return bool(pool[0].status["disk-full"])
 
         until(noticed, "the daemon knows that its disk is full")
-        told = {p["id"]: p["disk-full"] for p in pool[1].status["peers"]}
-        assert told == {p.id: p is pool[0] for p in pool.peers}, (
+        reported = {p["id"]: p["disk-full"] for p in pool[1].status["peers"]}
+        assert reported == {p.id: p is pool[0] for p in pool.peers}, (
             "another peer tells whose disk is full"
         )
         assert "DISK_FULL" in pool[2].gd2_done("health").out

@@ -218,16 +218,16 @@ def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_fixed(
     first = pool.leader()
     odd = next(peer for peer in pool.peers if peer is not first)
 
-    def told(code: str) -> list[str]:
+    def reported(code: str) -> list[str]:
         return [f["what"] for f in first.get("/v1/health")["findings"] if f["code"] == code]
 
-    assert not told("CLOCK_SKEW")
+    assert not reported("CLOCK_SKEW")
     key_file = odd.state / "tls" / f"{odd.id}.key"
     odd.kill()
     key = key_file.read_bytes()
     key_file.unlink()
     odd.start().ready()
-    (what,) = until(lambda: told("PEER_STRANGER"), "the different key is reported")
+    (what,) = until(lambda: reported("PEER_STRANGER"), "the different key is reported")
     assert f"Restore tls/{key_file.name}" in what
 
     odd.kill()
@@ -236,11 +236,11 @@ def test_health_names_a_wrong_clock_and_a_lost_key_until_they_are_fixed(
     odd.start().ready()
     skew = f"the clock of peer {odd} is 100 days ahead of that of peer {first}"
     until(
-        lambda: told("CLOCK_SKEW") == [skew] and not told("PEER_STRANGER"),
+        lambda: reported("CLOCK_SKEW") == [skew] and not reported("PEER_STRANGER"),
         "the wrong clock is reported",
     )
 
     odd.altered("")
     odd.restart()
     pool.whole()
-    assert not told("CLOCK_SKEW")
+    assert not reported("CLOCK_SKEW")

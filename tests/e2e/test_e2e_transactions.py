@@ -105,13 +105,13 @@ class Cast:
         return str(answer.body["errors"][0]["fields"]["transaction"])
 
     def break_disk(self, name: str) -> None:
-        folder = str(self.dead.brick_folder(name).parent)
+        directory = str(self.dead.brick_folder(name).parent)
         for command in (
-            ["mount", "--bind", folder, folder],
-            ["mount", "-o", "remount,ro,bind", folder],
+            ["mount", "--bind", directory, directory],
+            ["mount", "-o", "remount,ro,bind", directory],
         ):
             run_well(self.dead.machine, command)
-        self.broken.append(folder)
+        self.broken.append(directory)
 
     def mend_disk(self) -> None:
         while self.broken:

@@ -103,8 +103,8 @@ class Upgrade:
             self.set_option(other)
         self.ask_again()
         self.try_what_is_new()
-        told = {volfile(other, "v") for other in self.members}
-        assert len(told) == 1, "a client's graph depends on the peer that it asks"
+        volfiles = {volfile(other, "v") for other in self.members}
+        assert len(volfiles) == 1, "a client's graph depends on the peer that it asks"
 
     def set_option(self, peer: Peer) -> None:
         self.turn += 1
@@ -220,9 +220,9 @@ def upgraded(pool: Pool, old: Program, roles: str, *, thorough: bool = False) ->
     drawn = chance.randrange(len(pairs))
     # Each client has its own directory, because AFR may mishandle one that two clients create at
     # once.
-    folders = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
-    folders.append(upgrade.plain.path / "client")
-    writers = [Writer(folder, every_s=0.4) for folder in folders]
+    directories = [pool.mount("v", by).path / f"client{by}" for by in (0, len(order) - 1)]
+    directories.append(upgrade.plain.path / "client")
+    writers = [Writer(directory, every_s=0.4) for directory in directories]
     for writer in writers:
         writer.mount.mkdir()
         writer.start()

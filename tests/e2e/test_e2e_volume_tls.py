@@ -35,15 +35,15 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
         writer = Writer(client.seen(target), every_s=0.5)
         writer.start()
         for wanted in ("on", "off"):
-            said = pool[0].gd2("volume", "tls", "v", wanted, timeout_s=240)
-            assert said.code == 0 and f"TLS is {wanted}" in said.out, said.err
+            output = pool[0].gd2("volume", "tls", "v", wanted, timeout_s=240)
+            assert output.code == 0 and f"TLS is {wanted}" in output.out, output.err
             ports = {b["info"]["peer-id"]: b["port"] for b in pool.brick_status("v")}
             assert {talks_tls(peer, ports[peer.id]) for peer in pool} == {wanted == "on"}
         writer.end()
         writer.check()
-        told = pool[0].gd2_done("events").out
-        assert "client certificate app1, by gd2" in told
-        assert all(f"step for {peer.brick('v')}, tls on" in told for peer in pool)
+        events = pool[0].gd2_done("events").out
+        assert "client certificate app1, by gd2" in events
+        assert all(f"step for {peer.brick('v')}, tls on" in events for peer in pool)
         run_well(client, ["umount", target])
 
 
@@ -125,8 +125,8 @@ def test_bricks_and_clients_work_with_secure_access_and_custom_certificates(
             for end, text in zip(("key", "pem", "ca"), made, strict=True):
                 machine.seen(LOOKED_FOR / f"glusterfs.{end}").write_text(text)
         pool.made("v", peers=(0, 0), replica=2)
-        said = peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on").err
-        assert "until it is stopped" in said and "TLS_PENDING" in str(peer.get("/v1/health"))
+        output = peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on").err
+        assert "until it is stopped" in output and "TLS_PENDING" in str(peer.get("/v1/health"))
         target = client.folder / "mount"
         target.mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/v", target])

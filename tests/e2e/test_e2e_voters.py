@@ -321,7 +321,7 @@ def test_a_peer_restored_from_an_old_copy_of_its_state_catches_up_and_is_reporte
     )
 
 
-SELDOM_TOLD = """
+RARE_NOTIFICATIONS = """
 from functools import partial
 from gd2raft.store.raft import raft_core as guard, raft_store as node, settings
 guard.BUSY_S = 3600.0
@@ -333,7 +333,7 @@ node.Settings = partial(settings.Settings, heartbeat_s=600.0, election_min_s=300
 def test_a_change_sent_to_a_voter_does_not_wait_for_the_next_change(make_pool: MakePool) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
-        peer.altered(SELDOM_TOLD, after_imports=True)
+        peer.altered(RARE_NOTIFICATIONS, after_imports=True)
     pool.start().form()
     leader = pool.leader()
     asked = next(p for p in pool.peers if p is not leader)

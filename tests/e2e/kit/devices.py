@@ -15,7 +15,7 @@ def disk_of(peer: Peer) -> Path:
 
 
 def equip(pool: Pool, size: str) -> Pool:
-    """Each peer gets a folder as a device, unless it has one."""
+    """Give each peer a directory as a device, unless it has one."""
     if not pool[0].get("/v1/devices"):
         for peer in pool.peers:
             peer.machine.seen(disk_of(peer)).mkdir()

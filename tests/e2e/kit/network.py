@@ -116,18 +116,18 @@ def replicated(pool: Pool, name: str, hosts: Sequence[str]) -> str:
 def health_says(peer: Peer, code: str, *words: str) -> None:
     """Wait for a finding with all these words."""
 
-    def said() -> bool:
+    def is_reported() -> bool:
         found = [(f["code"], f["what"]) for f in peer.get("/v1/health")["findings"]]
         assert any(c == code and all(word in what for word in words) for c, what in found), found
         return True
 
-    until(said, f"health has {code} with {words}", every=0.5)
+    until(is_reported, f"health has {code} with {words}", every=0.5)
 
 
 def healthy(peer: Peer) -> None:
-    def said() -> bool:
+    def is_reported() -> bool:
         health = peer.get("/v1/health")
         assert health["healthy"], [f["what"] for f in health["findings"]]
         return True
 
-    until(said, "the pool is healthy", every=0.5)
+    until(is_reported, "the pool is healthy", every=0.5)

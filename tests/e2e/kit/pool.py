@@ -56,7 +56,7 @@ class Mount:
     def xlators(self) -> set[str]:
         """Names in the graph that the client uses at the moment."""
         active = self.path / ".meta" / "graphs" / "active"
-        return {name for _, folders, _ in os.walk(active) for name in folders}
+        return {name for _, directories, _ in os.walk(active) for name in directories}
 
     def log_tail(self) -> str:
         return self.log.read_text(errors="replace")[-1500:] if self.log.exists() else "(no log)"
@@ -228,8 +228,8 @@ class Pool:
         until(lambda: not any(p.status["leftovers"] for p in self.peers), "all is undone")
         until(lambda: not any(p.brick_pids() for p in self.peers), "no brick is left")
         for peer in self.peers:
-            for folder in peer.bricks.iterdir():
-                shutil.rmtree(folder)
+            for directory in peer.bricks.iterdir():
+                shutil.rmtree(directory)
 
     def close(self) -> None:
         """Stop everything that was started. Raise AssertionError if a process remains."""

@@ -10,7 +10,7 @@ def recover(peer: Peer, *words: object) -> Ran:
 
 
 def offline(peer: Peer, *words: object) -> Ran:
-    """As an administrator types it where no daemon runs: nothing but words."""
+    """Run a command as an administrator does without a daemon, with only its arguments."""
     ran = peer.machine.run([str(BIN / "gd2"), "-y", *map(str, words)])
     return Ran(ran.returncode, ran.stdout, ran.stderr)
 

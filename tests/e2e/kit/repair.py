@@ -15,10 +15,10 @@ HEAL_S = 40.0
 
 def fill(root: Path, name: str, folders: int = 2, files: int = 2) -> None:
     for i in range(folders):
-        folder = root / name / f"d{i}"
-        folder.mkdir(parents=True)
+        directory = root / name / f"d{i}"
+        directory.mkdir(parents=True)
         for j in range(files):
-            (folder / f"f{j}").write_bytes(os.urandom(3000))
+            (directory / f"f{j}").write_bytes(os.urandom(3000))
     (root / name / "link").symlink_to("d0/f0")
     (root / name / "big").write_bytes(os.urandom(600_000))  # more than self-heal copies at once
 

@@ -230,11 +230,11 @@ class Scenario:
 
     def _brick_processes(self) -> list[int]:
         """Return the pids, as the test sees them, of the bricks of all peers."""
-        folder = os.fsencode(self.peer.folder.parent)
+        directory = os.fsencode(self.peer.folder.parent)
         found = []
         for file in Path("/proc").glob("[0-9]*/cmdline"):
             with contextlib.suppress(OSError):
-                if b"--brick-name" in (line := file.read_bytes()) and folder + b"/" in line:
+                if b"--brick-name" in (line := file.read_bytes()) and directory + b"/" in line:
                     found.append(int(file.parent.name))
         assert found
         return found
