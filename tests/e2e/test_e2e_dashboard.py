@@ -227,6 +227,7 @@ def see_a_peer(page: Page, pool: Pool) -> None:
     submit(page, device=str(directory), limit="1 GiB")
     page.find("[data-key=Disks] td", "loop device")
     scene(page, "peer")
+    pool[0].gd2_done("device", "remove", f"{pool[1].address}:{directory}")
     page.click("[data-key=Bricks] td a", NAME)
 
 

@@ -199,7 +199,7 @@ def test_one_directory_under_two_names_is_never_two_bricks_even_with_force(
     with alias(place) as other:
         place.claim(place.bricks / held, volume)
         error = place.refused(other / asked, force=True, reuse=True, allow_mount=True)
-        assert f"contained by an existing brick, {place.bricks / held}" in str(error)
+        assert f"contains the existing brick {place.bricks / held}" in str(error)
 
 
 @pytest.mark.parametrize("alias", [by_link, by_bind_mount])

@@ -1,0 +1,62 @@
+"""The cards of a volume's page in a real browser, with a real check, a real snapshot and a real second site.
+
+With GD2_PICTURES=DIRECTORY the page is saved there as dashboard.png, which the README shows.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from bench.common.browser import PHONE, WIDE, Page, open_page
+from bench.georep.sites import GD2RAFT, Site, sites
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+NAME, DISK = "projects", "/run/disk"
+
+
+def create_on_btrfs(site: Site) -> None:
+    for host in site.peers:
+        (image := host.folder / "disk.img").touch()
+        os.truncate(image, 2 << 30)
+        host.run(["mkfs.btrfs", "-q", image])
+        host.run(["mkdir", DISK])
+        host.run(["mount", "-o", "loop", image, DISK])
+        host.run(["btrfs", "-q", "subvolume", "create", f"{DISK}/{NAME}"])
+    bricks = [f"{host.name}:{DISK}/{NAME}/brick" for host in site.peers]
+    site.gd2("volume", "create", NAME, "replica", "3", "arbiter", "1", *bricks, "force")
+    site.gd2("volume", "start", NAME)
+
+
+def submit(page: Page, button: str, field: str, text: str) -> None:
+    page.click("button", button)
+    page.type(field, text + "\n")
+
+
+def test_the_cards_show_a_check_a_snapshot_and_a_session_that_were_made_in_the_browser() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(3, 1)) as (primary, secondary):
+        create_on_btrfs(primary)
+        (primary.mount(NAME) / "report").write_bytes(os.urandom(1 << 20))
+        secondary.volume("backup")
+        token = secondary.gd2("georep", "invite", "backup").stdout.strip()
+        secret = primary.run("cat", "/var/lib/gd2raft/auth").stdout.strip()
+        with primary.hosts[0].network(), open_page() as page:
+            page.log_in("127.0.0.1", secret)
+            page.click("td a", NAME)
+            assert primary.peers[2].name in page.find("td", "arbiter").text
+            page.click("button", "Quick check")
+            page.click("dialog button.primary")
+            page.find("[data-key=Check] .status.ok", "consistent")
+            submit(page, "Take a snapshot", "snapname", "before-upgrade")
+            page.find("[data-key=Snapshots] td", "before-upgrade")
+            submit(page, "Add a secondary", "token", token)
+            page.find("[data-key=Geo-replication] h3", "backup")
+            page.find("[data-key=Geo-replication] td", "up to date")
+            page.find(".head .status.ok", "serving")
+            if directory := os.environ.get("GD2_PICTURES"):
+                page.picture(Path(directory, "dashboard.png"), WIDE)
+            page.resize(PHONE)
+            assert page.run("return document.documentElement.scrollWidth") == PHONE
