@@ -28,6 +28,8 @@ from bench.rig.sides import NotDone, wait_for
 
 PEERS = 3
 POLL_S = 0.6
+NOT_SENT, ATTEMPTS = "no peer answered", 3
+"""On an overloaded machine, `gd2` can give up before it has sent its request."""
 NOT_ABOUT_DATA = ("LOG_LOST",)
 """This warning stays after a peer was restored, until that daemon restarts."""
 BRICK_DIRECTORY = "brick"
@@ -38,6 +40,14 @@ class Finding(NamedTuple):
     code: str
     subject: str
     what: str
+
+
+def _succeeded(done: Done) -> Done:
+    if done.returncode:
+        command = " ".join(map(str, done.args[2:]))
+        output = (done.stderr or done.stdout).strip()[-600:]
+        raise NotDone(f"{command}: exit {done.returncode}: {output}")
+    return done
 
 
 class Client:
@@ -111,9 +121,7 @@ class Pool(Site):
         with (self.rig.folder / "commands.log").open("a") as log:
             output = "" if "--xml" in command else done.stdout + done.stderr
             log.write(f"{began} to {time.strftime('%T', time.gmtime())} {line}\n{output}")
-        if check and done.returncode:
-            raise NotDone(f"{line}: {(done.stderr or done.stdout).strip()[-600:]}")
-        return done
+        return _succeeded(done) if check else done
 
     def gluster(self, *words: str, at: int = -1, check: bool = True) -> Done:
         # The variable saves the start of Python with which `gluster` looks for gsyncd.
@@ -126,7 +134,11 @@ class Pool(Site):
             return self.gluster(*words, at=at, check=check)
         waits = "--wait" in words or words[0] == "georep"
         with contextlib.nullcontext() if waits else self._commands:
-            return self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=check)
+            for _ in range(ATTEMPTS):
+                done = self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=False)
+                if NOT_SENT not in done.stderr:
+                    break
+        return _succeeded(done) if check else done
 
     # Volumes
 

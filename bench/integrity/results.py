@@ -40,6 +40,8 @@ class Run(NamedTuple):
     results: list[Result]
     seconds: int
     against: str = ""
+    incomplete: str = ""
+    """Operations, with commas, whose failures are shown but counted apart."""
 
     @classmethod
     def load(cls, path: Path) -> Run:
@@ -47,17 +49,24 @@ class Run(NamedTuple):
         try:
             saved = json.loads(path.read_text().splitlines()[-1])
             results = [Result(**result) for result in saved["results"]]
-            return cls(saved["seed"], results, saved["seconds"], saved["against"])
+            return cls(
+                saved["seed"], results, saved["seconds"], saved["against"], saved["incomplete"]
+            )
         except (OSError, ValueError, LookupError, TypeError) as error:
             raise NotDone(f"{path} does not end with the line of --json: {error}") from None
 
     def names(self, outcome: str) -> list[str]:
         return [result.name for result in self.results if result.outcome == outcome]
 
+    def failures(self) -> list[str]:
+        apart = self.incomplete.split(",")
+        return [name for name in self.names(FAILED) if name.partition("/")[0] not in apart]
+
     def summary(self) -> dict[str, Any]:
         return {
             "cells": len(self.results),
-            "failed": len(self.names(FAILED)),
+            "failed": len(self.failures()),
+            "failed_incomplete": len(self.names(FAILED)) - len(self.failures()),
             "refused": len(self.names(REFUSED)),
             "limits": len(self.names(LIMIT)),
             **self._asdict(),
@@ -65,9 +74,10 @@ class Run(NamedTuple):
         }
 
     def totals(self) -> str:
+        apart = " Not counted are {failed_incomplete} failed cells of {incomplete}."
         return (
             "Seed {seed}: {cells} cells in {seconds} s, of which {failed} failed, {refused} were "
-            "refused and {limits} met a limit of GlusterFS."
+            "refused and {limits} met a limit of GlusterFS." + (apart if self.incomplete else "")
         ).format(**self.summary())
 
 

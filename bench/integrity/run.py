@@ -43,6 +43,13 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
     add("--jobs", type=arguments.count, default=2, help="rows that run at once (default: 2)")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
+    add(
+        "--incomplete",
+        type=arguments.some_of(OPERATIONS),
+        default="",
+        metavar="OPERATIONS",
+        help="show the failures of these operations, but count them apart from `failed`",
+    )
     add("--keep", action="store_true", help="also keep the logs of rows that pass")
     add(
         "--render",
@@ -151,7 +158,13 @@ def _run(options: argparse.Namespace) -> Run:
     print(f"Running {len(cells)} cells with seed {options.seed}.", flush=True)
     with _environment(options.against) as environment:
         found = Runner(options, environment).run(cells)
-    return Run(options.seed, found, round(time.monotonic() - began), options.against or "")
+    return Run(
+        options.seed,
+        found,
+        round(time.monotonic() - began),
+        options.against or "",
+        options.incomplete,
+    )
 
 
 def main(words: list[str]) -> int:
@@ -168,4 +181,4 @@ def main(words: list[str]) -> int:
             print(json.dumps(run.summary()))
     if options.write_docs:
         results.write_docs(runs)
-    return int(any(run.names(FAILED) for run in runs))
+    return int(any(run.failures() for run in runs))

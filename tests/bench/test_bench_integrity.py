@@ -84,6 +84,14 @@ def test_saved_runs_are_rendered_with_the_worst_outcome_of_each_cell(
 
 
 @pytest.mark.fast
+def test_an_incomplete_operation_is_counted_apart_and_keeps_its_true_outcome() -> None:
+    cells = [Result("georep", "sharded", "FAILED"), Result("grow", "sharded", "FAILED")]
+    summary = Run(1, cells, 9, incomplete="georep").summary()
+    assert (summary["failed"], summary["failed_incomplete"]) == (1, 1)
+    assert [result["outcome"] for result in summary["results"]] == ["FAILED", "FAILED"]
+
+
+@pytest.mark.fast
 def test_a_seed_decides_the_sample_and_filters_narrow_it() -> None:
     def chosen(*arguments: str) -> list[str]:
         return run.choose(run.parse(arguments))
