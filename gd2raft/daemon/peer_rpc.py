@@ -1,7 +1,7 @@
 """The server side of the peer RPC for the log, commands and steps.
 
 This module converts between RPC messages and the daemon's types. Other components serve their own
-methods through `handlers()`, which parts.py registers. The client side is in peers/peer_client.py.
+methods through `handlers()`, which parts/ registers. The client side is in peers/peer_client.py.
 """
 
 from __future__ import annotations

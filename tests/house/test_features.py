@@ -47,7 +47,13 @@ def test_the_daemon_is_assembled_without_naming_a_feature() -> None:
     features = [path.parent.name for path in PACKAGE.glob("features/*/manifest.py")]
     assert {"bitrot", "quota"} <= set(features)
     features.remove("check")  # This ordinary word also occurs in names such as NetworkChecks.
-    for name in ("parts.py", "daemon.py", "registry.py"):
+    for name in (
+        "parts/__init__.py",
+        "parts/gluster.py",
+        "parts/peers.py",
+        "daemon.py",
+        "registry.py",
+    ):
         used = " ".join(names_in(PACKAGE / "daemon" / name)).lower()
         assert [feature for feature in features if feature in used] == [], name
 

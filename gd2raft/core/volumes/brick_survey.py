@@ -42,14 +42,21 @@ class Fault(msgspec.Struct, frozen=True):
 
     `passing` means that the fault is expected to end without further action. `entries` is the
     number of entries that are waiting to be healed in the subvolume of a stale brick.
-    `serving` means that the brick runs and responds.
     """
 
     copy: Copy
     why: str
     passing: bool
     entries: int = 0
-    serving: bool = False
+
+    @property
+    def serving(self) -> bool:
+        """Whether the brick runs and responds."""
+        return self.copy in (Copy.STALE, Copy.JOINING) or isinstance(self, Unconfirmed)
+
+
+class Unconfirmed(Fault, frozen=True):
+    """The fault of a working brick for which no other brick can vouch."""
 
 
 class Survey(msgspec.Struct, frozen=True, kw_only=True):
@@ -78,7 +85,7 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
             serving = not held and (fault is None or fault.serving)
             why = suspect_copies.describe(view, volume, suspect)
             copy = Copy.STALE if serving else Copy.OFFLINE
-            found[brick.id] = Fault(copy, why, passing=False, serving=serving)
+            found[brick.id] = Fault(copy, why, passing=False)
         return found
 
 
@@ -126,16 +133,16 @@ def subvolume_faults(
         elif fault := _process_fault(report):
             found[brick.id] = fault
         elif brick.id in stale:
-            found[brick.id] = Fault(Copy.STALE, "is waiting for self-heal", True, entries, True)
+            found[brick.id] = Fault(Copy.STALE, "is waiting for self-heal", True, entries)
         elif brick in unheard:
             found[brick.id] = Fault(Copy.UNKNOWN, "does not respond", passing=True)
         elif _could_have_written_alone(volume, subvol, unheard):
             why = "may be stale; this cannot be checked while the other bricks do not answer"
             passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
-            found[brick.id] = Fault(Copy.UNKNOWN, why, passing, serving=True)
+            found[brick.id] = Unconfirmed(Copy.UNKNOWN, why, passing)
         elif any(_lacks_clients(report, other) for other in reports.values()):
             why = "has just started, and not all clients have reconnected to it"
-            found[brick.id] = Fault(Copy.JOINING, why, passing=True, serving=True)
+            found[brick.id] = Fault(Copy.JOINING, why, passing=True)
     return found
 
 

@@ -7,9 +7,9 @@ limits that are reached, so the state changes only when a directory crosses its 
 from __future__ import annotations
 
 import asyncio
-import shlex
 import contextlib
 import os
+import shlex
 from collections.abc import Iterator, Mapping
 
 from gd2raft.core import model

@@ -1,6 +1,6 @@
 """Creates the daemon's parts and passes each one its dependencies.
 
-This is the only module that knows all of them. peer_parts.py and gluster_parts.py create two groups
+This is the only module that knows all of them. peers.py and gluster.py create two groups
 of them. Create a new part in one of the `_make_` methods. Add it to `_connect` if it has
 `handlers()`, follows the state or runs background work.
 """
@@ -32,13 +32,13 @@ from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_v
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
-from gd2raft.daemon.gluster_parts import GlusterParts
 from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.metrics import DaemonMetrics
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
-from gd2raft.daemon.peer_parts import PeerParts
+from gd2raft.daemon.parts.gluster import GlusterParts
+from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.peer_rpc import PeerRpc
 from gd2raft.daemon.recovery_api import RecoveryApi
 from gd2raft.daemon.registry import registry

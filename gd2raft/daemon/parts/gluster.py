@@ -12,7 +12,7 @@ from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.daemon.controllers import rolled_back_bricks
 from gd2raft.daemon.feature_context import DaemonFeatureContext
-from gd2raft.daemon.peer_parts import PeerParts
+from gd2raft.daemon.parts.peers import PeerParts
 from gd2raft.daemon.registry import Registry
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster.generations.counter import Counter
