@@ -100,7 +100,9 @@ class Delivery:
                 raise
             if len(items) > 1:
                 return [failure for item in items for failure in self._call(method, [item])]
-            if error.errno not in GONE or gfid_of(_subject(items[0])):
+            # The worker of another brick may not have created the file yet, and then sends it all.
+            may_lack = error.errno in GONE and method == "set_attributes"
+            if not may_lack and (error.errno not in GONE or gfid_of(_subject(items[0]))):
                 self._skip(_subject(items[0]), error.strerror or str(error))
             return []
 
