@@ -185,9 +185,8 @@ COMMANDS = {
     "clone": Spec(
         Grammar("VOLUME NAME", names=("VOLUME", "NAME")),
         "Create the volume NAME as a point-in-time copy of VOLUME.\n\n"
-        "All bricks of VOLUME must be on loop devices (see `gd2 device`), and each copy is "
-        "placed on the same device as its original. Writes to VOLUME are paused for at most ten "
-        "seconds.",
+        "The bricks of VOLUME must be on btrfs, on LVM thin volumes or on loop devices, and each "
+        "copy is placed on the same disk as its original. Clients of VOLUME see a short pause.",
         clone,
         examples=("gd2 volume clone data data-test",),
     ),

@@ -168,14 +168,8 @@ async def _before_restore(
         return []
 
 
-async def _before_use(
-    context: FeatureContext, request: SnapshotActivate | SnapshotClone, timeout_s: float
-) -> list[str]:
-    try:
-        warning = records.lookup(context.view(), request.snapshot).warning
-    except NotFound:
-        return []
-    return [warning] if warning else []
+def _may_be_corrupt(view: model.View, request: SnapshotActivate | SnapshotClone) -> list[str]:
+    return [records.lookup(view, request.snapshot).warning]
 
 
 async def _after_change_of_bricks(context: FeatureContext, request: Any) -> list[str]:
@@ -195,7 +189,7 @@ ENTRIES = (
     Admission(requests=(SnapshotCreate, VolumeClone), wait=dispersed.mark_all_changes),
     Admission(requests=(SnapshotActivate,), prepare=_with_lost, warnings=_after_activate),
     Admission(requests=(SnapshotRestore,), prepare=_with_lost, wait=_before_restore),
-    Admission(requests=(SnapshotActivate, SnapshotClone), wait=_before_use),
+    Admission(requests=(SnapshotActivate, SnapshotClone), cautions=_may_be_corrupt),
     Admission(requests=(SnapshotSchedule,), warnings=_after_schedule),
     Admission(
         requests=(VolumeExpand, RemoveBrickCommit, VolumeReplaceBrick),
