@@ -43,7 +43,7 @@ SERVER_PACKAGES = (
     "rsync",
 )
 NOT_INSTALLED = re.compile("(contourpy|fonttools|matplotlib|mypy|numpy|pillow|ruff|selenium)==")
-"""Of requirements.lock: large, and neither the product nor its tests with bricks need them."""
+"""Large packages of requirements.lock that neither the product nor its tests with bricks need."""
 
 # Arguments: the release's root; then, optionally, a Python environment and the one it replaces.
 _SWITCH = """

@@ -24,7 +24,7 @@ from tests.store.linearizability import Operation, Recorder
 
 GENERATION_S = 60.0
 REGISTERS = 3
-"""Of a generation. New ones every minute keep each history short enough to be decided."""
+"""Registers in each generation. New ones every minute keep each history short enough to check."""
 COMMAND_S = 3
 GIVE_UP_S = 8.0
 """The pool remembers the answers of its last 1000 commands: a key must not be used again after
@@ -33,7 +33,7 @@ that.
 PAUSE_S = 0.2
 
 REFUSED = (503, 409)
-"""Nothing was done, says the contract: no quorum, no leader, a held lock."""
+"""By the contract, these mean that nothing was done: no quorum, no leader or a held lock."""
 
 
 class LocalRead(NamedTuple):

@@ -37,13 +37,13 @@ from gd2raft.core.model import prepare_decoding
 
 REST_S = (0.5, 5.0)
 TOGETHER = 0.25
-"""How often a second fault comes on top of one."""
+"""The probability that a second fault overlaps the first."""
 RECOVER_EVERY = 8
 RECOVER_S = 60.0
 CLIENTS_PER_PEER = 2
 APPENDERS = 3
 APPENDS_SHARE = 10
-"""An appender writes this part of the rate of the other clients."""
+"""An appender writes at the other clients' rate divided by this."""
 COMMANDS_PER_S = 0.5
 SHOWN_MAX = 10
 KILL_ALL_KEYS = 100_000

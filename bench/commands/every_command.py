@@ -23,13 +23,13 @@ from bench.rig.sides import BRICK, CLIENT, Brick, NotDone, Side, count, fresh_br
 from gd2raft.process.mount import SHARED_S
 
 LOOKS = 5
-"""Questions are quick: so many of each in a round."""
+"""Queries are quick, so each runs this many times in a round."""
 SETTLED_S = 3.0
 """Neither a probe nor a detach shall pay for the new keys that follow the other."""
 LOOK_S = 0.005
 DETACHED, PROBED = "peer detach, until all agree", "peer probe, until all agree"
 ENDED = {"completed", "3", "7"}
-"""Our word, and glusterd's numbers for a rebalance and a fix-layout."""
+"""gd2raft's status, and glusterd's numbers for a finished rebalance and fix-layout."""
 NAMES = (
     "info, both by gluster's RPC", "peer status", "status inode", "status fd", "status callpool",
     "volume list", "status", "status detail", "status clients", "status mem", "get", "reset", "add-brick", "rebalance start",

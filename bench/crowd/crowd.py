@@ -38,15 +38,13 @@ NETWORKS = ("127.27", "127.28", "127.29", "127.30")
 CLAIM_HOST, CLAIM_PORT = "255.254", 24009
 """NETWORK.255.254:24009 is bound as long as a crowd uses the network."""
 PEER_MIB, PEER_MIB_SHARED = 16.0, 9.0
-"""What a daemon may need, for the check before; the second where it shares the objects that it was
-forked with (immortal.py).
-"""
+"""Estimated memory of a daemon, without and with shared objects (immortal.py)."""
 EACH_OTHER_MIB = 0.0035
-"""And for each peer that it knows."""
+"""Additional memory for each peer that a daemon knows."""
 NEIGHBOUR_MIB = 1.5
 """What one more daemon in a process needs."""
 ALONE = 60
-"""The first to join: the voters and the hosts of bricks are among them."""
+"""The first peers to join have their own processes. They include voters and hosts of bricks."""
 PIDS_EACH = 8
 CALL_S = 120.0
 END_S = 20.0
@@ -54,10 +52,7 @@ LOAD_S = 60.0
 FDS = 65536
 SCRIPTS = Path(Config().hooksdir)
 INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
-"""Each daemon has one to be told of new hook scripts; without it, it looks every few seconds.
-
-By default 128 are all that a user gets.
-"""
+"""Each daemon uses one instance to watch hook scripts, or else polls. The default limit is 128."""
 
 Json = Any
 

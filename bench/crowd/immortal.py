@@ -15,7 +15,7 @@ from typing import Any
 
 SINCE = (3, 12)
 ANY_MORE = 1 << 31
-"""A count from here on is an immortal's."""
+"""A reference count from this value on marks an immortal object."""
 MARK = 0xFFFFFFFF if sys.version_info < (3, 14) else 3 << 30
 """Include/refcount.h of each version."""
 

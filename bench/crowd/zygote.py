@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 PR_SET_PDEATHSIG = 1
 WARM_HOSTS = ("255.1", "255.2")
-"""In NETWORK, for the short life before the first fork."""
+"""Addresses in NETWORK for the warm-up before the first fork."""
 
 
 def main(arguments: list[str]) -> None:

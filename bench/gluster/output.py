@@ -28,7 +28,7 @@ NUMBERS = {"pid", "port", "tcp", "size", "free", "sizeTotal", "sizeFree", "runti
 KEPT = {"opRet", "opErrno", "status", "type", "nodeCount", "volumeCount", "brickCount", "count"}
 """Elements that keep their numbers in LOOSE commands too."""
 UNORDERED = {"options": "name", "peerStatus": "hostname"}
-"""Elements with children in any order, and what of a child sorts them."""
+"""Elements whose children come in any order, with the field to sort them by."""
 UNORDERED_FROM = (
     "Options Reconfigured",
     "UUID\t",

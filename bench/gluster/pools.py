@@ -16,7 +16,7 @@ GLUSTERD, GD2RAFT = "glusterd", "gd2raft"
 MACHINES, MEMBERS = 4, 3
 COMMAND_S = 150.0
 HIDE = "mkdir /run/hide; mknod /run/hide/$2 c 0 0; mount -t overlay -o lowerdir=/run/hide:$1 o $1"
-"""File $2 of folder $1 is gone, on this machine only."""
+"""Hides file $2 of directory $1, on this machine only."""
 
 
 class Machines:

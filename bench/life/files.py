@@ -26,7 +26,7 @@ HANGS_S = 120.0
 NOT_DATA = (".glusterfs", ".trashcan", ".glusterfs-anonymous-inode")
 GFID = "trusted.gfid"
 POINTER = 0o1000
-"""The mode of distribute's pointers to where a file really is."""
+"""The mode of DHT's link files."""
 
 
 class Ledger:

@@ -17,7 +17,7 @@ from bench.rig.sides import NotDone, wait_for
 AWAY_S = (0.1, 2.0)
 BACK_S = 90.0
 ALL, TWO = 0.1, 0.2
-"""How often all are killed, and two."""
+"""The probabilities of killing all daemons, and of killing two."""
 
 
 class Killer(threading.Thread):

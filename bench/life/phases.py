@@ -21,7 +21,7 @@ from bench.rig.sides import NotDone, wait_for
 VOLUME = "life"
 PEERS_MIN = 5
 BRICKS = 3
-"""Of the volume that is left after remove-brick."""
+"""The number of bricks that remain after remove-brick."""
 JOB_S, HEAL_S, HEAL_FIRST_S = 1800.0, 600.0, 15.0
 HEAL_EACH_S = 0.1
 """Beside HEAL_S, for each file that is missing on the new brick at first."""

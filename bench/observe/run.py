@@ -50,7 +50,7 @@ BARE_SERVERS = 8
 KILLED = 3
 GOAL_PERCENT = 5.0
 PAGES = {"peers": ".squares i", "volumes": "td a", "overview": ".verdict"}
-"""And what is there when each has loaded."""
+"""The selector that appears when each page has loaded."""
 
 
 class Window(NamedTuple):

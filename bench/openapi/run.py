@@ -27,9 +27,9 @@ from bench.rig.sides import NotDone, wait_for
 
 HERE = Path(__file__).parent
 DOCUMENTS = {"v1": ("/openapi.json", "gd2"), "heketi": ("/openapi-heketi.json", "admin")}
-"""Name -> path, and who the tokens say asks."""
+"""The path of each document, and the issuer of its tokens."""
 PARENT = "/var/tmp"
-"""Of the folder: /tmp is another one for the daemon, since bricks write there."""
+"""The parent of the run's directory. The daemon has a private /tmp, because bricks write there."""
 READ_ONLY = 'mount --bind "$1" "$1" && mount -t tmpfs tmpfs /tmp && mount -o remount,bind,ro / && shift && exec "$@"'
 RUN_S = 3600.0
 VOLUMES = ("placed", "named", "idle")

@@ -34,9 +34,9 @@ JOIN = (
     "store.forward",
     "store.read",
 )
-"""What a join says besides; and `FEED` carries the change to everybody.
+"""The extra messages of a join. `FEED` carries the change to all peers.
 
-(What others do at the same time is counted with it.)
+Other activity at the same time is counted too.
 """
 FEED = ("follow.frames", "follow.run")
 ALWAYS = ("start", "form")
@@ -56,9 +56,7 @@ curve.
 FAST_S, HALF_RATE = 15.0, 25
 AT_REST_S = 5.0
 WAVES = ("spread", "fast", "commits")
-"""In these everybody has something to do again and again, and how soon the last one has done it is
-what is measured.
-"""
+"""These experiments repeatedly give all peers work, and measure when the last has finished."""
 SETTLED_S = 1.0
 """After a join: the newcomer asks the leader whether it has everything, after all others know it;
 and after the joins before it.

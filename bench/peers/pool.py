@@ -24,9 +24,7 @@ from bench.rig.sides import NotDone
 FAST_RATE = 50
 CURRENT_S = 60.0
 FOLLOWED_BY = 5
-"""Who has so many connections of others feeds them; one or two are of a command, or of somebody's
-join.
-"""
+"""A peer with this many incoming connections is a relay. Commands and joins open one or two."""
 OWN_RHYTHM = (
     "ping",
     "raft.message",
@@ -38,7 +36,7 @@ OWN_RHYTHM = (
     "follow.missed",
     "peer.state",
 )
-"""What daemons say anyway: the log, its feed, leases. Not a command's own messages."""
+"""Background traffic: the log, its feed and leases. It is not part of a command's messages."""
 
 
 class Pool(Findings):

@@ -22,7 +22,7 @@ from bench.rig.sides import NotDone
 
 GIB = 1 << 30
 HELD_MAX = 3
-"""Volumes of one client; before it makes another, one goes."""
+"""The most volumes that a client holds. It deletes one before it creates another."""
 KEPT, KEPT_GIB = 2, 9
 """Those that it keeps when it has nothing more to make, and what they and the bricks that others
 wait for may want.
@@ -30,7 +30,7 @@ wait for may want.
 EXPAND_TRIES = 4
 ROOM_S, PAUSE_S = 300.0, 0.5
 STARTED, EXPANDED = 0.15, 0.7
-"""How many of the volumes are started, and how many are enlarged."""
+"""The shares of the volumes that are started and that are expanded."""
 SHAPES: tuple[tuple[str, int, Mapping[str, Any]], ...] = (
     ("distribute", 1, {}),
     ("replica 2", 1, {"replica": 2}),

@@ -21,7 +21,7 @@ def count(event, arguments):
             os.kill(os.getpid(), 9)
 sys.addaudithook(count)
 """
-"""A sitecustomize.py: it is in effect in `gd2`, and in the program that this becomes."""
+"""A sitecustomize.py that applies to `gd2`, and to the program that it executes."""
 
 
 def at_point(cluster: Cluster, peer: Host, point: int, volume: str, *code: str) -> bool:

@@ -23,7 +23,7 @@ from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
 
 MARKS = "/var/lib/glusterd/vols/"
-"""Where marker's time stamps (of geo-replication) are: below the folder of whoever runs the brick."""
+"""marker's geo-replication time stamps are in the directory of the daemon that runs the brick."""
 
 
 def main(arguments: list[str]) -> int:

@@ -19,7 +19,7 @@ BRICKS = "/run/b"
 Words = tuple[str, ...]
 
 STARTED_SHARE = 0.15
-"""Of the cases that start their volume: real bricks on both sides, so they take seconds each."""
+"""The share of cases that start their volume. Real bricks make each take seconds."""
 LENGTH = (4, 14)
 LAYOUTS: Mapping[str, tuple[Words, tuple[int, ...]]] = {
     "distribute": ((), (1, 2, 3, 4, 5)),
@@ -96,9 +96,9 @@ GRAPH_CHANGERS: Mapping[str, tuple[str, ...]] = {
     "auth.ssl-allow": ("a,b",),
     "config.transport": ("tcp", "rdma", "tcp,rdma"),
 }
-"""Options by which whole xlators come and go, or that are written into several places.
+"""Options that add or remove xlators, or that are written into several places.
 
-Of debug xlators one: two end most lives.
+Only one debug xlator is listed, because two would end most cases.
 """
 GROUPS = (
     "virt",

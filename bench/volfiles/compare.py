@@ -27,7 +27,7 @@ MAY_BE_OLD = (
     "-rebalance.vol",
     "-shd.vol",
 )
-"""Files that glusterd leaves behind when what they are for is over."""
+"""Obsolete files that glusterd leaves behind."""
 
 
 class Block(NamedTuple):
@@ -185,7 +185,7 @@ class Deviation(NamedTuple):
     holds: Callable[[Words, Outcome, Outcome, Before], bool]
     """(command, glusterd's outcome, ours, the volume before the command)."""
     parts: bool = False
-    """Afterwards the volumes are no longer alike, so that the life ends there."""
+    """The volumes differ afterwards, so the case ends."""
 
 
 def _set_to(words: Words, option: str) -> str | None:

@@ -46,7 +46,7 @@ done
 mount -t tmpfs -o mode=755 tmpfs bricks
 """
 _SHARE_SCRIPT = 'mkdir -p "$0/root$1" && mount --bind "$1" "$0/root$1"'
-"""Where /tmp is a file system of its own, the overlay of / hasn't what is in it."""
+"""If /tmp is a separate file system, the overlay of / lacks its contents."""
 _SSHD = """Port 22
 HostKey {folder}/host-key
 AuthorizedKeysFile {folder}/key.pub
@@ -57,9 +57,7 @@ UsePAM no
 PidFile none
 SetEnv PIP_NO_COMPILE=1
 """
-"""Byte code is left to the daemon, for what it loads: that of all packages is a good part of an
-installation's time.
-"""
+"""The daemon compiles what it loads. Compiling all packages would slow the installation."""
 
 
 def make_root(host: Host, system: Path = Path("/")) -> None:

@@ -25,7 +25,7 @@ INIT = "/lib/systemd/systemd"
 BOOT_S = 60.0
 COMMAND_S = 300.0
 HERE = "/root/here"
-"""The folder in which all is typed."""
+"""The directory in which all commands run."""
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty", "ptmx", "fuse", "kmsg")
 
 # The arguments are the host's directory, a new control group, the version of its hierarchy ("1" or

@@ -36,7 +36,7 @@ SECRET = "s" * 40
 NO_POLLING = "from gd2raft.observe import disk_watch; disk_watch.POLL_S = 3600.0"
 GLUSTER_PORT = 55555
 LOCAL = "127.0.0.1"
-"""What bricks of a daemon on any loopback address send from."""
+"""The source address of the bricks of any daemon on loopback."""
 
 
 class Receiver:

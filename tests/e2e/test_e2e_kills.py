@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
 COMMANDS = ["create", "start", "stop", "delete"] * (2 if LONG else 1)
 VICTIMS = ["leader", "initiator", "other", "all"] * (2 if LONG else 1)
 SHAPE = {"replica": 3} if LONG else {}
-"""Of the volumes of those commands. Self-heal daemons double what a start costs."""
+"""The shape of these commands' volumes. Self-heal daemons double the cost of a start."""
 SOAK_KILLS, SOAK_PAUSE_S_MAX = (4, 0.1) if LONG else (2, 0.3)
 STRIKE_WITHIN_S = 0.25
 """A command takes 10 to 200 ms: the kill falls before, into and after it."""

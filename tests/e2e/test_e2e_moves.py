@@ -22,7 +22,7 @@ from searches import LONG
 pytestmark = pytest.mark.real
 
 KILLED_AFTER_S = (0.5, 1.0, 1.6) if LONG else (0.5, 1.0)
-"""While a peer that has moved starts, finds the pool, is written down."""
+"""The kill hits while a moved peer starts, finds the pool, or is recorded."""
 HOSTS = itertools.count(70)
 
 

@@ -17,9 +17,11 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(120)]
 
 WATCHED_S = 3.0
 ALONE_MAX, LEARNER_MAX = 1, 7
-"""In WATCHED_S. A learner needs 2: one of its upstream's news and its lease in two seconds. The
-rest are the ping, and the answer to the other's, of the connection that it joined by, which is
-closed after a minute or so."""
+"""The most wake-ups in WATCHED_S.
+
+A learner needs two, for its upstream's update and its lease. The others are the pings on the
+connection by which it joined, which closes after about a minute.
+"""
 
 
 def wakeups(peer: Peer) -> int:

@@ -137,7 +137,7 @@ def clock():
     return time.time() + 86400 * int(pathlib.Path({days!r}).read_text() or 0)
 service_tls.ServiceTls.__init__.__defaults__ = (clock,)
 """
-"""A daemon that makes its certificates by a clock which is so many days ahead as a file says."""
+"""Makes a daemon issue certificates with a clock that is ahead by the days given in a file."""
 
 
 def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) -> None:

@@ -16,11 +16,14 @@ from pathlib import Path
 from kit.waiting import pause, until
 
 FOLDERS = 4
-"""Each costs more than a file, to make, to rebalance and to heal."""
+"""A directory costs more than a file to create, rebalance and heal."""
 READ_EVERY_S = 0.05
 ROOT_CACHED_S = 2.5
-"""By the kernel and by md-cache, a second each. A client learns of a rebalance when it asks for the
-root's attributes again; until then it may miss files, as the real glusterd's clients do."""
+"""The kernel and md-cache each cache the root for a second.
+
+A client learns of a rebalance when it next requests the root's attributes. Until then it may miss
+files, as the real glusterd's clients do.
+"""
 
 
 def learn_of_rebalance(mount: Path) -> None:

@@ -13,9 +13,9 @@ DEADLINE_S = 40.0
 """Generous: machines of CI are slow and shared. No test measures time with it."""
 POLL_S = 0.1
 POLL_S_MAX = 0.25
-"""A long wait looks less often, after a tenth of the time so far: each look is work for daemons."""
+"""A long wait polls after a tenth of the time so far, because each poll loads the daemons."""
 NOT_YET = (OSError, http.client.HTTPException, LookupError, ValueError, AssertionError)
-"""What a condition may raise while the world isn't there yet."""
+"""The exceptions that a condition may raise while it is not true yet."""
 
 
 def until(
