@@ -142,7 +142,7 @@ class PortMux:
         except Exception as error:
             self._log.error(
                 "internal error while setting up a new connection on the client port; please "
-                "report this bug",
+                "report this bug (see `gd2 support-bundle --help`)",
                 kind=kind,
                 cause=repr(error),
                 exc_info=True,

@@ -130,7 +130,11 @@ COMMANDS = {
         ),
         "Collect versions, health, volumes, recent events and logs into one archive.\n\n"
         "The archive has the last MiB of each log of the peers that you name, or of all peers. "
-        "Passwords, keys and tokens are removed. The command requires the role admin.",
+        "Passwords, keys and tokens are removed. The command requires the role admin.\n\n"
+        "To report a bug, send the archive, the command that you ran and its output to the issue "
+        "tracker of the repository from which you got gd2raft, or to whoever built your package. "
+        "The archive contains host names, addresses and file names. Report a security problem "
+        "privately to the maintainers instead.",
         support_bundle,
         examples=("gd2 support-bundle", "gd2 support-bundle node1 node2 file report.tar.gz"),
     )

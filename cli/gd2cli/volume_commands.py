@@ -167,8 +167,8 @@ COMMANDS = {
         CREATE_GRAMMAR,
         "Create a volume from bricks, or with a given size.\n\n"
         "Specify each brick as PEER:/path. Consecutive bricks form a replica or disperse set. "
-        "Missing brick directories are created. Keywords can also be written as flags, as in "
-        "--replica 3 or --force.\n\n"
+        "A brick's directory is created if it is missing, but its parent directory must exist. "
+        "Keywords can also be written as flags, as in --replica 3 or --force.\n\n"
         "Use --reuse-bricks to accept bricks of a deleted volume, --allow-root-dir to accept a "
         "brick on the root partition, and --allow-mount-as-brick to accept a mount point as a "
         "brick.\n\n"

@@ -11,7 +11,7 @@ from gd2cli.sizes import parse_size
 from gd2cli.words import ALL, Grammar, Parsed, Word, WordError, flags, parse_tags
 
 FLAGS = {
-    "create-brick-dir": "Create missing brick directories. This is the default.",
+    "create-brick-dir": "Create the last directory of each brick path. This is the default.",
     "reuse-bricks": "Accept the bricks of a deleted volume.",
     "allow-root-dir": "Accept a brick on the root partition.",
     "allow-mount-as-brick": "Accept a mount point as a brick.",

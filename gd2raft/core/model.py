@@ -163,7 +163,7 @@ def load(key: str, value: bytes, type_: type[R]) -> R:
     except msgspec.MsgspecError as error:
         raise BadRecord(
             f"the stored record {key!r} is not a valid {type_.__name__}: {error}; check that all "
-            "peers run the same gd2raft version, and report a bug if they do"
+            "peers run the same gd2raft version, and report a bug if they do (see `gd2 support-bundle --help`)"
         ) from error
 
 

@@ -189,7 +189,7 @@ class Daemon:
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error(
                 "a background task of the daemon failed, so the daemon stops; start it again, "
-                "and report the traceback as a bug unless it shows a problem of this machine",
+                "and report the traceback as a bug unless it shows a problem of this machine (see `gd2 support-bundle --help`)",
                 exc_info=error,
             )
             self.stop(f"a background task of the daemon failed: {error}")

@@ -361,7 +361,7 @@ class Storage:
                 except Exception:
                     log.exception(
                         "internal error while checking a device; the daemon retries "
-                        "automatically; please report this bug",
+                        "automatically; please report this bug (see `gd2 support-bundle --help`)",
                         device=device.path,
                     )
 

@@ -205,7 +205,7 @@ class Hooks:
                 await self._run(hook, "post", AFTER_SCRIPT_S, AFTER_ALL_S)
             except Exception:
                 log.exception(
-                    "internal error while running hook scripts; please report this bug",
+                    "internal error while running hook scripts; please report this bug (see `gd2 support-bundle --help`)",
                     hook=hook.name("post"),
                     volume=hook.volume,
                 )

@@ -99,7 +99,7 @@ class FeatureServices:
             except Exception:  # the bricks must start regardless
                 log.exception(
                     "internal error while determining which processes a service needs; "
-                    "please report this bug",
+                    "please report this bug (see `gd2 support-bundle --help`)",
                     service=service.name,
                 )
         return list({spec.name: spec for specs in self._specs.values() for spec in specs}.values())

@@ -120,7 +120,7 @@ class GlusterCli:
             )
         except Exception as error:
             log.error(
-                "internal error in a `gluster` command; please report this bug with the traceback",
+                "internal error in a `gluster` command; please report this bug with the traceback (see `gd2 support-bundle --help`)",
                 command=_command_line(values),
                 exc_info=error,
             )

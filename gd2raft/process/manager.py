@@ -395,7 +395,7 @@ class ProcessManager:
             except Exception as error:  # A failing callback must not kill a supervisor.
                 self._log.error(
                     "internal error while handling a change of a process's status; please report "
-                    "this bug",
+                    "this bug (see `gd2 support-bundle --help`)",
                     key=key,
                     cause=repr(error),
                     exc_info=True,

@@ -284,7 +284,7 @@ class Supervisor:
             except Exception as error:  # This is a bug, but the process must stay supervised.
                 self._resources.log.error(
                     "internal error while supervising a process, trying again; please report "
-                    "this bug",
+                    "this bug (see `gd2 support-bundle --help`)",
                     key=self.key,
                     cause=repr(error),
                     exc_info=True,

@@ -234,7 +234,7 @@ class RestServer:
         except Exception as error:
             self.log.error(
                 "internal error while answering a request; please report this bug with the "
-                "traceback",
+                "traceback (see `gd2 support-bundle --help`)",
                 request_id=call.request_id,
                 path=call.raw_path,
                 exc_info=error,

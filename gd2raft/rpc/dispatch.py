@@ -325,13 +325,13 @@ class IncomingCalls:
         if isinstance(error, FrameTooLarge):
             log.error(
                 "rpc reply too large to send, so the other peer's request failed; please "
-                "report this bug",
+                "report this bug (see `gd2 support-bundle --help`)",
                 method=name,
                 error=str(error),
             )
             return RpcRefusal(
                 errors.TOO_LARGE,
-                f"the reply of {name} is too large: {error}; please report this bug",
+                f"the reply of {name} is too large: {error}; please report this bug (see `gd2 support-bundle --help`)",
             )
         explain = self._endpoint.explain
         if explain is not None and (known := explain(error)) is not None:
@@ -342,7 +342,7 @@ class IncomingCalls:
             peer=self._connection.peer.peer_id,
             error=repr(error),
             exc_info=error,
-            hint="this is an internal error; please report this bug",
+            hint="this is an internal error; please report this bug (see `gd2 support-bundle --help`)",
         )
         return RpcRefusal(
             errors.INTERNAL,
@@ -354,7 +354,7 @@ class IncomingCalls:
         if not isinstance(error, RpcRefusal):
             log.error(
                 "internal error: rpc notification failed while it was being handled; please "
-                "report this bug",
+                "report this bug (see `gd2 support-bundle --help`)",
                 method=name,
                 peer=peer,
                 error=repr(error),

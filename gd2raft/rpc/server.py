@@ -219,7 +219,7 @@ class RpcServer:
                 remote=remote,
                 error=repr(error),
                 exc_info=error,
-                hint="this is an internal error; please report this bug",
+                hint="this is an internal error; please report this bug (see `gd2 support-bundle --help`)",
             )
         elif self._log_budget.take(loop_time()):
             log.info(

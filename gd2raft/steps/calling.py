@@ -21,7 +21,7 @@ TEXT_CHARS_MAX = 1000
 FACTS_BYTES_MAX = 64 << 10
 OURS = (
     "see the daemon's log for details of the error, and report it as a bug in gd2raft or in the "
-    "extension that provides the step"
+    "extension that provides the step (see `gd2 support-bundle --help`)"
 )
 
 log = structlog.get_logger("steps")
@@ -62,7 +62,7 @@ async def call(
     except StepFailed as error:
         log.error(
             "cannot store the result of a transaction's step; please report this bug in gd2raft "
-            "or in the extension that provides the step",
+            "or in the extension that provides the step (see `gd2 support-bundle --help`)",
             step=name,
             transaction=context.transaction,
             why=str(error),
@@ -74,7 +74,7 @@ async def call(
 def _broke(name: str, context: StepContext, error: BaseException) -> StepFailed:
     log.error(
         "a step raised an unexpected error; please report the traceback as a bug in gd2raft or "
-        "in the extension that provides the step",
+        "in the extension that provides the step (see `gd2 support-bundle --help`)",
         step=name,
         transaction=context.transaction,
         exc_info=error,

@@ -62,7 +62,7 @@ class StateWatch:
                 except Exception:
                     log.exception(
                         "internal error: the handler for a state change raised an exception; "
-                        "please report this bug",
+                        "please report this bug (see `gd2 support-bundle --help`)",
                         keys=[event.key for event in events[:5]],
                     )
             if len(events) < BATCH_MAX:  # No changes remain. Later ones trigger _note again.

@@ -138,7 +138,7 @@ class Procedures:
                 return encode_success(call.xid, await procedure.perform(self, connection, args))
         except Exception as error:  # The connection survives any backend error.
             self._log.error(
-                "internal error: a GlusterFS RPC request failed; please report this bug",
+                "internal error: a GlusterFS RPC request failed; please report this bug (see `gd2 support-bundle --help`)",
                 procedure=procedure.name,
                 cause=repr(error),
                 exc_info=True,

@@ -255,7 +255,7 @@ class SunRpcServer:
             # A failure to generate one volfile must not affect the other clients.
             self._log.error(
                 "internal error while notifying a client of a changed volfile, so that client "
-                "keeps its old configuration; please report this bug",
+                "keeps its old configuration; please report this bug (see `gd2 support-bundle --help`)",
                 cause=repr(error),
                 exc_info=True,
                 connection=connection.info.id,

@@ -125,7 +125,7 @@ class LeaderEngine:
                 and not isinstance(error, CommandError)
             ):
                 log.error(
-                    "internal error in a transaction; please report this bug",
+                    "internal error in a transaction; please report this bug (see `gd2 support-bundle --help`)",
                     transaction=transaction_id,
                     exc_info=error,
                 )

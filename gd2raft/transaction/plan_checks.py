@@ -39,7 +39,7 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
         raise
     except (Exception, SystemExit, KeyboardInterrupt) as error:
         log.exception(
-            "internal error while planning a command; please report this bug",
+            "internal error while planning a command; please report this bug (see `gd2 support-bundle --help`)",
             command=command.name,
             request_id=request_id,
         )
@@ -50,7 +50,7 @@ def broken_plans(command: Command[Any], request_id: str) -> Iterator[None]:
         short = what[:TEXT_CHARS_MAX].encode("utf-8", "backslashreplace").decode()
         raise Failed(
             short,
-            hint="the leader's log has the details under this request id; please report this bug",
+            hint="the leader's log has the details under this request id; please report this bug (see `gd2 support-bundle --help`)",
             code="internal",
         ) from error
 

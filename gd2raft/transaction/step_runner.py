@@ -143,7 +143,7 @@ class StepRunner:
         except Exception as error:
             log.exception(
                 "internal error: a step of a command raised an unexpected error; please report "
-                "this bug",
+                "this bug (see `gd2 support-bundle --help`)",
                 step=call.kind,
                 transaction=call.transaction,
                 request_id=call.request_id,
@@ -151,7 +151,7 @@ class StepRunner:
             return self._problem(
                 call,
                 f"internal error in {call.kind}: {type(error).__name__}: {error}",
-                hint="the daemon's log has the details; please report this bug",
+                hint="the daemon's log has the details; please report this bug (see `gd2 support-bundle --help`)",
             )
         return StepOutcome(facts=facts)
 

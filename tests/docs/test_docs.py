@@ -33,6 +33,7 @@ PAGES = [
     DOCS / "quickstart.md",
     DOCS / "install.md",
     DOCS / "install-bundle.md",
+    DOCS / "reporting.md",
     DOCS / "deploy" / "README.md",
     *sorted(DOCS.glob("operate/*.md")),
     *sorted(DOCS.glob("reference/details/*.md")),

@@ -102,6 +102,6 @@ async def _after_command(hook: Awaitable[Iterable[str] | None]) -> list[str]:
     except Exception:
         log.exception(
             "internal error in a check that runs after a command; the command succeeded; "
-            "please report this bug"
+            "please report this bug (see `gd2 support-bundle --help`)"
         )
         return ["the command succeeded, but a check after it failed: see the daemon's log"]

@@ -86,7 +86,7 @@ class _Loop(Worker):
             # The listeners after this one must still be notified.
             log.exception(
                 "internal error in the change filter of a background controller; please "
-                "report this bug",
+                "report this bug (see `gd2 support-bundle --help`)",
                 controller=self.task_name,
             )
             return True

@@ -50,7 +50,7 @@ class FeatureMetrics:
             name = collector.__module__
             structlog.get_logger("metrics").error(
                 "cannot collect the metrics of one feature, so they are missing from /metrics; "
-                "please report this bug",
+                "please report this bug (see `gd2 support-bundle --help`)",
                 of=name,
                 exc_info=error,
             )

@@ -55,7 +55,7 @@ class PeerState:
             if len(data) > size_max:
                 raise BadMessage(
                     "cannot copy the pool's configuration from the other peer, because it is "
-                    f"larger than the limit of {size_max} bytes; please report this bug"
+                    f"larger than the limit of {size_max} bytes; please report this bug (see `gd2 support-bundle --help`)"
                 )
         self.data, self.secret = bytes(data), meta.decode(errors="replace")
 

@@ -154,7 +154,7 @@ class Queue(Worker):
             except Exception as error:
                 self._log.error(
                     "internal error in a heketi operation; please report this bug with the "
-                    "traceback",
+                    "traceback (see `gd2 support-bundle --help`)",
                     operation=operation.id,
                     kind=operation.kind,
                     exc_info=error,

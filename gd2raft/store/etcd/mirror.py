@@ -191,7 +191,7 @@ class Mirror(Worker):
                 if not isinstance(error, EtcdError):
                     log.error(
                         "internal error while receiving changes from etcd; the daemon reconnects "
-                        "automatically; please report this bug",
+                        "automatically; please report this bug (see `gd2 support-bundle --help`)",
                         exc_info=error,
                     )
                 self._gateway.demote(self._gateway.watched)

@@ -225,7 +225,7 @@ class EtcdStore:
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error(
                 "a task of the etcd store failed, so the daemon stops; start it again, and "
-                "please report this bug",
+                "please report this bug (see `gd2 support-bundle --help`)",
                 part=task.get_name(),
                 exc_info=error,
             )

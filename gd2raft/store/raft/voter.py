@@ -146,7 +146,8 @@ class Voter:
             self._pump()
         except AssertionError as error:
             logger.critical(
-                "internal error: raft invariant violated; please report this bug", exc_info=True
+                "internal error: raft invariant violated; please report this bug (see `gd2 support-bundle --help`)",
+                exc_info=True,
             )
             self.stop()
             self._on_fatal(

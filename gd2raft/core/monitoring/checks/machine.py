@@ -70,7 +70,7 @@ TASK_FAILING = Code(
     "task with growing pauses, and its work is delayed until it succeeds. The finding clears "
     "when the task succeeds or has run for five minutes without an error.",
     "Search the daemon's log on that peer for `background task`. The entry has a traceback. "
-    "If the cause is not a problem of that machine, report the traceback as a bug.",
+    "If the cause is not a problem of that machine, report the traceback as a bug (see `gd2 support-bundle --help`).",
 )
 SERVER_QUORUM_LOST = Code(
     "SERVER_QUORUM_LOST",
