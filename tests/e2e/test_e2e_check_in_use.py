@@ -238,14 +238,11 @@ def test_a_brick_without_inodes_is_named_as_the_reason_why_a_heal_is_stuck(pool:
             (mount.path / f"f{number}").touch()
         mount.detach()
         cause = f"{arbiter} has no free inodes"
-        until(lambda: cause in pool[1].gd2("health").out, "health names the brick", every=0.5)
+        until(lambda: cause in str(pool[1].get("/v1/health")), "health names the brick", every=0.5)
         for words in (("volume", "heal", "v", "--wait"), ("peer", "ok-to-stop", pool[0].address)):
             ran = pool[1].gd2(*words)
-            assert (
-                ran.code == 1
-                and cause in ran.out + ran.err
-                and "will not help" in ran.out + ran.err
-            )
+            said = " ".join((ran.out + ran.err).split())
+            assert ran.code == 1 and cause in said and "will not help" in said, said
         pool.remove("v")
     finally:
         pool[2].machine.run(["umount", "-l", str(disk)])
