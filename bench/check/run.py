@@ -71,7 +71,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench check", description=__doc__)
     for name, default, about in (
         ("files", 200_000, "small files"),
-        ("mib", 1024, "MiB of large files"),
+        ("mib", 2048, "MiB of large files"),
         ("rounds", 3, "rounds, of which the median counts"),
     ):
         text = f"the number of {about} (default %(default)s)"

@@ -225,6 +225,7 @@ def test_signatures_decide_between_two_copies_of_a_volume_with_tls(pool: Pool) -
     assert [(brick / "f").read_bytes() for brick in vandal.sets[0]] == [data, data]
 
 
+@LONG
 def test_a_brick_without_inodes_is_named_as_the_reason_why_a_heal_is_stuck(pool: Pool) -> None:
     (disk := pool[2].bricks / "small").mkdir()
     mounting = ["mount", "-t", "tmpfs", "-o", "nr_inodes=700", "tmpfs", str(disk)]
