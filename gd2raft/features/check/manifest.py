@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
 from gd2raft.features.check import (
+    after_crash,
     commands,
     local_bricks,
     lookups,
@@ -27,6 +28,11 @@ FEATURE = Feature(
     replies=rest.REPLIES,
     queries=(local_bricks.QUERY, problem_lists.QUERY),
     volfiles=(lookups.VOLFILES,),
-    controllers=(runner.CONTROLLER, upkeep.CHECKS.controller(), upkeep.EXPIRY),
+    controllers=(
+        runner.CONTROLLER,
+        upkeep.CHECKS.controller(),
+        upkeep.EXPIRY,
+        after_crash.CONTROLLER,
+    ),
     metrics=(monitoring.collect,),
 )
