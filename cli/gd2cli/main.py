@@ -16,7 +16,7 @@ from gd2cli.hoist import hoist
 from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
 from gd2cli.tree import LazyGroup
 from gd2cli.words import WordError
-from gd2cli.wrapping import COLUMNS
+from gd2cli.wrapping import columns_of
 
 if TYPE_CHECKING:
     from gd2cli.settings import Settings
@@ -212,7 +212,7 @@ def run(line: list[str]) -> int:
         try:
             if sys.stdout is not None:
                 sys.stdout.flush()
-            complain(problem.text(COLUMNS if sys.stderr and sys.stderr.isatty() else None))
+            complain(problem.text(columns_of(sys.stderr)))
         except BrokenPipeError:  # The verdict matters even if nobody reads the rest.
             return silenced(problem.exit_code)
         return problem.exit_code

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import TextIO
 
 COLUMNS = 100
 _UNBROKEN = re.compile(r"(?:`[^`]*`|(?<=[:;] )gd2 [^;]*|\S)+")
@@ -16,6 +17,11 @@ def clean(text: str) -> str:
     'a?[31mb'
     """
     return "".join(c if c.isprintable() else " " if c in "\n\t\r" else "?" for c in text)
+
+
+def columns_of(stream: TextIO | None) -> int | None:
+    """Return the width for a terminal, or None for a pipe, whose reader may search for a phrase."""
+    return COLUMNS if stream is not None and stream.isatty() else None
 
 
 def wrapped(text: str, first: str = "", rest: str = "", columns: int | None = COLUMNS) -> list[str]:
