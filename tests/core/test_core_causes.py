@@ -181,3 +181,7 @@ def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> N
 
     for code in core_codes():
         check(code.name, ())
+
+
+def test_a_volume_is_degraded_before_the_peers_have_stored_the_heal_of_an_emptied_brick() -> None:
+    assert entries(look(new_sources={"ap1", "ap3"})) == {"VOLUME_DEGRADED a": []}

@@ -57,6 +57,8 @@ def test_the_cards_show_a_check_a_snapshot_and_a_session_that_were_made_in_the_b
             page.find("[data-key=Geo-replication] td", "up to date")
             page.find(".head .status.ok", "serving")
             if directory := os.environ.get("GD2_PICTURES"):
-                page.picture(Path(directory, "dashboard.png"), WIDE)
+                page.run("document.activeElement.blur(); scrollTo(0, 0)")
+                page.resize(WIDE, int(page.find("[data-key=Quotas]").rect["y"]))
+                Path(directory, "dashboard.png").write_bytes(page.browser.get_screenshot_as_png())
             page.resize(PHONE)
             assert page.run("return document.documentElement.scrollWidth") == PHONE

@@ -25,11 +25,9 @@ from gd2raft.gluster.generations import stamp_file
 
 FOLLOWED = """
     BRICK_FULL BRICK_OFFLINE BRICK_STALE HEAL_PENDING LOG_LOST PEER_MAINTENANCE PEER_OFFLINE
-    PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN VOLUME_DEGRADED VOLUME_OFFLINE
+    PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_OFFLINE
 """
-NOT_FOLLOWED = (
-    "CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_STUCK VOLUME_DAMAGED VOLUME_KEYS_KNOWN"
-)
+NOT_FOLLOWED = "CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_STUCK VOLUME_KEYS_KNOWN"
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
 
@@ -117,6 +115,16 @@ def a_daemon_is_down(pool: Pool) -> None:
     type_commands(pool, only_entry(pool[0], "PEER_OFFLINE", "VOLUME_DEGRADED"))
 
 
+def a_copy_is_damaged(pool: Pool) -> None:
+    copy = pool[1].brick_folder("v") / "missed"
+    copy.write_text("")
+    pool[0].gd2("volume", "check", "v", "--wait")
+    entry = only_entry(pool[0], "VOLUME_DAMAGED")
+    assert re.search(r"^v +damaged", pool[0].gd2_done("status").out, re.MULTILINE)
+    type_commands(pool, entry)
+    assert copy.read_text() == "newer"
+
+
 def a_server_is_restored(pool: Pool) -> None:
     restored = next(peer for peer in pool.peers[1:] if peer is not pool.leader())
     root, directory = pool.mount("v").path, restored.brick_folder("v")
@@ -155,7 +163,7 @@ def test_health_leads_a_pool_of_three_out_of_each_fault(make_pool: MakePool) -> 
     pool.mount("v")
     faults: tuple[Callable[[Pool], None], ...] = (
         *(a_brick_is_stopped, self_heal_is_disabled, a_service_is_stopped, a_daemon_is_down),
-        *(a_server_is_restored, notices_are_followed),
+        *(a_copy_is_damaged, a_server_is_restored, notices_are_followed),
     )
     for fault in faults:
         fault(pool)

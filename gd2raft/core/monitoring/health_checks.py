@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from gd2raft.core import model
+from gd2raft.core.events import Event
 from gd2raft.core.findings import Finding, Severity, catalog
 from gd2raft.core.monitoring import feature_checks, two_servers
 from gd2raft.core.monitoring.checks import (
@@ -24,6 +25,8 @@ from gd2raft.core.monitoring.observations import Seen as Seen
 from gd2raft.core.monitoring.observations import StoredConditions, facts_of
 
 _CHECKS = (pool, machine, bricks, volumes, storage, operations, security)
+NOTICED_S = 10.0
+"""Time within which a peer stores HEAL_PENDING after a brick was marked for healing."""
 Said = StoredConditions
 """The released name of this type."""
 
@@ -55,6 +58,23 @@ def healing_volumes(view: model.View) -> list[model.Volume]:
     conditions = (c for peer in of_peers(view).values() for c in peer.found)
     names = {condition.volume for condition in conditions if condition.code == "HEAL_PENDING"}
     return list(filter(None, map(view.volume, sorted(names))))
+
+
+def just_emptied_volumes(view: model.View, now: float) -> list[model.Volume]:
+    """Return the started volumes that have just got an empty brick for self-heal to fill.
+
+    Their peers need a moment to store HEAL_PENDING, so the caller must query their heal indices.
+    """
+    names = set()
+    for key, item in sorted(view.reader.list(model.EVENTS), key=lambda pair: -pair[1].created):
+        event = model.load(key, item.value, Event)
+        if abs(now - event.at) > NOTICED_S:
+            break
+        more_copies = event.name == "VOLUME_ADD_BRICK" and "replica" in event.data
+        if more_copies or event.name in ("BRICK_REPLACE", "BRICK_RESET_COMMIT"):
+            names.add(event.volume)
+    volumes = filter(None, map(view.volume, sorted(names)))
+    return [volume for volume in volumes if volume.state is model.VolumeState.STARTED]
 
 
 def _dated(finding: Finding, stored: StoredConditions) -> Finding:

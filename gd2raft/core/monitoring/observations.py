@@ -44,6 +44,7 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     asked: The peers that were queried for `notices`. For the others, stored conditions are used.
     voter_ids: The voters, or nothing if the store is etcd.
     pending_heals: The number of entries in each brick's heal index, for the bricks that were asked.
+    new_sources: The bricks that have just begun to list heals, and may have no condition yet.
     quorum_lost_at: The time in epoch seconds, or 0 if unknown.
     """
 
@@ -59,6 +60,7 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
     quorum_lost_at: float = 0.0
     voter_ids: Sequence[str] = ()
     pending_heals: Mapping[str, int] = {}
+    new_sources: AbstractSet[str] = frozenset()
 
 
 class Facts(NamedTuple):

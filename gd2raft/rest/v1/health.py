@@ -206,10 +206,11 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
     """Collect this peer's observations of the pool and the reports of other peers."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
+    emptied = health_checks.just_emptied_volumes(view, time.time())
     reports, failing, pending, facts = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
-        pending_heals(call),
+        pending_heals(call, emptied),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
     )
     down = {
@@ -229,6 +230,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         failing=failing,
         voter_ids=status["voters"],
         pending_heals=pending,
+        new_sources={b.id for volume in emptied for b in volume.bricks() if pending.get(b.id)},
     )
 
 
@@ -242,9 +244,10 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
     ]
 
 
-async def pending_heals(call: Call) -> dict[str, int]:
+async def pending_heals(call: Call, emptied: list[model.Volume]) -> dict[str, int]:
     """Return the size of each brick's heal index, for the volumes that are being healed."""
-    volumes = health_checks.healing_volumes(call.view())[:HEALING_ASKED_MAX]
+    healing = {v.id: v for v in (*emptied, *health_checks.healing_volumes(call.view()))}
+    volumes = list(healing.values())[:HEALING_ASKED_MAX]
     found = await asyncio.gather(
         *(HEAL_COUNT.send(call, v, {}, timeout_s=COUNT_S) for v in volumes)
     )

@@ -67,6 +67,7 @@ HEAL_STUCK = Code(
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_split_brains(facts)
     sources = {condition.brick for condition in facts.with_code("HEAL_PENDING")}
+    sources |= facts.seen.new_sources
     for volume in facts.started:
         if facts.down and not usable(volume, facts.down.keys()):
             yield _unavailable(volume, facts)
