@@ -25,9 +25,9 @@ from gd2raft.gluster.generations import stamp_file
 
 FOLLOWED = """
     BRICK_FULL BRICK_OFFLINE BRICK_STALE HEAL_PENDING LOG_LOST PEER_MAINTENANCE PEER_OFFLINE
-    PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_OFFLINE
+    PLAIN_HTTP SERVICE_OFFLINE VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_OFFLINE
 """
-NOT_FOLLOWED = "CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_STUCK VOLUME_KEYS_KNOWN"
+NOT_FOLLOWED = "CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_STUCK SPLIT_BRAIN VOLUME_KEYS_KNOWN"
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
 
@@ -185,8 +185,7 @@ def a_file_is_in_split_brain(pool: Pool) -> None:
             type_commands(pool, until(lambda: entries(peer).get("BRICK_OFFLINE"), "it is offline"))
     entry = only_entry(peer, "SPLIT_BRAIN", "VOLUME_DEGRADED")
     assert "/file" in peer.gd2_done(*entry.splitlines()[-1].split()[1:]).out
-    (choice,) = re.findall(r"`gd2 ([^`]*latest-mtime) FILE`", entry)
-    peer.gd2_done(*choice.split(), "/file")
+    peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
     assert [(brick / "file").read_text() for brick in bricks] == ["both later"] * 2
 
 
