@@ -268,3 +268,19 @@ def test_a_sharded_session_of_an_earlier_release_repairs_itself_after_the_upgrad
         wait_for("health reports it", lambda: "sharded" in pair.health(), 60, every=1.0)
         wait_for("the repair has run", lambda: "GEOREP" not in pair.health(), 240, every=2.0)
         assert pair.differences() == []
+
+
+@long
+def test_a_root_session_loses_no_shard() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        for site, name in ((primary, "v"), (secondary, "w")):
+            site.volume(name)
+            site.gluster("volume", "set", name, *SHARDED)
+        machine.allow_login(primary.hosts[0], secondary.hosts[0])
+        session = sessions.StockSession(primary, secondary, "v", "w")
+        session.create()
+        session.gluster("start")
+        pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
+        pair.catch_up()
+        pair.shell("for i in $(seq 40); do dd if=/dev/urandom of=$i bs=1M count=14; done")
+        assert pair.differences() == []
