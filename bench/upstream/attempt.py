@@ -17,7 +17,6 @@ ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG":
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child")
 LEFT_OUT = {
     "marked bad upstream": r"^#G_TESTDEF_TEST_STATUS_CENTOS6=\S*(BAD_TEST|KNOWN_ISSUE)",
-    "needs geo-replication": r"^[^#]*(geo-rep\.rc|volume geo-rep)",
     "needs LVM": r"^[^#]*(setup_lvm|init_n_bricks|verify_lvm_version|lvcreate)",
     "needs gNFS": r"^#G_TESTDEF\S*=NFS_TEST|^[^#]*(mount_nfs|is_nfs_export_available|nfs_up_status)",
     "needs loop devices": r"^[^#]*(SETUP_LOOP|MOUNT_LOOP|losetup|mkfs|-o loop)",
@@ -101,6 +100,8 @@ class Tap:
 
 
 def why_left_out(script: str) -> str:
+    if sandbox.needs_geo_replication(script):  # These compile only a program that compares trees.
+        script = re.sub(r"build_tester \S*arequal-checksum\.c", "", script)
     for reason, sign in LEFT_OUT.items():
         if any(re.search(sign, line) for line in script.splitlines()):
             return reason

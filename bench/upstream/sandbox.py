@@ -48,6 +48,10 @@ def enter(source: Path, directory: Path, test: str, daemon: str) -> None:
     os.chdir("/src")
     make_network()
     configure()
+    if needs_geo_replication(Path(test).read_text(errors="replace")):
+        start_sshd()
+    else:  # With geo-replication's package installed, glusterd takes seconds longer to start.
+        Path(LIBDIR, "glusterfs/gsyncd").unlink(missing_ok=True)
     if daemon == "gd2raft":
         glusterd = Path("/usr/sbin/glusterd")
         glusterd.unlink()
@@ -112,10 +116,28 @@ def configure() -> None:
     kept = ("hooks", "groups")
     used = [path for path in Path("/var/lib/glusterd").iterdir() if path.name not in kept]
     call("rm", "-rf", "/etc/gd2raft", "/var/lib/gd2raft", *used)
-    # With geo-replication's package installed, glusterd takes seconds longer to start.
-    Path(LIBDIR, "glusterfs/gsyncd").unlink(missing_ok=True)
     fill_in(Path("extras/glusterd.vol.in"), Path("/etc/glusterfs/glusterd.vol"))
     fill_in(Path("tests/env.rc.in"), Path("tests/env.rc"))
+
+
+def needs_geo_replication(script: str) -> bool:
+    return bool(re.search(r"^[^#\n]*(geo-rep\.rc|volume geo-rep)", script, re.MULTILINE))
+
+
+def start_sshd() -> None:
+    """Let root log in to the sandbox itself, with keys that exist only there."""
+    for private in ("/root/.ssh", "/etc/ssh"):
+        mount(Path(private), "-t", "tmpfs", "-o", "mode=755", "keys")
+    for directory in ("/run/sshd", "/var/lib/glusterd/geo-replication"):
+        Path(directory).mkdir(exist_ok=True)
+    for directory in ("geo-replication", "geo-replication-secondaries"):
+        Path("/var/log/glusterfs", directory).mkdir()
+    for key in ("/etc/ssh/ssh_host_ed25519_key", "/root/.ssh/id_ed25519"):
+        call("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
+    Path("/root/.ssh/authorized_keys").write_text(Path("/root/.ssh/id_ed25519.pub").read_text())
+    Path("/etc/ssh/ssh_config").write_text("StrictHostKeyChecking no\n")
+    call("cp", "/usr/share/openssh/sshd_config", "/etc/ssh/")
+    call("/usr/sbin/sshd", "-E", "/var/log/sshd.log")
 
 
 def fill_in(template: Path, target: Path) -> None:
