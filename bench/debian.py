@@ -106,19 +106,26 @@ def minimal_root(release: int) -> Path:
     return _once(directory, lambda: _bootstrap(release, directory, ("python3", "git")))
 
 
-def _bootstrap(release: int, folder: Path, packages: Sequence[str]) -> None:
-    print(f"making Debian {release} in {folder} (once, a few minutes)", file=sys.stderr)
+def _bootstrap(release: int, directory: Path, packages: Sequence[str]) -> None:
+    print(f"making Debian {release} in {directory} (once, a few minutes)", file=sys.stderr)
     # with namespaces of their own they leave no mount or process behind, however they end
     private = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     base = ["debootstrap", "--variant=minbase", "--merged-usr", CODENAMES[release]]
-    _run([*private, *base, folder, mirror()])
-    (folder / "etc/apt/apt.conf.d/90host").write_text(_run(["apt-config", "dump", "Acquire"]))
-    (folder / "etc/dpkg/dpkg.cfg.d/no-fsync").write_text("force-unsafe-io\n")
-    shutil.copy("/etc/hosts", folder / "etc/hosts")
-    no_services = folder / "usr/sbin/policy-rc.d"
+    _run([*private, *base, directory, mirror()])
+    (directory / "etc/apt/apt.conf.d/90host").write_text(_run(["apt-config", "dump", "Acquire"]))
+    (directory / "etc/dpkg/dpkg.cfg.d/no-fsync").write_text("force-unsafe-io\n")
+    shutil.copy("/etc/hosts", directory / "etc/hosts")
+    no_services = directory / "usr/sbin/policy-rc.d"
     no_services.write_text("#!/bin/sh\nexit 101\n")
     no_services.chmod(0o755)
-    apt = [*private, f"--root={folder}", "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy"]
+    apt = [
+        *private,
+        f"--root={directory}",
+        "env",
+        "DEBIAN_FRONTEND=noninteractive",
+        "apt-get",
+        "-qy",
+    ]
     _run([*apt, "update"])
     _run([*apt, "install", "--no-install-recommends", *packages])
     _run([*apt, "clean"])
@@ -174,22 +181,22 @@ def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> lis
     return [*private, "sh", "-c", script, "sh", *(os.fspath(word) for word in words)]
 
 
-def _once(folder: Path, make: Callable[[], None]) -> Path:
+def _once(directory: Path, make: Callable[[], None]) -> Path:
     """Build the directory in one process while others wait. An incomplete one is rebuilt."""
-    done = folder / ".complete"
+    done = directory / ".complete"
     if done.exists():
-        return folder
+        return directory
     if os.geteuid() != 0:
         raise DebianError("another release of Debian can only be made and used by root")
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    with folder.with_suffix(".lock").open("w") as lock:
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with directory.with_suffix(".lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not done.exists():
             with contextlib.suppress(FileNotFoundError):
-                shutil.rmtree(folder)
+                shutil.rmtree(directory)
             make()
             done.touch()
-    return folder
+    return directory
 
 
 def _digest(*parts: str) -> str:

@@ -91,7 +91,7 @@ def free_net(size: int) -> int:
 # ---- Finding a demo's processes by its directory
 
 
-def processes_of(folder: Path, names: tuple[str, ...] = (DAEMON, *GLUSTER)) -> list[int]:
+def processes_of(directory: Path, names: tuple[str, ...] = (DAEMON, *GLUSTER)) -> list[int]:
     """Pids of daemons, bricks, self-heal daemons and mounts of one demo.
 
     An editor or a `tail` on its files is none of them.
@@ -107,14 +107,14 @@ def processes_of(folder: Path, names: tuple[str, ...] = (DAEMON, *GLUSTER)) -> l
         # The second word, too: a script runs as `python3 .../gd2raft ...`.
         # The daemon then renames itself to "gd2raft as /glusterd", which may displace that word.
         programs = {Path(word).name for word in words[:2]} | {words[0].partition(" as /")[0]}
-        if not programs.isdisjoint(names) and any(f"{folder}/" in word for word in words):
+        if not programs.isdisjoint(names) and any(f"{directory}/" in word for word in words):
             found.append(int(entry.name))
     return found
 
 
-def mounts_of(folder: Path) -> list[str]:
+def mounts_of(directory: Path) -> list[str]:
     points = (line.split()[1] for line in Path("/proc/mounts").read_text().splitlines())
-    return [point for point in points if point.startswith(f"{folder}/")]
+    return [point for point in points if point.startswith(f"{directory}/")]
 
 
 def signal_all(pids: list[int], number: signal.Signals) -> None:
@@ -125,14 +125,14 @@ def signal_all(pids: list[int], number: signal.Signals) -> None:
             continue
 
 
-def end_processes(folder: Path, names: tuple[str, ...]) -> None:
+def end_processes(directory: Path, names: tuple[str, ...]) -> None:
     """Send SIGTERM, and then SIGKILL."""
     for number in (signal.SIGTERM, signal.SIGKILL):
-        signal_all(processes_of(folder, names), number)
+        signal_all(processes_of(directory, names), number)
         try:
             wait_for(
                 f"the end of {', '.join(names)}",
-                lambda: not processes_of(folder, names),
+                lambda: not processes_of(directory, names),
                 END_WAIT_S,
             )
             return
@@ -140,30 +140,30 @@ def end_processes(folder: Path, names: tuple[str, ...]) -> None:
             continue
 
 
-def end_all(folder: Path) -> None:
+def end_all(directory: Path) -> None:
     """Unmount, stop the daemons, and then stop the processes that they would have restarted.
 
     Raises Failed if something remains.
     """
-    for mount in mounts_of(folder):
+    for mount in mounts_of(directory):
         subprocess.run(
             ["umount", "-l", mount],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             timeout=COMMAND_WAIT_S,
         )
-    end_processes(folder, (DAEMON,))
-    end_processes(folder, GLUSTER)
-    left = [*map(str, processes_of(folder)), *mounts_of(folder)]
+    end_processes(directory, (DAEMON,))
+    end_processes(directory, GLUSTER)
+    left = [*map(str, processes_of(directory)), *mounts_of(directory)]
     if left:
-        raise Failed(f"could not end {', '.join(left)} of {folder}")
+        raise Failed(f"could not end {', '.join(left)} of {directory}")
 
 
-def owner_alive(folder: Path) -> int:
+def owner_alive(directory: Path) -> int:
     """Return the pid of the demo or benchmark that still uses this directory, or 0."""
-    of_bench = folder.name.startswith(BENCH_PREFIX)
+    of_bench = directory.name.startswith(BENCH_PREFIX)
     try:
-        pid = int((folder / ("bench.pid" if of_bench else "demo.pid")).read_text())
+        pid = int((directory / ("bench.pid" if of_bench else "demo.pid")).read_text())
         words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
     except (OSError, ValueError):
         return 0
@@ -233,17 +233,17 @@ def clean() -> int:
 class Peer:
     """One daemon with its own address and directory."""
 
-    def __init__(self, folder: Path, address: str) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, address: str) -> None:
+        self.directory = directory
         self.address = address
         self.url = f"http://{address}:{PORTS[0]}"
-        self.secret = folder / "state" / "auth"
-        self.config = folder / "gd2raft.toml"
-        self.log = folder / "daemon.log"
+        self.secret = directory / "state" / "auth"
+        self.config = directory / "gd2raft.toml"
+        self.log = directory / "daemon.log"
         self.process: subprocess.Popen[bytes] | None = None
-        (folder / "bricks").mkdir(parents=True)
+        (directory / "bricks").mkdir(parents=True)
         self.config.write_text(
-            f'localstatedir = "{folder}/state"\nrundir = "{folder}/run"\nlogdir = "{folder}/log"\nlogfile = "-"\n'
+            f'localstatedir = "{directory}/state"\nrundir = "{directory}/run"\nlogdir = "{directory}/log"\nlogfile = "-"\n'
             f'peeraddress = "{address}:{PORTS[1]}"\nclientaddress = "{address}:{PORTS[0]}"\n'
         )
 
@@ -256,7 +256,7 @@ class Peer:
             self.process = subprocess.Popen(
                 words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
-        (self.folder / "daemon.pid").write_text(f"{self.process.pid}\n")
+        (self.directory / "daemon.pid").write_text(f"{self.process.pid}\n")
 
     def wait_until_up(self) -> None:
         wait_for(
@@ -280,11 +280,11 @@ class Peer:
 
 
 class Demo:
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         net = free_net(3)
-        self.peers = [Peer(folder / f"peer{i}", f"127.{net}.0.{i}") for i in (1, 2, 3)]
-        self.mount_point = folder / "mnt"
+        self.peers = [Peer(directory / f"peer{i}", f"127.{net}.0.{i}") for i in (1, 2, 3)]
+        self.mount_point = directory / "mnt"
 
     def run(self, *words: str | Path, show: bool = True) -> str:
         """Run a command, as shown, and return what it printed."""
@@ -355,7 +355,7 @@ class Demo:
         say(
             "\nA volume of three bricks that hold the same. `force`, because these bricks are on the root file system."
         )
-        bricks = [f"{peer.address}:{peer.folder}/bricks/b1" for peer in self.peers]
+        bricks = [f"{peer.address}:{peer.directory}/bricks/b1" for peer in self.peers]
         self.gd2("volume", "create", "demo", "replica", "3", *bricks, "force")
         self.gd2("volume", "start", "demo")
         wait_for("three bricks online", self.all_bricks, START_WAIT_S)
@@ -367,13 +367,13 @@ class Demo:
             "\nMounted as any GlusterFS volume is; a file written, read back, and found on every brick."
         )
         self.mount_point.mkdir()
-        source, log = f"{self.peers[0].address}:/demo", self.folder / "mount.log"
+        source, log = f"{self.peers[0].address}:/demo", self.directory / "mount.log"
         self.run("mount", "-t", "glusterfs", "-o", f"log-file={log}", source, self.mount_point)
         data = os.urandom(FILE_BYTES)
         (self.mount_point / "hello").write_bytes(data)
         copies = [
             self.mount_point / "hello",
-            *(peer.folder / "bricks" / "b1" / "hello" for peer in self.peers),
+            *(peer.directory / "bricks" / "b1" / "hello" for peer in self.peers),
         ]
         for copy in copies:
             if copy.read_bytes() != data:
@@ -416,9 +416,9 @@ class Demo:
             f"    .venv/bin/gd2 cluster status\n"
             f"    .venv/bin/gd2 volume status demo        # then kill -9 a brick by its pid, and look again\n"
             f"    .venv/bin/gd2 volume get demo all\n"
-            f"    kill -9 $(cat {self.folder}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
+            f"    kill -9 $(cat {self.directory}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
             f"    .venv/bin/gd2raft --config {first.config}    # and back\n"
-            f"The logs are in {self.folder}/peer*/daemon.log. Ctrl-C here ends everything and removes the directory."
+            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here ends everything and removes the directory."
         )
 
 
@@ -433,14 +433,14 @@ def show(once: bool) -> int:
     return code
 
 
-def perform(folder: Path, once: bool) -> int:
+def perform(directory: Path, once: bool) -> int:
     """Run the demo. Return 0 on success, 1 on failure and 130 if it was interrupted."""
     for number in ENDING:
         signal.signal(number, signal.default_int_handler)
     done = False
     try:
-        say(f"gd2raft: a demonstration, in {folder}")
-        demo = Demo(folder)
+        say(f"gd2raft: a demonstration, in {directory}")
+        demo = Demo(directory)
         for act in (demo.form_pool, demo.make_volume, demo.use_it, demo.lose_a_daemon):
             act()
         done = True
@@ -451,23 +451,23 @@ def perform(folder: Path, once: bool) -> int:
         return 0 if done else 130
     except (Failed, OSError, ValueError, KeyError, subprocess.SubprocessError) as error:
         say(
-            f"\nThe demo failed: {str(error) or type(error).__name__}\nThe logs stay in {folder} until ./dev clean."
+            f"\nThe demo failed: {str(error) or type(error).__name__}\nThe logs stay in {directory} until ./dev clean."
         )
         return 1
     return 0
 
 
-def finish(folder: Path, code: int) -> int:
+def finish(directory: Path, code: int) -> int:
     """Stop everything, whatever the outcome. A second Ctrl-C does not interrupt this."""
     for number in ENDING:
         signal.signal(number, signal.SIG_IGN)
     try:
-        end_all(folder)
+        end_all(directory)
     except Failed as error:
         say(f"{error}; ./dev clean tries again")
         return 1
     if code != 1:
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
     say("\nEverything that the demo started has ended.")
     return code
 

@@ -19,7 +19,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from bench.chaos.pool import Daemon, Pool
-from bench.rig.rest_client import Answer, RestClient
+from bench.rig.rest_client import RestClient, RestResponse
 from tests.store.linearizability import Operation, Recorder
 
 GENERATION_S = 60.0
@@ -81,7 +81,7 @@ class Results:
         with self._lock:
             self.counts[what] += 1
 
-    def strange(self, answer: Answer) -> None:
+    def strange(self, answer: RestResponse) -> None:
         with self._lock:
             self.odd[kind_of(answer)] += 1
 
@@ -98,12 +98,12 @@ class Results:
             return self._recorder.history()
 
 
-def kind_of(answer: Answer) -> str:
+def kind_of(answer: RestResponse) -> str:
     """Return the status and code, which group responses that differ only in names or ids.
 
     A 5xx response includes its message, which says what broke.
 
-    >>> kind_of(Answer(404, {}, {"errors": [{"message": "volume r1 does not exist", "fields": {"code": "volume-not-found"}}]}))
+    >>> kind_of(RestResponse(404, {}, {"errors": [{"message": "volume r1 does not exist", "fields": {"code": "volume-not-found"}}]}))
     '404 volume-not-found'
     """
     try:
@@ -124,7 +124,7 @@ class Sent(NamedTuple):
     """The outcome of a change: done, refused, unknown, or a status that the caller expects."""
 
     outcome: str
-    answer: Answer | None = None
+    answer: RestResponse | None = None
 
 
 def insist(
@@ -308,7 +308,7 @@ def _body(value: str) -> dict[str, Any]:
     return {"metadata": {"v": value}}
 
 
-def _value_of(answer: Answer) -> str | None:
+def _value_of(answer: RestResponse) -> str | None:
     value = (answer.body.get("metadata") or {}).get("v")
     return None if value is None else str(value)
 
@@ -321,7 +321,7 @@ def create_registers(pool: Pool, generations: int) -> None:
                 pool.daemons[(generation + number) % min(3, pool.size)],
                 register_name(generation, number),
             )
-            brick = {"peerid": daemon.id, "path": str(daemon.host.folder / "bricks" / name)}
+            brick = {"peerid": daemon.id, "path": str(daemon.host.directory / "bricks" / name)}
             subvolume = {"type": "distribute", "bricks": [brick]}
             pool.daemons[0].call(
                 "POST", "/v1/volumes", {"name": name, "subvols": [subvolume], "force": True}

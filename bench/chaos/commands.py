@@ -54,7 +54,7 @@ class Commander:
             self._pool.daemons[:3], self._dice.choice((1, 2, 3)[: self._pool.size])
         )
         bricks = [
-            {"peerid": daemon.id, "path": str(daemon.host.folder / "bricks" / name)}
+            {"peerid": daemon.id, "path": str(daemon.host.directory / "bricks" / name)}
             for daemon in daemons
         ]
         body = {"name": name, "subvols": [{"type": "distribute", "bricks": bricks}], "force": True}

@@ -126,7 +126,7 @@ def pause_all(pool: Pool, dice: random.Random) -> AbstractContextManager[str]:
 def cut(pool: Pool, links: list[Link], words: str) -> Iterator[str]:
     pool.network.cut(links)
     yield words
-    pool.network.mend(links)
+    pool.network.repair(links)
 
 
 def isolate_one(pool: Pool, dice: random.Random) -> AbstractContextManager[str]:
@@ -235,7 +235,7 @@ def failing_disk(pool: Pool, daemon: Daemon, how: str) -> Iterator[str]:
                 every=0.1,
             )
     finally:
-        daemon.mend_disk()
+        daemon.repair_disk()
     daemon.kill()
     daemon.start()
 
@@ -257,7 +257,7 @@ def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
     daemon = pool.daemons[some(pool, dice)[0]]
     daemon.break_disk("slow")
     yield daemon.host.name
-    daemon.mend_disk()
+    daemon.repair_disk()
 
 
 # restores

@@ -57,7 +57,7 @@ class Network:
         self._cut.update(links)
         self._apply({to for _, to in links})
 
-    def mend(self, links: Sequence[Link]) -> None:
+    def repair(self, links: Sequence[Link]) -> None:
         self._cut.subtract(links)
         self._apply({to for _, to in links})
 
@@ -84,7 +84,7 @@ class Network:
             if self._routed[link] == 0:
                 self._route("del", *link)
 
-    def mend_all(self) -> None:
+    def repair_all(self) -> None:
         self.quicken([link for link, times in self._routed.items() for _ in range(times)])
         self._cut.clear()
         self._loss.clear()

@@ -41,9 +41,9 @@ def why_not() -> str | None:
     )
 
 
-def build_shim(folder: Path) -> Path:
+def build_shim(directory: Path) -> Path:
     """Build the library that makes a disk fail. Raises RigError."""
-    path = folder / "brokendisk.so"
+    path = directory / "brokendisk.so"
     done = subprocess.run(
         ["gcc", "-shared", "-fPIC", "-O2", "-o", path, SHIM_SOURCE, "-ldl", "-lpthread"],
         capture_output=True,
@@ -67,13 +67,13 @@ class Daemon(ours.Peer):
     def __init__(self, host: Host, shim: Path, *, on_disk: bool, first: bool) -> None:
         super().__init__(host)
         self._first = first
-        state = self.folder / "state"
+        state = self.directory / "state"
         if not on_disk:
             state.mkdir()
             host.run(["mount", "-t", "tmpfs", "-o", f"size={STATE_MIB}m,mode=700", "tmpfs", state])
             self.state = host.path(str(state))
-        self._order = host.folder / "disk-order"
-        self._failed = host.folder / "disk-order.failed"
+        self._order = host.directory / "disk-order"
+        self._failed = host.directory / "disk-order.failed"
         self._env = {
             **{
                 name: value
@@ -85,7 +85,7 @@ class Daemon(ours.Peer):
             "CHAOS_STATE": str(state),
         }
         if sys.dont_write_bytecode:  # compiled once all the same, as an installed package is
-            self._env["PYTHONPYCACHEPREFIX"] = str(host.folder.parent / "bytecode")
+            self._env["PYTHONPYCACHEPREFIX"] = str(host.directory.parent / "bytecode")
         self.life = 0
         self.wanted = False
 
@@ -124,7 +124,7 @@ class Daemon(ours.Peer):
         """Break the disk. `how` is fsync, write or slow (see brokendisk.c)."""
         self._order.write_text(how)
 
-    def mend_disk(self) -> None:
+    def repair_disk(self) -> None:
         self._order.unlink(missing_ok=True)
         self._failed.unlink(missing_ok=True)
 
@@ -145,7 +145,7 @@ class Daemon(ours.Peer):
 
     def back_up(self) -> Path:
         """Copy the state at one instant, as a snapshot of a virtual machine does."""
-        backup = self.host.folder / "backup"
+        backup = self.host.directory / "backup"
         shutil.rmtree(backup, ignore_errors=True)
         self.pause()
         try:
@@ -159,9 +159,9 @@ class Daemon(ours.Peer):
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
         shutil.copytree(backup, self.state, symlinks=True, dirs_exist_ok=True)
 
-    def mend(self) -> None:
+    def repair(self) -> None:
         """Undo every fault of this daemon."""
-        self.mend_disk()
+        self.repair_disk()
         self.free_disk()
         if self.running():
             self.go_on()
@@ -180,7 +180,7 @@ class Pool:
     def __init__(
         self,
         size: int,
-        folder: Path,
+        directory: Path,
         rng: random.Random,
         *,
         voters: int = 0,
@@ -188,7 +188,7 @@ class Pool:
         first: bool = False,
     ) -> None:
         self.size = size
-        self._folder = folder
+        self._directory = directory
         self._rng = rng
         self._voters = voters
         self._on_disk = on_disk
@@ -199,9 +199,9 @@ class Pool:
 
     def __enter__(self) -> Pool:
         with contextlib.ExitStack() as stack:
-            rig = stack.enter_context(Rig(self.size, folder=self._folder, keep=True))
+            rig = stack.enter_context(Rig(self.size, directory=self._directory, keep=True))
             self.network = stack.enter_context(Network(rig.hosts, self._rng))
-            shim = build_shim(rig.folder)
+            shim = build_shim(rig.directory)
             self.daemons = [
                 Daemon(host, shim, on_disk=self._on_disk, first=self._first) for host in rig.hosts
             ]

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from bench.chaos.clients import register_name
 from bench.chaos.pool import Daemon, Pool
-from bench.rig.rest_client import Answer, RestClient
+from bench.rig.rest_client import RestClient, RestResponse
 from bench.rig.sides import NotDone
 
 BACK_S = 60.0
@@ -98,7 +98,7 @@ def _until_commit(pool: Pool, began: float, times: dict[str, float]) -> None:
 
 def _ask(
     rest_client: RestClient, daemon: Daemon, method: str, path: str, body: object = None
-) -> Answer | None:
+) -> RestResponse | None:
     with contextlib.suppress(OSError, http.client.HTTPException):
         return rest_client.ask(daemon, method, path, body)
     return None

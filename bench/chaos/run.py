@@ -54,7 +54,7 @@ def main(words: list[str]) -> int:
     if reason := no_rig() or why_not():
         print(f"bench chaos: {reason}", file=sys.stderr)
         return 1
-    directory = Path(tempfile.mkdtemp(prefix="bench-chaos-", dir=options.folder))
+    directory = Path(tempfile.mkdtemp(prefix="bench-chaos-", dir=options.directory))
     print(
         f"seed {options.seed}, {options.peers} peers, {options.minutes:g} min, in {directory}",
         file=sys.stderr,
@@ -133,7 +133,10 @@ def _options(words: list[str]) -> argparse.Namespace:
         help="the daemons go before all else that runs here: for times on a busy machine",
     )
     parser.add_argument(
-        "--folder", default=None, help="where logs go (default: the directory for temporary files)"
+        "--folder",
+        dest="directory",
+        default=None,
+        help="where logs go (default: the directory for temporary files)",
     )
     parser.add_argument("--keep", action="store_true", help="keep that directory in any case")
     arguments.output(parser)
@@ -174,9 +177,9 @@ def _choice(options: argparse.Namespace) -> list[faults.Fault]:
 class Chaos:
     """One run."""
 
-    def __init__(self, options: argparse.Namespace, folder: Path) -> None:
+    def __init__(self, options: argparse.Namespace, directory: Path) -> None:
         self._options = options
-        self._folder = folder
+        self._directory = directory
         self._dice = random.Random(options.seed)
         self._faults = _choice(options)
         self._results = Results()
@@ -187,7 +190,7 @@ class Chaos:
         self._restarts: list[Restart] = []
         self._appenders: list[Appender] = []
         self._commander: Commander
-        self._log = (folder / "faults.log").open("a")
+        self._log = (directory / "faults.log").open("a")
         self._began = 0.0
 
     def run(self) -> Outcome:
@@ -196,7 +199,7 @@ class Chaos:
         generations = int(options.minutes * 60 // clients.GENERATION_S) + 4
         with Pool(
             options.peers,
-            self._folder,
+            self._directory,
             random.Random(options.seed),
             voters=voters,
             on_disk=options.state == "disk",
@@ -316,9 +319,9 @@ class Chaos:
                 self._last(pool, seconds)
         except (NotDone, RigError, OSError) as error:
             self._violate(f"{fault.name}: {error}")
-            pool.network.mend_all()
+            pool.network.repair_all()
             for daemon in pool.daemons:
-                daemon.mend()
+                daemon.repair()
         self._check_alive(pool)
 
     def _check_alive(self, pool: Pool) -> None:
@@ -414,8 +417,8 @@ class Chaos:
         print(line, file=self._log, flush=True)
 
     def _keep_histories(self) -> None:
-        with (self._folder / "history.txt").open("w") as file:
+        with (self._directory / "history.txt").open("w") as file:
             file.writelines(f"{operation}\n" for operation in self._results.history())
-        with (self._folder / "local-reads.txt").open("w") as file:
+        with (self._directory / "local-reads.txt").open("w") as file:
             file.writelines(f"{read}\n" for read in self._results.local)
-        (self._folder / "violations.txt").write_text("\n\n".join(self._violations))
+        (self._directory / "violations.txt").write_text("\n\n".join(self._violations))

@@ -76,7 +76,13 @@ def main(words: list[str]) -> int:
     ):
         text = f"the number of {about} (default %(default)s)"
         parser.add_argument(f"--{name}", type=arguments.count, default=default, help=text)
-    parser.add_argument("--folder", type=Path, default=Path("/var/tmp"), help="where the bricks go")
+    parser.add_argument(
+        "--folder",
+        dest="directory",
+        type=Path,
+        default=Path("/var/tmp"),
+        help="where the bricks go",
+    )
     parser.add_argument("--keep", action="store_true", help="keep the bricks and logs")
     arguments.seed(parser, "of the writes")
     arguments.output(parser)
@@ -104,8 +110,8 @@ def main(words: list[str]) -> int:
     )
 
 
-def _measure(options: argparse.Namespace, folder: Path) -> Outcome:
-    with ours.Gd2raft(3, folder, keep=True) as pool:
+def _measure(options: argparse.Namespace, directory: Path) -> Outcome:
+    with ours.Gd2raft(3, directory, keep=True) as pool:
         bench = Bench(pool, options)
         bench.large_files()
         bench.small_files()
@@ -145,7 +151,7 @@ class Bench:
 
     def large_files(self) -> None:
         bricks, host = self._volume("large"), self._peer.host
-        (target := host.folder / "mount").mkdir()
+        (target := host.directory / "mount").mkdir()
         host.run(
             ["glusterfs", "-s", host.address, "--volfile-id=large", "-l", f"{target}.log", target]
         )

@@ -106,7 +106,11 @@ def parser() -> argparse.ArgumentParser:
         help="one side, to look at it (no ratio, no JSON, no docs)",
     )
     options.add_argument(
-        "--folder", type=Path, default=DISK, help=f"where all bricks and states are [{DISK}]"
+        "--folder",
+        dest="directory",
+        type=Path,
+        default=DISK,
+        help=f"where all bricks and states are [{DISK}]",
     )
     return options
 
@@ -142,9 +146,9 @@ def _run(options: argparse.Namespace, wanted: list[str]) -> int:
     with contextlib.ExitStack() as stack:
         sides: list[Side] = []
         if "ours" in wanted:
-            sides.append(stack.enter_context(ours.Gd2raft(PEERS, options.folder)))
+            sides.append(stack.enter_context(ours.Gd2raft(PEERS, options.directory)))
         if "theirs" in wanted:
-            sides.append(stack.enter_context(theirs.RealGlusterd(PEERS, options.folder)))
+            sides.append(stack.enter_context(theirs.RealGlusterd(PEERS, options.directory)))
         kind, names = _plan(options)
         samples = measure(
             sides,
@@ -196,7 +200,7 @@ SPECIAL_ROWS = (
 
 
 def _facts(options: argparse.Namespace, took_s: float, load: float) -> list[str]:
-    disk = report.file_system(options.folder)
+    disk = report.file_system(options.directory)
     return [
         f"Each side has {PEERS} peers in network namespaces on this machine, with all files on one {disk} file system.",
         f"The sides alternate for {options.rounds} rounds after a warm-up round. The run took {took_s:.0f} s, and the load average before it was {load:.2f}.",

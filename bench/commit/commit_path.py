@@ -113,14 +113,14 @@ def _counters(pool: Ours) -> list[int]:
     ]
 
 
-def _measure(folder: Path) -> tuple[list[float], str]:
+def _measure(directory: Path) -> tuple[list[float], str]:
     """Microseconds for each of PARTS, and what was counted."""
     client = take_notes()
-    with Ours(folder, [sys.executable, "-m", "bench.commit.commit_path"]) as pool:
+    with Ours(directory, [sys.executable, "-m", "bench.commit.commit_path"]) as pool:
         targets, before = pool.targets(), _counters(pool)
         times = uvloop.run(_commit(targets))
         calls, wakes = ((n - b) / COMMITS for b, n in zip(before, _counters(pool), strict=True))
-    daemons = [json.loads((place / NOTES).read_text()) for place in pool.folders]
+    daemons = [json.loads((place / NOTES).read_text()) for place in pool.directories]
     syncs = sum(at > times[0] for notes in daemons for at in notes["sync"]) / COMMITS
     leader = daemons.pop(targets["leader"])
     ways = [

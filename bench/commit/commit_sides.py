@@ -57,11 +57,11 @@ class Servers(Protocol):
 class Processes:
     """Three processes and their directories. They run inside the context."""
 
-    def __init__(self, folder: Path, subnet: int) -> None:
+    def __init__(self, directory: Path, subnet: int) -> None:
         self.addresses = [f"{NETWORK}.{subnet}.{number + 1}" for number in range(SIZE)]
-        self.folders = [folder / str(number) for number in range(SIZE)]
+        self.directories = [directory / str(number) for number in range(SIZE)]
         self.running: list[subprocess.Popen[bytes] | None] = [None] * SIZE
-        for path in self.folders:
+        for path in self.directories:
             path.mkdir(parents=True)
 
     def __enter__(self) -> Self:
@@ -79,7 +79,7 @@ class Processes:
         raise NotImplementedError
 
     def launch(self, number: int, command: list[str]) -> None:
-        with (self.folders[number] / "output").open("ab") as log:
+        with (self.directories[number] / "output").open("ab") as log:
             self.running[number] = subprocess.Popen(
                 command,
                 stdin=subprocess.DEVNULL,
@@ -90,7 +90,7 @@ class Processes:
             )
 
     def log_tail(self, number: int) -> str:
-        return (self.folders[number] / "output").read_text(errors="replace")[-800:]
+        return (self.directories[number] / "output").read_text(errors="replace")[-800:]
 
     def kill(self, number: int, how: signal.Signals = signal.SIGKILL) -> None:
         process = self.running[number]
@@ -155,9 +155,9 @@ def ask(
 class Ours(Processes):
     side = label = "ours"
 
-    def __init__(self, folder: Path, program: Sequence[str] = ()) -> None:
+    def __init__(self, directory: Path, program: Sequence[str] = ()) -> None:
         """`program`: what is run in the place of `gd2raft`."""
-        super().__init__(folder, 11)
+        super().__init__(directory, 11)
         self._program = program or [str(binary())]
         self._ids: list[str] = []
 
@@ -171,12 +171,12 @@ class Ours(Processes):
         self.wait_ready()
 
     def _configure(self, number: int) -> None:
-        directory, address = self.folders[number], self.addresses[number]
+        directory, address = self.directories[number], self.addresses[number]
         (directory / "gd2raft.toml").write_text(settings(directory, address))
 
     def start(self, number: int) -> None:
         self.launch(
-            number, [*self._program, "--config", str(self.folders[number] / "gd2raft.toml")]
+            number, [*self._program, "--config", str(self.directories[number] / "gd2raft.toml")]
         )
 
     def answers(self, number: int) -> bool:
@@ -192,7 +192,7 @@ class Ours(Processes):
     def _call(
         self, number: int, method: str, path: str, body: Mapping[str, Any] | None = None
     ) -> Any:
-        secret = (self.folders[number] / "state" / "auth").read_text().strip()
+        secret = (self.directories[number] / "state" / "auth").read_text().strip()
         return ask(
             self.addresses[number], CLIENT_PORT, method, path, body, token(secret, method, path)
         )
@@ -205,7 +205,7 @@ class Ours(Processes):
         wait_for("three voters, all online", self._ready, every=0.1)
         self._ids = [
             json.loads((path / "state" / "peer.json").read_text())["peer_id"]
-            for path in self.folders
+            for path in self.directories
         ]
 
     def _ready(self) -> bool:
@@ -226,7 +226,7 @@ class Ours(Processes):
         return {
             "addresses": [f"{address}:{PEER_PORT}" for address in self.addresses],
             "leader": self._ids.index(self._status(0)["leader"]),
-            "state": str(self.folders[0] / "state"),
+            "state": str(self.directories[0] / "state"),
         }
 
     def revision(self) -> int:
@@ -236,10 +236,10 @@ class Ours(Processes):
 class Etcd(Processes):
     side, label = "etcd", "etcd"
 
-    def __init__(self, folder: Path, program: Path) -> None:
-        super().__init__(folder, 12)
+    def __init__(self, directory: Path, program: Path) -> None:
+        super().__init__(directory, 12)
         self._program = program
-        self._certificate = folder / "etcd.pem"
+        self._certificate = directory / "etcd.pem"
         etcd_tls.write_certificate(self._certificate, self.addresses)
 
     def begin(self) -> None:
@@ -257,7 +257,7 @@ class Etcd(Processes):
         )
         options = {
             "name": f"e{number}",
-            "data-dir": str(self.folders[number] / "data"),
+            "data-dir": str(self.directories[number] / "data"),
             "listen-client-urls": client,
             # As etcd advises: gRPC is slower on a TLS port that it shares with HTTP.
             "listen-client-http-urls": gateway,

@@ -54,10 +54,15 @@ def version_of(program: Path) -> str:
     return done.stdout.splitlines()[0].removeprefix("etcd Version: ")
 
 
-def _go(folder: Path, *words: str) -> None:
+def _go(directory: Path, *words: str) -> None:
     environment = os.environ | {"CGO_ENABLED": "0"}
     done = subprocess.run(
-        ["go", *words], cwd=folder, env=environment, capture_output=True, text=True, timeout=BUILD_S
+        ["go", *words],
+        cwd=directory,
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=BUILD_S,
     )
     if done.returncode:
         raise NotDone(f"go {' '.join(words)}: {done.stderr[-600:]}")

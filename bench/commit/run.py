@@ -55,7 +55,9 @@ def main(words: list[str]) -> int:
     try:
         options.etcd = options.etcd or etcd_build.newest()
         version = etcd_build.version_of(options.etcd)
-        with tempfile.TemporaryDirectory(prefix="bench-commit-", dir=options.folder) as directory:
+        with tempfile.TemporaryDirectory(
+            prefix="bench-commit-", dir=options.directory
+        ) as directory:
             _measure(Path(directory), options, numbers)
             floor = measure_floor(Path(directory))
             kind = report.file_system(Path(directory))
@@ -107,6 +109,7 @@ def _options(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument(
         "--folder",
+        dest="directory",
         default=None,
         help="where the data goes (default: the directory for temporary files)",
     )
@@ -114,8 +117,8 @@ def _options(words: list[str]) -> argparse.Namespace:
     return parser.parse_args(words)
 
 
-def _measure(folder: Path, options: argparse.Namespace, numbers: Numbers) -> None:
-    with Ours(folder / "ours") as ours, Etcd(folder / "etcd", options.etcd) as etcd:
+def _measure(directory: Path, options: argparse.Namespace, numbers: Numbers) -> None:
+    with Ours(directory / "ours") as ours, Etcd(directory / "etcd", options.etcd) as etcd:
         sides: list[Servers] = [ours, etcd]
         for round_ in range(options.rounds):
             for concurrency in CONCURRENCY:
@@ -206,9 +209,9 @@ def _failover(side: Servers) -> float:
     return min(ends) - killed
 
 
-def measure_floor(folder: Path) -> tuple[float, float]:
+def measure_floor(directory: Path) -> tuple[float, float]:
     """Return the median ms of a 350-byte write with fdatasync here, and of a loopback round trip."""
-    with (folder / "floor").open("wb", buffering=0) as file:
+    with (directory / "floor").open("wb", buffering=0) as file:
         file.write(bytes(FLOOR_COUNT * (VALUE_BYTES + 50)))  # as both logs do: it must not grow
         os.fsync(file.fileno())
         file.seek(0)

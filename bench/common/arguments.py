@@ -44,7 +44,7 @@ def count(text: str) -> int:
     return number
 
 
-def folder(text: str) -> Path:
+def directory(text: str) -> Path:
     """Parse the path of an existing directory, as an argparse type."""
     if not Path(text).is_dir():
         raise argparse.ArgumentTypeError(f"there is no directory {text}")

@@ -53,7 +53,7 @@ def proved(
     if cannot:
         print(f"bench {name}: can't run: {cannot}", file=sys.stderr)
         return 2
-    directory = Path(tempfile.mkdtemp(prefix=f"bench-{name}-", dir=options.folder))
+    directory = Path(tempfile.mkdtemp(prefix=f"bench-{name}-", dir=options.directory))
     print(f"seed {options.seed}, {of}, in {directory}", file=sys.stderr, flush=True)
     try:
         outcome = run(directory)

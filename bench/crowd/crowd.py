@@ -114,10 +114,10 @@ class Crowd:
     None runs before start(). After the first ALONE daemons, `per_process` share each process.
     """
 
-    def __init__(self, size: int, folder: Path, per_process: int = 1) -> None:
+    def __init__(self, size: int, directory: Path, per_process: int = 1) -> None:
         self.size = size
         self.per_process = per_process
-        self.folder = folder
+        self.directory = directory
         self.pids: dict[int, int] = {}
         self.ended: list[int] = []  # in order
         self._changed = threading.Condition()
@@ -137,7 +137,7 @@ class Crowd:
 
     def _begin(self) -> None:
         self._network = self._until_exit.enter_context(claimed_network())
-        self.folder.mkdir(parents=True)
+        self.directory.mkdir(parents=True)
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(
             resource.RLIMIT_NOFILE,
@@ -147,13 +147,13 @@ class Crowd:
             self._configure(number)
         self.board = Board.make(self._board_file, self.size)
         self._zygote = subprocess.Popen(
-            [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.folder / "warm")],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=(self.folder / "zygote.log").open("ab"), start_new_session=True,
+            [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.directory / "warm")],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=(self.directory / "zygote.log").open("ab"), start_new_session=True,
         )  # fmt: skip
         threading.Thread(target=self._listen, name="zygote", daemon=True).start()
         if not self._ready.wait(LOAD_S):
             raise NotDone(
-                "the zygote does not load: " + (self.folder / "zygote.log").read_text()[-500:]
+                "the zygote does not load: " + (self.directory / "zygote.log").read_text()[-500:]
             )
 
     def __exit__(self, *_: object) -> None:
@@ -165,7 +165,7 @@ class Crowd:
             shutil.rmtree(
                 short_rundir(os.path.realpath(self.place(number) / "run")), ignore_errors=True
             )
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
         self._until_exit.close()
 
     def _end_zygote(self, zygote: subprocess.Popen[bytes]) -> None:
@@ -188,7 +188,7 @@ class Crowd:
             if entry.name.isdigit():
                 with contextlib.suppress(OSError):
                     if (
-                        f"{self.folder}/".encode() in (entry / "cmdline").read_bytes()
+                        f"{self.directory}/".encode() in (entry / "cmdline").read_bytes()
                         and int(entry.name) != os.getpid()
                     ):
                         os.kill(int(entry.name), signal.SIGKILL)
@@ -199,7 +199,7 @@ class Crowd:
         return f"{self._network}.{number // 250}.{number % 250 + 1}"
 
     def place(self, number: int) -> Path:
-        return self.folder / str(number)
+        return self.directory / str(number)
 
     def _configure(self, number: int) -> None:
         place, address = self.place(number), self.address(number)

@@ -19,12 +19,12 @@ def board_file() -> Path:
 
 
 @contextlib.contextmanager
-def noted(folder: Path, limits: Mapping[Path, int]) -> Iterator[None]:
+def noted(directory: Path, limits: Mapping[Path, int]) -> Iterator[None]:
     """Mark the directory as in use by this process, and raise kernel limits for the context.
 
     Each limit is a file below /proc/sys, and is raised to at least the given value.
     """
-    (folder / "bench.pid").write_text(str(os.getpid()))
+    (directory / "bench.pid").write_text(str(os.getpid()))
     board = board_file()
     note = board.with_suffix(".json")
     before = {str(file): file.read_text().strip() for file in limits} | _before_others(
@@ -32,7 +32,7 @@ def noted(folder: Path, limits: Mapping[Path, int]) -> Iterator[None]:
     )
     undoing = [*reversed(before.items())]
     note.write_text(
-        json.dumps({"folder": str(folder), "remove": [str(board), str(note)], "write": undoing})
+        json.dumps({"folder": str(directory), "remove": [str(board), str(note)], "write": undoing})
     )
     try:
         for file, wanted in limits.items():

@@ -22,14 +22,14 @@ EVERY_S = 0.05
 REST_S = 0.5
 
 
-def live_once(folder: Path, addresses: tuple[str, str]) -> None:
+def live_once(directory: Path, addresses: tuple[str, str]) -> None:
     """Start two daemons, form a pool, send a benchmark's requests, and stop them."""
     from gd2raft.config import load
     from gd2raft.daemon import daemon, event_loop
     from gd2raft.daemon.logs import set_up
 
     configs = [
-        load(["--config", str(_configured(folder / str(n), address))])[0]
+        load(["--config", str(_configured(directory / str(n), address))])[0]
         for n, address in enumerate(addresses)
     ]
     set_up(configs[0].logdir, "-", "WARNING")
@@ -38,7 +38,7 @@ def live_once(folder: Path, addresses: tuple[str, str]) -> None:
         daemons = [daemon.Daemon(config) for config in configs]
         running = [asyncio.create_task(one.run()) for one in daemons]
         try:
-            await asyncio.wait_for(asyncio.to_thread(_use, folder, addresses), READY_S)
+            await asyncio.wait_for(asyncio.to_thread(_use, directory, addresses), READY_S)
         finally:
             for one in daemons:
                 one.stop()
@@ -54,13 +54,13 @@ def _configured(place: Path, address: str) -> Path:
     return path
 
 
-def _use(folder: Path, addresses: tuple[str, str]) -> None:
+def _use(directory: Path, addresses: tuple[str, str]) -> None:
     """Send the requests. This blocks, so it runs outside the daemons' event loop."""
     first, last = addresses
     wait = threading.Event()
 
     def ask(address: str, method: str, path: str, body: Mapping[str, Any] | None = None) -> None:
-        secret = (folder / "0" / "state" / "auth").read_text().strip()
+        secret = (directory / "0" / "state" / "auth").read_text().strip()
         connection = http.client.HTTPConnection(address, CLIENT_PORT, timeout=READY_S)
         try:
             request(connection, secret, method, path, body, address)
@@ -79,7 +79,7 @@ def _use(folder: Path, addresses: tuple[str, str]) -> None:
                 break
             wait.wait(EVERY_S)
     ask(first, "POST", "/v1/peers", {"addresses": [last]})
-    brick = folder / "bricks" / "warm"
+    brick = directory / "bricks" / "warm"
     brick.parent.mkdir()
     ask(
         first, "POST", "/v1/volumes", {"name": "warm", "bricks": [f"{last}:{brick}"], "force": True}

@@ -59,7 +59,7 @@ def furnish(host: Host, release: int | None = None) -> None:
         _make_private(host, "/etc/glusterfs")
     # The overlay on GlusterFS's programs also uncovers gsyncd, which the tests usually hide.
     _make_private(host, "/var", "/root", "/home", str(libexec()))
-    host.run(["sh", "-ec", _FURNISH, "furnish", host.folder, BRICKS])
+    host.run(["sh", "-ec", _FURNISH, "furnish", host.directory, BRICKS])
 
 
 def libexec() -> Path:
@@ -69,7 +69,7 @@ def libexec() -> Path:
 
 def start_sshd(host: Host, port: int = SSH_PORT) -> None:
     host.run(["mkdir", "-p", "/run/sshd"])
-    host.run([SSHD, "-p", str(port), "-E", host.folder / "sshd.log"])
+    host.run([SSHD, "-p", str(port), "-E", host.directory / "sshd.log"])
     wait_for(f"sshd on {host.name} listens", lambda: port in host.listening(), every=0.02)
 
 
@@ -111,4 +111,4 @@ def power_off(host: Host) -> None:
 
 
 def _make_private(host: Host, *directories: str) -> None:
-    host.run(["sh", "-ec", _OVERLAY, "overlay", host.folder, *directories])
+    host.run(["sh", "-ec", _OVERLAY, "overlay", host.directory, *directories])

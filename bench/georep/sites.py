@@ -72,7 +72,7 @@ class Site:
 
     def mount(self, volume: str) -> Path:
         """Mount the volume on the client once, and return the path at which we see it."""
-        target = self.client.folder / f"{self.hosts[0].name}-{volume}"
+        target = self.client.directory / f"{self.hosts[0].name}-{volume}"
         if not target.exists():
             target.mkdir()
             source = f"{','.join(peer.name for peer in self.peers)}:/{volume}"
@@ -139,7 +139,7 @@ class Site:
     def logs(self) -> str:
         """Return the ends of the logs of the daemons, sshd and gsyncd."""
         patterns = ("*.log", "log/glusterd.log", "log/gd2raft/gd2raft.log", "log/**/gsyncd*.log")
-        files = [file for host in self.hosts for p in patterns for file in host.folder.glob(p)]
+        files = [file for host in self.hosts for p in patterns for file in host.directory.glob(p)]
         texts = {file: file.read_text(errors="replace")[-LOG_TAIL_CHARS:] for file in files}
         return "\n".join(f"--- {file}\n{text}" for file, text in texts.items() if text)
 

@@ -57,8 +57,8 @@ class Machines:
     def _command(self, host: Host) -> list[str]:
         if self._daemon == GLUSTERD:
             return [GLUSTERD, "--no-daemon"]
-        config = host.folder / "gd2raft.toml"
-        config.write_text(ours.settings(host.folder / "gd2", host.address))
+        config = host.directory / "gd2raft.toml"
+        config.write_text(ours.settings(host.directory / "gd2", host.address))
         return [str(ours.binary()), "--config", str(config)]
 
     def _until_it_sees(self, peer: int, count: int) -> None:

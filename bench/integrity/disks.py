@@ -29,7 +29,7 @@ class Disk:
 
     @property
     def image(self) -> str:
-        return f"{self.host.folder}/images/{os.path.basename(self.mount_point)}"
+        return f"{self.host.directory}/images/{os.path.basename(self.mount_point)}"
 
     def create(self) -> None:
         images = os.path.dirname(self.image)

@@ -65,13 +65,13 @@ class Client:
         wait_for("the client's process listens", socket.exists, every=0.05)
         manager = Workloads(str(socket), AUTHKEY)
         manager.connect()
-        journal = str(self.host.folder / f"{kind.name}.journal")
+        journal = str(self.host.directory / f"{kind.name}.journal")
         create = manager.Workload  # type: ignore[attr-defined]
         return cast(Workload, create(root, seed, journal, kind))
 
     def mount(self, servers: Sequence[Host], volume: str, *more: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
-        target = self.host.folder / f"{Path(volume).name}-{next(self._numbers)}"
+        target = self.host.directory / f"{Path(volume).name}-{next(self._numbers)}"
         target.mkdir()
         options = [f"--volfile-server={server.name}" for server in servers]
         options += [f"--volfile-id={volume}", f"--log-file={target}.log", "--acl"]
@@ -101,7 +101,7 @@ class Pool(Site):
         self.brick_disks = [Disk(host, disks.BRICKS, file_system) for host in self.hosts]
         for at, host in enumerate(self.hosts):
             machine.furnish(host)
-            shutil.rmtree(host.folder / "lib/hooks", ignore_errors=True)  # They only cost time.
+            shutil.rmtree(host.directory / "lib/hooks", ignore_errors=True)  # They only cost time.
             if self.daemon == GLUSTERD:  # Each start of glusterd would run gsyncd many times.
                 host.run(["rm", machine.libexec() / "gsyncd"])
             self.state_disks[at].create()
@@ -118,7 +118,7 @@ class Pool(Site):
         # A command that is stopped in this way still yields its output.
         done = super().run("timeout", f"{COMMAND_S - 10}", *command, at=at, check=False)
         line = f"{self.hosts[at].name}: {' '.join(map(str, command))}: exit {done.returncode}"
-        with (self.rig.folder / "commands.log").open("a") as log:
+        with (self.rig.directory / "commands.log").open("a") as log:
             output = "" if "--xml" in command else done.stdout + done.stderr
             log.write(f"{began} to {time.strftime('%T', time.gmtime())} {line}\n{output}")
         return _succeeded(done) if check else done
@@ -195,7 +195,7 @@ class Pool(Site):
     # Health
 
     def problems(self, volume: str) -> list[Finding]:
-        """Return the findings that keep the volume from being healthy, as of now."""
+        """Return the findings that keep the volume from being healthy now."""
         if self.daemon == GLUSTERD:
             return self._problems_under_glusterd(volume)
         if (health := self._ask_for_health()) is None:
@@ -265,7 +265,7 @@ def pools(
     rig_directory: Path, sizes: Sequence[int], file_system: str, daemon: str = GD2RAFT
 ) -> Iterator[list[Pool]]:
     """Form one pool of each size on one network. Their logs stay in `rig_directory`."""
-    with Rig(sum(sizes) + 1, folder=rig_directory, keep=True) as rig:
+    with Rig(sum(sizes) + 1, directory=rig_directory, keep=True) as rig:
         client, free = Client(rig.hosts[-1]), iter(rig.hosts)
         made = [Pool(daemon, [next(free) for _ in range(size)], client, rig) for size in sizes]
         for pool in made:

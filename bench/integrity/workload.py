@@ -21,7 +21,7 @@ from bench.integrity.tree import Tree, read_tree
 from bench.integrity.volume_types import VolumeType
 
 PACE_S, SLOWDOWN, SLOWEST_S = 0.2, 1.05, 2.0
-"""A writer slows down as an operation goes on, so that it cannot starve a slow machine."""
+"""A writer slows down during an operation, so that it cannot starve a slow machine."""
 AFTER_ERROR_S = 1.5
 """Each failed change retires its file, so a writer slows down during an outage."""
 DEADLINE_S = 120.0

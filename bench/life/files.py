@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-FOLDERS = 10
+DIRECTORIES = 10
 SMALL_BYTES, LARGE_BYTES = 6000, 300_000
 LARGE_EVERY = 100
 READERS = 4
@@ -64,7 +64,7 @@ class Writer(threading.Thread):
     def run(self) -> None:
         number = 0
         while number != self._count and not self._end.is_set():
-            self._write(f"{folder(number)}/{self.name}-{number}", self._content(number))
+            self._write(f"{directory(number)}/{self.name}-{number}", self._content(number))
             number += 1
             if self._pause_s:
                 self._end.wait(self._pause_s * self._dice.uniform(0.5, 1.5))
@@ -98,9 +98,9 @@ class Writer(threading.Thread):
             raise TimeoutError(f"{self.name}: a write has not ended for {HANGS_S:g} s")
 
 
-def folder(number: int) -> str:
+def directory(number: int) -> str:
     """Return the directory for a writer's file with this number."""
-    return f"d{number % FOLDERS}"
+    return f"d{number % DIRECTORIES}"
 
 
 class Found(NamedTuple):

@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from bench.rig.ours import Peer
-from bench.rig.rest_client import Answer, RestClient
+from bench.rig.rest_client import RestClient, RestResponse
 from bench.rig.sides import NotDone
 
 ANSWER_S = 30.0
@@ -61,7 +61,7 @@ class Orders:
             time.sleep(PAUSE_S)
         raise NotDone(f"POST {path}: not done within {GIVE_UP_S:g} s: {last}")
 
-    def decided(self, method: str, path: str, body: Any = None) -> Answer:
+    def decided(self, method: str, path: str, body: Any = None) -> RestResponse:
         """Retry under one Idempotency-Key until the command is done, refused or failed.
 
         Raises NotDone.
@@ -81,7 +81,7 @@ class Orders:
             time.sleep(PAUSE_S)
         raise NotDone(f"{method} {path}: not decided within {GIVE_UP_S:g} s: {last}")
 
-    def _learn(self, answer: Answer) -> None:
+    def _learn(self, answer: RestResponse) -> None:
         if answer.status < 300:
             self.given += 1
             self._revision = max(self._revision, int(answer.headers.get("X-Gluster-Revision", "0")))
@@ -97,7 +97,7 @@ class Orders:
             time.sleep(PAUSE_S)
         raise NotDone(f"GET {path}: no answer within {GIVE_UP_S:g} s: {last}")
 
-    def latest(self, path: str) -> Answer:
+    def latest(self, path: str) -> RestResponse:
         """GET with every acknowledged change included. The status is 200 or 404. Raises NotDone."""
         last, until = "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
@@ -110,7 +110,7 @@ class Orders:
 
     def _ask(
         self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None
-    ) -> Answer | None:
+    ) -> RestResponse | None:
         """Return the response, or None if the outcome is unknown."""
         with contextlib.suppress(OSError, http.client.HTTPException):
             return self._rest.ask(self._dice.choice(self._peers), method, path, body, headers)
@@ -124,14 +124,14 @@ class Orders:
         self._rest.close()
 
 
-def _error_of(answer: Answer) -> dict[str, Any]:
+def _error_of(answer: RestResponse) -> dict[str, Any]:
     errors = answer.body.get("errors") if isinstance(answer.body, dict) else None
     return dict(errors[0]) if errors else {}
 
 
-def words_of(answer: Answer) -> str:
+def words_of(answer: RestResponse) -> str:
     return f"{answer.status} {_error_of(answer).get('message', 'without a reason')}"
 
 
-def code_of(answer: Answer) -> str:
+def code_of(answer: RestResponse) -> str:
     return str(_error_of(answer).get("fields", {}).get("code", answer.status))

@@ -101,7 +101,7 @@ class Volume:
         self._orders.give(f"/v1/volumes/{VOLUME}/heal")
         until, places = (
             time.monotonic() + HEAL_FIRST_S,
-            {str(directory) for directory in self.folders(self.first)},
+            {str(directory) for directory in self.directories(self.first)},
         )
         while time.monotonic() < until:
             counts = self._orders.read(f"/v1/volumes/{VOLUME}/heal-count")
@@ -116,15 +116,17 @@ class Volume:
         changed on only some bricks of a set. It leaves a complete one if a file was moved while a
         brick was unreachable, and self-heal copies it back. No rebalance moves either kind.
         """
-        left = [name for directory in self.folders(self.first) for name in files.left_on(directory)]
+        left = [
+            name for directory in self.directories(self.first) for name in files.left_on(directory)
+        ]
         return bool(left) and not self.strays()
 
     def strays(self) -> list[str]:
         """List the files on the first set that have no duplicate on the second."""
-        (kept, *_) = self.folders(self.second[1:])
+        (kept, *_) = self.directories(self.second[1:])
         return [
             name
-            for directory in self.folders(self.first)
+            for directory in self.directories(self.first)
             for name in files.left_on(directory)
             if not files.is_duplicate(directory, kept, name)
         ]
@@ -135,9 +137,9 @@ class Volume:
         self.second[0] = self.spare
         body = {
             "src-peerid": old.id,
-            "src-brickpath": str(folder_of(old.host, old_name)),
+            "src-brickpath": str(directory_of(old.host, old_name)),
             "dst-peerid": new.id,
-            "dst-brickpath": str(folder_of(new.host, new_name)),
+            "dst-brickpath": str(directory_of(new.host, new_name)),
             "force": True,
         }
         self._orders.give(f"/v1/volumes/{VOLUME}/replacebrick", body)
@@ -148,7 +150,7 @@ class Volume:
 
         Its counters never reach zero while clients write.
         """
-        (directory,) = self.folders([self.spare])
+        (directory,) = self.directories([self.spare])
         seconds = HEAL_S + HEAL_EACH_S * lacking(directory)
         self._until(
             seconds,
@@ -192,8 +194,8 @@ class Volume:
             lambda counts: min(counts) == BRICKS,
         )
 
-    def folders(self, bricks: Sequence[tuple[Peer, str]]) -> list[Path]:
-        return [folder_of(peer.host, name) for peer, name in bricks]
+    def directories(self, bricks: Sequence[tuple[Peer, str]]) -> list[Path]:
+        return [directory_of(peer.host, name) for peer, name in bricks]
 
     def _online(self, bricks: int) -> None:
         def count() -> int:
@@ -242,12 +244,12 @@ def _in_short(job: dict[str, Any]) -> str:
     return f"{job['status']}, {job['files']} files moved, {job['failures']} failures, {job['skipped']} skipped"
 
 
-def folder_of(host: Host, name: str) -> Path:
-    return host.folder / "bricks" / name
+def directory_of(host: Host, name: str) -> Path:
+    return host.directory / "bricks" / name
 
 
 def _words(bricks: Sequence[tuple[Peer, str]]) -> list[str]:
-    return [f"{peer.host.address}:{folder_of(peer.host, name)}" for peer, name in bricks]
+    return [f"{peer.host.address}:{directory_of(peer.host, name)}" for peer, name in bricks]
 
 
 def kill_machine(peer: Peer) -> None:
@@ -267,7 +269,7 @@ def kill_machine(peer: Peer) -> None:
 
 def mount(peer: Peer, name: str) -> Path:
     """Mount the volume on `peer`'s machine, and return the path seen from here. Raises RigError."""
-    target = peer.host.folder / name
+    target = peer.host.directory / name
     target.mkdir()
     log = target.with_suffix(".log")
     peer.host.run(

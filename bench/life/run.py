@@ -83,6 +83,7 @@ def _options(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument(
         "--folder",
+        dest="directory",
         type=Path,
         default=DISK,
         help="where bricks, states and logs go (default %(default)s)",
@@ -95,15 +96,15 @@ def _options(words: list[str]) -> argparse.Namespace:
 class Life:
     """One run."""
 
-    def __init__(self, options: argparse.Namespace, folder: Path) -> None:
+    def __init__(self, options: argparse.Namespace, directory: Path) -> None:
         self._options = options
-        self._folder = folder
+        self._directory = directory
         self._ledger = Ledger()
         self._phases: list[Phase] = []
         self._writers: list[Writer] = []
         self._violations: list[str] = []
         self._informed = 0
-        self._log = (folder / "life.log").open("a")
+        self._log = (directory / "life.log").open("a")
         self._killer: Killer
         self._orders: Orders
         self._volume: Volume
@@ -111,7 +112,7 @@ class Life:
     def run(self) -> Outcome:
         seed = str(self._options.seed)
         with contextlib.ExitStack() as stack:
-            pool = stack.enter_context(ours.Gd2raft(phases.PEERS_MIN, self._folder, keep=True))
+            pool = stack.enter_context(ours.Gd2raft(phases.PEERS_MIN, self._directory, keep=True))
             self._pool = pool
             self._orders = Orders(pool.peers, seed, self._note)
             stack.callback(self._orders.close)
@@ -176,8 +177,8 @@ class Life:
     def _fill(self, mounts: list[Path]) -> None:
         # Two clients, one with the graph from before add-brick, were seen to create one directory
         # twice.
-        for number in range(files.FOLDERS):
-            (mounts[0] / files.folder(number)).mkdir()
+        for number in range(files.DIRECTORIES):
+            (mounts[0] / files.directory(number)).mkdir()
         fillers = []
         for number in range(FILLERS):
             count = self._options.files // FILLERS + (number < self._options.files % FILLERS)
@@ -256,7 +257,7 @@ class Life:
         """List the violations on the bricks' disks."""
         volume, names = self._volume, set(self._ledger.sums)
         violations = []
-        for directory in volume.folders(volume.second):
+        for directory in volume.directories(volume.second):
             left: list[str] = list(names)
 
             def full(directory: Path = directory, left: list[str] = left) -> bool:

@@ -206,10 +206,10 @@ class Watched(Experiments):
             for _, method, path, body in life[: 1 if number else 2]:
                 self.crowd.ask(0, method, path, body)
 
-    def take_pictures(self, page: Page, folder: Path) -> None:
+    def take_pictures(self, page: Page, directory: Path) -> None:
         """Take pictures of a healthy pool, and of one with a few dead peers."""
-        folder.mkdir(parents=True, exist_ok=True)
-        page.picture(folder / "well.png")
+        directory.mkdir(parents=True, exist_ok=True)
+        page.picture(directory / "well.png")
         self.create_volumes()
         doomed = sorted(set(self.alive()) - self.feeders() - {self.host})
         self.crowd.kill(self.rng.sample(doomed, min(len(doomed), 8)))
@@ -219,8 +219,8 @@ class Watched(Experiments):
             page.click("header nav a", name.title())
             page.find(shown)
             self.note(**{f"{name}_page_s": time.monotonic() - began})
-            page.picture(folder / f"{name}-phone-dark.png", browser.PHONE, "dark")
-            page.picture(folder / f"{name}.png")
+            page.picture(directory / f"{name}-phone-dark.png", browser.PHONE, "dark")
+            page.picture(directory / f"{name}.png")
 
 
 @contextlib.contextmanager
@@ -296,7 +296,9 @@ def parse(words: list[str]) -> argparse.Namespace:
         default=3,
         help="made for the pictures, after measuring (default: %(default)s)",
     )
-    parser.add_argument("--folder", type=Path, help="where the daemons' directories go")
+    parser.add_argument(
+        "--folder", dest="directory", type=Path, help="where the daemons' directories go"
+    )
     parser.set_defaults(seed=1)
     arguments.output(parser)
     options = parser.parse_args(words)
@@ -315,7 +317,7 @@ def main(words: list[str]) -> int:
         return 2
     try:
         with ended_by_signals(), contextlib.ExitStack() as stack:
-            temporary = tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
+            temporary = tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.directory)
             directory = Path(stack.enter_context(temporary))
             stack.enter_context(traces.noted(directory, crowd.limits(options.peers)))
             pool = Watched(stack.enter_context(Crowd(options.peers, directory / "p")), options)

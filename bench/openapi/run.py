@@ -127,18 +127,18 @@ def _options(words: list[str]) -> argparse.Namespace:
     return options
 
 
-def check(options: argparse.Namespace, folder: Path) -> list[Found]:
-    with Rig(1, folder=folder, keep=True) as rig:
+def check(options: argparse.Namespace, directory: Path) -> list[Found]:
+    with Rig(1, directory=directory, keep=True) as rig:
         peer = Peer(rig.hosts[0])
         program = ours.binary()
         assert program
-        config = peer.folder / "gd2raft.toml"
+        config = peer.directory / "gd2raft.toml"
         command: list[str | Path] = [
             "bash",
             "-c",
             READ_ONLY,
             "bash",
-            peer.host.folder,
+            peer.host.directory,
             program,
             "--config",
             config,
@@ -161,7 +161,10 @@ def fill(peer: Peer) -> dict[str, Sequence[str]]:
 
     `placed` is on the device and `named` is on a directory. Both are started, and `idle` is not.
     """
-    device, directories = peer.folder / "disk", [peer.folder / name for name in ("b1", "b2", "b3")]
+    device, directories = (
+        peer.directory / "disk",
+        [peer.directory / name for name in ("b1", "b2", "b3")],
+    )
     for directory in (device, *directories):
         directory.mkdir()
     made = peer.call(
@@ -182,7 +185,7 @@ def of_document(
     options: argparse.Namespace, peer: Peer, name: str, names: Mapping[str, Sequence[str]]
 ) -> Found:
     path, issuer = DOCUMENTS[name]
-    document = peer.host.folder / f"{name}.json"
+    document = peer.host.directory / f"{name}.json"
     document.write_bytes(with_examples(described(peer, path), names))
     settings = {
         "SCHEMATHESIS_HOOKS": "token_hook",
@@ -217,9 +220,9 @@ def of_document(
         ),
     ]
     began, log = time.monotonic(), f"{name}.log"
-    process = peer.host.popen(words, log=log, cwd=peer.host.folder)
+    process = peer.host.popen(words, log=log, cwd=peer.host.directory)
     wait_for(f"schemathesis ends on {name}", lambda: process.poll() is not None, RUN_S, every=0.5)
-    output = (peer.host.folder / log).read_text(errors="replace")
+    output = (peer.host.directory / log).read_text(errors="replace")
     return Found(name, *counts(output, process.returncode), time.monotonic() - began, output)
 
 

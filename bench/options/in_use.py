@@ -63,7 +63,7 @@ def switches(option: Option) -> dict[str, str]:
 
 def bricks(host: Host, name: str, kind: str) -> list[str]:
     count = SHAPES[kind].get("disperse", 2)
-    return [f"{host.address}:{host.folder}/{name}/{number}" for number in range(count)]
+    return [f"{host.address}:{host.directory}/{name}/{number}" for number in range(count)]
 
 
 class Trials:
@@ -75,7 +75,7 @@ class Trials:
     def volume(self, option: Option) -> Iterator[str]:
         """Create a volume that has an xlator that reads the option."""
         name, kind = f"v{next(self._numbers)}", kind_of(option)
-        (self._host.folder / name).mkdir()
+        (self._host.directory / name).mkdir()
         body = {"name": name, "bricks": bricks(self._host, name, kind), "force": True}
         self._peer.call("POST", "/v1/volumes", {**body, **SHAPES[kind]})
         for switch, value in switches(option).items():
@@ -85,7 +85,7 @@ class Trials:
         with contextlib.suppress(RestFailed):
             self._peer.call("POST", f"/v1/volumes/{name}/stop")
         self._peer.call("DELETE", f"/v1/volumes/{name}")
-        self._host.run(["rm", "-rf", "--one-file-system", self._host.folder / name], check=False)
+        self._host.run(["rm", "-rf", "--one-file-system", self._host.directory / name], check=False)
 
     def refusal(self, volume: str, name: str, value: str) -> str:
         """Set the option, and return the reason if it is refused."""
@@ -97,7 +97,7 @@ class Trials:
 
     def failure(self, name: str) -> str:
         """Start and use the volume, and return the error if there is one."""
-        host, client = self._host, self._host.folder / name / "client"
+        host, client = self._host, self._host.directory / name / "client"
         try:
             self._peer.call("POST", f"/v1/volumes/{name}/start")
             command = ["sh", "-c", _USE, "use", str(client), host.address, name]

@@ -80,7 +80,7 @@ def compare(options: list[Option]) -> None:
 
 def _create(glusterd: theirs.RealGlusterd, volume: str, option: Option) -> None:
     host, kind = glusterd.hosts[0], in_use.kind_of(option)
-    (host.folder / volume).mkdir()
+    (host.directory / volume).mkdir()
     shape = [str(word) for pair in in_use.SHAPES[kind].items() for word in pair]
     words = ["volume", "create", volume, *shape, *in_use.bricks(host, volume, kind), "force"]
     host.run(["gluster", "--mode=script", *words])

@@ -109,7 +109,7 @@ def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, An
     print(f"bench peers: measuring {side} with {options.peers} peers", file=sys.stderr)
     command = [sys.executable, "-m", "bench", "peers", "--json", "--only", EXPERIMENTS]
     command += ["--peers", str(options.peers), "--seed", str(options.seed)]
-    command += ["--folder", str(options.folder.resolve())] if options.folder else []
+    command += ["--folder", str(options.directory.resolve())] if options.directory else []
     path = os.pathsep.join(map(str, (root, root / "cli", root / "volgen")))
     with subprocess.Popen(
         command, cwd=root, env=os.environ | {"PYTHONPATH": path}, stdout=subprocess.PIPE, text=True

@@ -129,13 +129,13 @@ class Experiments(Pool):
         everybody = self.alive()
 
         def quiet() -> bool:
-            sent = self.said(everybody, JOIN)
+            sent = self.sent_total(everybody, JOIN)
             sheds = self.size > fan_out.FOLLOWERS_MAX  # which begins after a pause
             time.sleep(SETTLED_S + sheds * fan_out.SETTLED_S)
-            return self.said(everybody, JOIN) == sent
+            return self.sent_total(everybody, JOIN) == sent
 
         self.crowd.until("every peer has found its upstream", quiet, 240)
-        before, fed_before = self.said_each(everybody, JOIN), self.said(everybody, FEED)
+        before, fed_before = self.sent_by_peer(everybody, JOIN), self.sent_total(everybody, FEED)
         began = time.monotonic()
         self.crowd.ask(0, "POST", "/v1/peers", {"addresses": [self.crowd.address(self.size - 1)]})
         took = time.monotonic() - began
@@ -143,11 +143,12 @@ class Experiments(Pool):
         self.crowd.until("the last one is online, too", self.is_whole, 120)
         time.sleep(SETTLED_S)
         spoke = sorted(
-            (each for each in grown_by(before, self.said_each(everybody, JOIN)) if each[0]),
+            (each for each in grown_by(before, self.sent_by_peer(everybody, JOIN)) if each[0]),
             reverse=True,
         )
         fed, fed_bytes = (
-            new - old for old, new in zip(fed_before, self.said(self.alive(), FEED), strict=True)
+            new - old
+            for old, new in zip(fed_before, self.sent_total(self.alive(), FEED), strict=True)
         )
         self.note(
             join_ms=1000 * took, messages_per_join=sum(count for count, _ in spoke), bytes_per_join=sum(size for _, size in spoke),
@@ -195,23 +196,23 @@ class Experiments(Pool):
         # messages and bytes of each of those concerned
         sent: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
         cpu: list[float] = []
-        bystanders = self.said(unconcerned)
+        bystanders = self.sent_total(unconcerned)
         for number in range(COMMANDS):
             for what, method, path, body in self.life_of(f"bench{number}", hosts, 3):
                 # what the last one left to do is not this one's
                 self.everybody_current(30, every=0.1)
-                before, used = self.said_each(concerned), self.crowd.cpu_s([leader])
+                before, used = self.sent_by_peer(concerned), self.crowd.cpu_s([leader])
                 began = time.monotonic()
                 self.crowd.ask(leader, method, path, body)
                 times[what].append(time.monotonic() - began)
                 if what == "create":
                     cpu.append(self.crowd.cpu_s([leader]) - used)
-                sent[what].append(grown_by(before, self.said_each(concerned)))
+                sent[what].append(grown_by(before, self.sent_by_peer(concerned)))
         self.note(
             **{f"{what}_ms": 1000 * statistics.median(found) for what, found in times.items()},
             **per_command(sent, "messages", 0),
             **per_command(sent, "bytes", 1),
-            messages_of_bystanders=self.said(unconcerned)[0] - bystanders[0],
+            messages_of_bystanders=self.sent_total(unconcerned)[0] - bystanders[0],
             leader_cpu_ms_per_create=1000 * statistics.median(cpu),
         )
         self.commands_on_the_leader(leader, [n for n in hosts if n != leader][:2])
@@ -225,9 +226,9 @@ class Experiments(Pool):
         ):  # Take the minimum, because other messages such as events only add to it.
             for what, method, path, body in self.life_of(f"benchled{number}", hosts, 3):
                 self.everybody_current(30, every=0.1)
-                before, _ = self.said(hosts)
+                before, _ = self.sent_total(hosts)
                 self.crowd.ask(leader, method, path, body)
-                frames[f"messages_per_{what}_on_leader"].append(self.said(hosts)[0] - before)
+                frames[f"messages_per_{what}_on_leader"].append(self.sent_total(hosts)[0] - before)
         self.note(**{name: min(counts) for name, counts in frames.items()})
 
     def thirty(self) -> None:
@@ -464,7 +465,7 @@ def per_command(
     return found
 
 
-def ours(stack: contextlib.ExitStack, options: argparse.Namespace, folder: Path) -> Experiments:
+def ours(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Experiments:
     return Experiments(
-        stack.enter_context(Crowd(options.peers, folder / "p", options.per_process)), options
+        stack.enter_context(Crowd(options.peers, directory / "p", options.per_process)), options
     )

@@ -157,15 +157,15 @@ class Pool(Findings):
             ("delete", "DELETE", f"/v1/volumes/{name}", None),
         ]
 
-    def said(self, numbers: Iterable[int], methods: Iterable[str] = ()) -> tuple[int, int]:
+    def sent_total(self, numbers: Iterable[int], methods: Iterable[str] = ()) -> tuple[int, int]:
         """Return the messages and bytes that these peers have sent so far.
 
         It counts the given methods or, by default, all but the background traffic.
         """
-        each = self.said_each(sorted(set(numbers)), methods)
+        each = self.sent_by_peer(sorted(set(numbers)), methods)
         return sum(frames for frames, _ in each), sum(size for _, size in each)
 
-    def said_each(
+    def sent_by_peer(
         self, numbers: Sequence[int], methods: Iterable[str] = ()
     ) -> list[tuple[int, int]]:
         """Return the messages and bytes of each peer, or (0, 0) for one that does not run."""

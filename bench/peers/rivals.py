@@ -89,11 +89,11 @@ class Cost(NamedTuple):
 class Rivals(Findings):
     """Runs the experiments on one pool of real glusterds."""
 
-    def __init__(self, options: argparse.Namespace, folder: Path) -> None:
+    def __init__(self, options: argparse.Namespace, directory: Path) -> None:
         super().__init__(name="glusterd", peers=options.peers, version=theirs.version())
         self.options = options
         self.size = options.peers
-        self._side = theirs.RealGlusterd(self.size, folder, joined=False)
+        self._side = theirs.RealGlusterd(self.size, directory, joined=False)
         self._idle = Counted(0, 0, 0)  # per second in an idle pool
 
     def run(self) -> None:

@@ -45,7 +45,7 @@ def measured(options: argparse.Namespace) -> dict[str, Any] | None:
     try:
         with contextlib.ExitStack() as stack:
             directory = stack.enter_context(
-                tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.folder)
+                tempfile.TemporaryDirectory(prefix="gd2-peers-", dir=options.directory)
             )
             limits = rivals.limits if options.glusterd else crowd.limits
             stack.enter_context(traces.noted(Path(directory), limits(options.peers)))
@@ -138,6 +138,7 @@ def main(words: list[str]) -> int:
     )
     parser.add_argument(
         "--folder",
+        dest="directory",
         type=Path,
         default=None,
         help="where the daemons' directories go (default: the system's for temporary files)",

@@ -50,7 +50,7 @@ class RebootablePool(abc.ABC):
 
     def mount(self, name: str) -> Path:
         """Mount the volume on the client, and return the path at which this process sees it."""
-        target = self.client.folder / name
+        target = self.client.directory / name
         target.mkdir()
         others = ":".join(host.address for host in self.peers[1:])
         source = f"{self.peers[0].address}:/{VOLUME}"
@@ -59,7 +59,7 @@ class RebootablePool(abc.ABC):
         return self.client.path(str(target))
 
     def brick(self, host: Host) -> Path:
-        return host.folder / "bricks" / VOLUME
+        return host.directory / "bricks" / VOLUME
 
     def reboot(self, host: Host, down_s: float) -> None:
         """Reboot one peer, and return when the next one can be rebooted."""
@@ -72,7 +72,7 @@ class RebootablePool(abc.ABC):
         # The host has its own process ids, so this reaches only the processes of this one machine.
         host.run(["sh", "-c", "kill -KILL -1"], check=False)
         host.run(
-            ["find", "/run/gluster", host.folder / "gd2/run", "-mindepth", "1", "-delete"],
+            ["find", "/run/gluster", host.directory / "gd2/run", "-mindepth", "1", "-delete"],
             check=False,
         )
         time.sleep(down_s)

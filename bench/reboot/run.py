@@ -84,7 +84,7 @@ def roll(make: Callable[[Rig], RebootablePool], size: int, down_s: float, *, kee
     try:
         with Rig(size + 1, keep=keep) as rig:
             pool = make(rig)
-            print(f"{pool.label}, {size} peers, in {rig.folder}", file=sys.stderr, flush=True)
+            print(f"{pool.label}, {size} peers, in {rig.directory}", file=sys.stderr, flush=True)
             pool.form()
             writer = Writer(pool.mount("mount"))
             writer.start()

@@ -82,10 +82,16 @@ def _measure(pools: dict[str, Gd2raft]) -> tuple[Samples, dict[str, float]]:
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench volumes", description=__doc__)
     parser.add_argument("--volumes", type=arguments.count, default=5000, help="[%(default)s]")
-    parser.add_argument("--folder", type=arguments.folder, default="/var/tmp", help="[%(default)s]")
+    parser.add_argument(
+        "--folder",
+        dest="directory",
+        type=arguments.directory,
+        default="/var/tmp",
+        help="[%(default)s]",
+    )
     arguments.output(parser)
     options = parser.parse_args(words)
-    with Gd2raft(PEERS, options.folder) as many, Gd2raft(PEERS, options.folder) as one:
+    with Gd2raft(PEERS, options.directory) as many, Gd2raft(PEERS, options.directory) as one:
         _fill(many, options.volumes)
         one.reconnect()
         _fill(one, 1)

@@ -87,7 +87,7 @@ class Side:
         self._gluster("volume", "set", "all", MULTIPLEX, MODES[self._mode])
         # Both daemons start volumes in the order of their names, and boot() waits in that order.
         for name in (f"v{number:04}" for number in range(volumes)):
-            paths = [f"{self.host.folder}/bricks/{name}-{n}" for n in range(REPLICA)]
+            paths = [f"{self.host.directory}/bricks/{name}-{n}" for n in range(REPLICA)]
             bricks = [f"{self.host.address}:{path}" for path in paths]
             self._gluster("volume", "create", name, "replica", "3", *bricks, "force")
             if self._ours is not None:
@@ -100,7 +100,7 @@ class Side:
     def _start_all_of_glusterd(self) -> None:
         """Mark the volumes as started in glusterd's files, which is faster than `volume start`."""
         self._kill_everything()
-        for info in self.host.folder.glob("lib/vols/*/info"):
+        for info in self.host.directory.glob("lib/vols/*/info"):
             info.write_text(info.read_text().replace("\nstatus=0\n", "\nstatus=1\n"))
         self.boot()
 
@@ -146,7 +146,7 @@ class Side:
 
     def _start_daemon(self) -> None:
         if self._ours is not None:
-            config = self._ours.folder / "gd2raft.toml"
+            config = self._ours.directory / "gd2raft.toml"
             self._ours.launch([str(ours.binary()), "--config", config, "--rundir", RUN_DIRECTORY])
         else:
             self._glusterd = self.host.popen(["glusterd", "--no-daemon"])
@@ -188,7 +188,7 @@ def bricks_per_process() -> int:
     return min(multiplexing.DEFAULT_LIMIT, files // FILES_PER_BRICK)
 
 
-def measure(volumes: int, rounds: int, folder: Path | str | None) -> Iterator[Results]:
+def measure(volumes: int, rounds: int, directory: Path | str | None) -> Iterator[Results]:
     """Yield the results so far whenever both sides have booted in one mode."""
     results: Results = defaultdict(list)
     modes = [mode for _ in range(rounds) for mode in MODES]
@@ -203,7 +203,7 @@ def measure(volumes: int, rounds: int, folder: Path | str | None) -> Iterator[Re
         tell(f"{side.label} is prepared")
 
     # The rig closes first, which stops a preparation that is still running.
-    with ThreadPoolExecutor() as threads, Rig(2, folder=folder) as rig:
+    with ThreadPoolExecutor() as threads, Rig(2, directory=directory) as rig:
         sides = [Side("glusterd", rig.hosts[0]), Side("gd2raft", rig.hosts[1])]
         list(threads.map(prepare, sides))
         for mode, following in zip(modes, [*modes[1:], modes[-1]], strict=True):
@@ -274,7 +274,13 @@ def main(words: list[str]) -> int:
         "--volumes", type=arguments.count, nargs="+", default=SIZES, help="sizes [24 200]"
     )
     parser.add_argument("--rounds", type=arguments.count, default=1, help="[%(default)s]")
-    parser.add_argument("--folder", type=arguments.folder, default="/var/tmp", help="[%(default)s]")
+    parser.add_argument(
+        "--folder",
+        dest="directory",
+        type=arguments.directory,
+        default="/var/tmp",
+        help="[%(default)s]",
+    )
     arguments.output(parser)
     options = parser.parse_args(words)
     bricks = REPLICA * max(options.volumes)
@@ -284,7 +290,7 @@ def main(words: list[str]) -> int:
     results: Results = {}
     with ended_by_signals():
         for volumes in options.volumes:
-            for so_far in measure(volumes, options.rounds, options.folder):
+            for so_far in measure(volumes, options.rounds, options.directory):
                 results |= so_far
                 if options.write_docs:  # At once, so that a later failure does not lose it.
                     body = report.markdown(table(results))

@@ -63,15 +63,15 @@ _UNSHARE = [
 # prefix length.
 _HOST_SCRIPT = """
 set -e
-folder=$1 name=$2 address=$3
+directory=$1 name=$2 address=$3
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir -p /run/lock /run/gluster
 for pair in lib:/var/lib/glusterd log:/var/log/glusterfs; do
   [ -d "${pair#*:}" ] || continue
-  mkdir -p "$folder/${pair%%:*}"
-  mount --bind "$folder/${pair%%:*}" "${pair#*:}"
+  mkdir -p "$directory/${pair%%:*}"
+  mount --bind "$directory/${pair%%:*}" "${pair#*:}"
 done
-mount --bind "$folder/hosts" /etc/hosts
+mount --bind "$directory/hosts" /etc/hosts
 if [ -n "${GD2_WITHOUT_GSYNCD:-}" ]; then  # as if geo-replication were not installed
   echo '#!/not/installed' > /run/no-gsyncd && chmod +x /run/no-gsyncd
   for gsyncd in /usr/lib/*/glusterfs/gsyncd; do
@@ -224,16 +224,16 @@ class _Space:
 class Host(_Space):
     """One machine of a rig. Made by Rig."""
 
-    def __init__(self, number: int, folder: Path) -> None:
+    def __init__(self, number: int, directory: Path) -> None:
         self.number = number
         self.name = f"peer{number}"
         self.address = address_of(number)
-        self.folder = folder
-        folder.mkdir()
-        (folder / "bricks").mkdir()
-        (folder / "hosts").write_text("")
+        self.directory = directory
+        directory.mkdir()
+        (directory / "bricks").mkdir()
+        (directory / "hosts").write_text("")
         super().__init__(
-            _UNSHARE, _HOST_SCRIPT, str(folder), self.name, f"{self.address}/{PREFIX_BITS}"
+            _UNSHARE, _HOST_SCRIPT, str(directory), self.name, f"{self.address}/{PREFIX_BITS}"
         )
 
     def popen(
@@ -251,7 +251,7 @@ class Host(_Space):
         `log` defaults to the program's name with `.log`. Output never goes to this process's pipes
         by accident, because a brick would inherit them and hold them open.
         """
-        path = self.folder / (log or f"{Path(os.fspath(command[0])).name}.log")
+        path = self.directory / (log or f"{Path(os.fspath(command[0])).name}.log")
         with open(path, "ab") as sink:
             out = sink if stdout is None else stdout
             return Process(
@@ -383,20 +383,22 @@ class Rig:
     leaves it in place afterwards, for its logs.
     """
 
-    def __init__(self, size: int, *, folder: str | Path | None = None, keep: bool = False) -> None:
+    def __init__(
+        self, size: int, *, directory: str | Path | None = None, keep: bool = False
+    ) -> None:
         if not 1 <= size <= HOSTS_MAX:
             raise ValueError(f"a rig has 1 to {HOSTS_MAX} hosts, not {size}")
         self.size = size
         self.keep = keep
-        self._wanted = folder
+        self._wanted = directory
         self.hosts: list[Host] = []
         self._switch: _Space | None = None
-        self.folder = Path()
+        self.directory = Path()
 
     def __enter__(self) -> Rig:
         if reason := why_not():
             raise RigError(f"rig: {reason}")
-        self.folder = Path(tempfile.mkdtemp(prefix="gd2-rig-", dir=self._wanted))
+        self.directory = Path(tempfile.mkdtemp(prefix="gd2-rig-", dir=self._wanted))
         with contextlib.ExitStack() as unless_built:
             unless_built.callback(self.close)
             self._build()
@@ -416,13 +418,13 @@ class Rig:
             ["unshare", "--net", "--pid", "--fork", "--kill-child"], _SWITCH_SCRIPT
         )
         for number in range(1, self.size + 1):
-            self.hosts.append(Host(number, self.folder / f"peer{number}"))
+            self.hosts.append(Host(number, self.directory / f"peer{number}"))
         names = "127.0.0.1 localhost\n" + "".join(
             f"{host.address} {host.name}\n" for host in self.hosts
         )
         self._switch.wait_for("ready")
         for host in self.hosts:
-            (host.folder / "hosts").write_text(names)
+            (host.directory / "hosts").write_text(names)
             host.wait_for("ready")
         self._plug()
         for host in self.hosts:
@@ -476,8 +478,8 @@ class Rig:
             space.close()
         self.hosts = []
         self._switch = None
-        if not self.keep and self.folder != Path():
-            shutil.rmtree(self.folder, ignore_errors=True)
+        if not self.keep and self.directory != Path():
+            shutil.rmtree(self.directory, ignore_errors=True)
 
 
 def address_of(number: int) -> str:

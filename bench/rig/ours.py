@@ -82,10 +82,10 @@ def decoded(answer: bytes) -> Json:
     return json.loads(answer) if answer else None
 
 
-def settings(folder: Path, address: str, loglevel: str = "INFO") -> str:
+def settings(directory: Path, address: str, loglevel: str = "INFO") -> str:
     """Return a configuration file that keeps all files below the directory and logs to stdout."""
     return (
-        f'localstatedir = "{folder}/state"\nrundir = "{folder}/run"\nlogdir = "{folder}/log"\nlogfile = "-"\nloglevel = "{loglevel}"\n'
+        f'localstatedir = "{directory}/state"\nrundir = "{directory}/run"\nlogdir = "{directory}/log"\nlogfile = "-"\nloglevel = "{loglevel}"\n'
         f'peeraddress = "{address}:{PEER_PORT}"\nclientaddress = "{address}:{CLIENT_PORT}"\nrestauth = true\n'
     )
 
@@ -121,16 +121,16 @@ class Peer:
 
     def __init__(self, host: Host) -> None:
         self.host = host
-        self.folder = host.folder / "gd2"
-        self.folder.mkdir()
-        self.state = self.folder / "state"
+        self.directory = host.directory / "gd2"
+        self.directory.mkdir()
+        self.state = self.directory / "state"
         self.id = ""  # known after its first answer
         self._connection = Inside(host, self.call_s)
         self._secret: str | None = None
-        self._config().write_text(settings(self.folder, host.address))
+        self._config().write_text(settings(self.directory, host.address))
 
     def _config(self) -> Path:
-        return self.folder / "gd2raft.toml"
+        return self.directory / "gd2raft.toml"
 
     def start(self) -> None:
         program = binary()
@@ -170,7 +170,7 @@ class Peer:
         return reply.status == 200
 
     def log_tail(self) -> str:
-        return (self.host.folder / LOG).read_text(errors="replace")[-800:].strip() or "no output"
+        return (self.host.directory / LOG).read_text(errors="replace")[-800:].strip() or "no output"
 
     def forget_secret(self) -> None:
         """A peer gets the pool's secret when it joins."""
@@ -231,10 +231,12 @@ class Gd2raft:
 
     label = PROGRAM
 
-    def __init__(self, size: int, folder: str | Path | None = None, *, keep: bool = False) -> None:
+    def __init__(
+        self, size: int, directory: str | Path | None = None, *, keep: bool = False
+    ) -> None:
         self.hosts: list[Host] = []
         self._size = size
-        self._folder = folder
+        self._directory = directory
         self._keep = keep
         self._stack = contextlib.ExitStack()
         self.peers: list[Peer] = []
@@ -242,7 +244,7 @@ class Gd2raft:
     def __enter__(self) -> Gd2raft:
         with contextlib.ExitStack() as stack:
             self.hosts = stack.enter_context(
-                Rig(self._size, folder=self._folder, keep=self._keep)
+                Rig(self._size, directory=self._directory, keep=self._keep)
             ).hosts[:]
             self.peers = [Peer(host) for host in self.hosts]
             for peer in self.peers:

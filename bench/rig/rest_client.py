@@ -15,7 +15,7 @@ from bench.rig.ours import Inside, Peer, token
 ANSWER_S = 4.0
 
 
-class Answer(NamedTuple):
+class RestResponse(NamedTuple):
     status: int
     headers: Mapping[str, str]
     body: Any
@@ -38,7 +38,7 @@ class RestClient:
         path: str,
         body: Any = None,
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
+    ) -> RestResponse:
         """Send a request. After an OSError or HTTPException, its outcome is unknown."""
         secret = (peer.state / "auth").read_text().strip()
         sent = {
@@ -52,7 +52,9 @@ class RestClient:
             connection.request(method, path, None if body is None else json.dumps(body), sent)
             reply = connection.getresponse()
             data = reply.read()
-            return Answer(reply.status, dict(reply.headers), json.loads(data) if data else None)
+            return RestResponse(
+                reply.status, dict(reply.headers), json.loads(data) if data else None
+            )
         except ValueError as error:
             connection.close()
             raise http.client.HTTPException(f"a broken answer: {error}") from error

@@ -99,11 +99,11 @@ def serving_ports(host: Host) -> set[int]:
 
 
 def fresh_bricks(hosts: Iterable[Host], name: str) -> list[Brick]:
-    return [Brick(host, host.folder / "bricks" / name) for host in hosts]
+    return [Brick(host, host.directory / "bricks" / name) for host in hosts]
 
 
 def as_installed(host: Host, *names: str) -> None:
     """Give the host these directories of /var/lib/glusterd, as GlusterFS's package installs them."""
     for name in names:
         if (directory := Path("/var/lib/glusterd", name)).is_dir():
-            shutil.copytree(directory, host.folder / "lib" / name, symlinks=True)
+            shutil.copytree(directory, host.directory / "lib" / name, symlinks=True)

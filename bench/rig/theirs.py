@@ -40,7 +40,7 @@ class RealGlusterd:
     def __init__(
         self,
         size: int,
-        folder: str | Path | None = None,
+        directory: str | Path | None = None,
         *,
         hooks: bool = True,
         joined: bool = True,
@@ -53,7 +53,7 @@ class RealGlusterd:
         self._installed = [name for name in AS_INSTALLED if hooks or name != "hooks"]
         self.hosts: list[Host] = []
         self._size = size
-        self._folder = folder
+        self._directory = directory
         self._joined = joined
         self._stack = contextlib.ExitStack()
         self._peers: list[Glusterd] = []
@@ -61,7 +61,7 @@ class RealGlusterd:
 
     def __enter__(self) -> RealGlusterd:
         with contextlib.ExitStack() as stack:
-            self.hosts = stack.enter_context(Rig(self._size, folder=self._folder)).hosts[:]
+            self.hosts = stack.enter_context(Rig(self._size, directory=self._directory)).hosts[:]
             for host in self.hosts:
                 as_installed(host, *self._installed)
             self._processes = [host.popen(["glusterd", "--no-daemon"]) for host in self.hosts]
@@ -191,7 +191,7 @@ def _connected(host: Host, seconds: float) -> Glusterd:
     try:
         wait_for(f"glusterd on {host.name} answers", answers, seconds, every=0.1)
     except NotDone as error:
-        log = host.folder / "log" / "glusterd.log"
+        log = host.directory / "log" / "glusterd.log"
         raise NotDone(
             f"{error}; it says: {log.read_text()[-600:] if log.exists() else 'nothing'}"
         ) from None

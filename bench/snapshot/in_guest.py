@@ -19,7 +19,7 @@ DISKS = ("/dev/ubdb", "/dev/ubdc", "/dev/ubdd")
 
 
 def thin_volume(host: Host, name: str, disk: str, files: int = 0) -> Volume:
-    mount = host.folder / name
+    mount = host.directory / name
     shell(
         host,
         f"vgcreate -q {name} {disk}; lvcreate -Zn -L 2G -T {name}/pool -V 1G -n brick; "

@@ -91,7 +91,7 @@ def _volume(pool: Gd2raft, backend: str, name: str, files: int) -> Volume:
     """Create a volume on a disk of its own."""
     (peer,) = pool.peers
     pool.reconnect()
-    host, disk = peer.host, peer.host.folder / name
+    host, disk = peer.host, peer.host.directory / name
     mkfs = "mkfs.btrfs" if backend == "btrfs" else "mkfs.xfs"
     shell(host, f"truncate -s 4G {disk}.img; {mkfs} -q {disk}.img; mkdir {disk}")
     shell(host, f"mount -o loop {disk}.img {disk}")

@@ -60,7 +60,7 @@ class Volume:
     def __init__(self, host: Host, name: str, stored: Callable[[], int]) -> None:
         self._host, self._name, self._stored = host, name, stored
         command(host, START, {"volname": name, "flags": "0"})
-        target = host.folder / f"mount-{name}"
+        target = host.directory / f"mount-{name}"
         target.mkdir()
         host.run(["mount", "-t", "glusterfs", f"{host.address}:/{name}", target])
         self._mount = host.path(str(target))

@@ -38,7 +38,7 @@ def backing_files() -> dict[str, str]:
     return found
 
 
-def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
+def look(host: Host, directories: Iterable[Path]) -> dict[str, Disk]:
     """Return the contents of each device directory of one host.
 
     A mount whose file is in none of them is listed under "".
@@ -52,13 +52,13 @@ def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
         for source, point, *_ in table
         if source.startswith("/dev/loop")
     }
-    ours = {point: file for point, file in mounts.items() if point.startswith(f"{host.folder}/")}
+    ours = {point: file for point, file in mounts.items() if point.startswith(f"{host.directory}/")}
     found = {
         str(directory): Disk(
             {e.name: e.stat().st_size for e in os.scandir(directory) if ".img" in e.name},
             {point: file for point, file in ours.items() if Path(file).parent == directory},
         )
-        for directory in folders
+        for directory in directories
     }
     known = {point for disk in found.values() for point in disk.mounts}
     return {
@@ -67,9 +67,9 @@ def look(host: Host, folders: Iterable[Path]) -> dict[str, Disk]:
     }
 
 
-def loops_below(folder: Path) -> list[str]:
+def loops_below(directory: Path) -> list[str]:
     """List the files below the directory that loop devices hold, including deleted ones."""
-    return sorted(file for file in backing_files().values() if file.startswith(f"{folder}/"))
+    return sorted(file for file in backing_files().values() if file.startswith(f"{directory}/"))
 
 
 def sums(devices: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -29,7 +29,7 @@ from bench.space import allocations, tables, volumes
 from bench.space.tables import Outcome
 from bench.space.volumes import Client, Ledger
 
-FOLDER = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
+DIRECTORY = Path("/var/tmp")  # a real disk, unlike /tmp on many machines
 PEERS, DEVICES = 3, 2
 ROUNDS_MAX, ROUND_VOLUMES = 4, 10
 REST_S, SAME_S, END_S = 120.0, 60.0, 60.0
@@ -84,8 +84,9 @@ def _options(words: list[str]) -> argparse.Namespace:
     )
     parser.add_argument(
         "--folder",
+        dest="directory",
         type=Path,
-        default=FOLDER,
+        default=DIRECTORY,
         help="where devices, states and logs go (default %(default)s)",
     )
     parser.add_argument("--keep", action="store_true", help="keep that directory in any case")
@@ -103,12 +104,12 @@ def _options(words: list[str]) -> argparse.Namespace:
 class Space:
     """One run."""
 
-    def __init__(self, options: argparse.Namespace, folder: Path) -> None:
+    def __init__(self, options: argparse.Namespace, directory: Path) -> None:
         self._options = options
-        self._folder = folder
+        self._directory = directory
         self._seed = str(options.seed)
         self._ledger = Ledger()
-        self._log = (folder / "space.log").open("a")
+        self._log = (directory / "space.log").open("a")
         self._kills = self._looks = self._comparisons = self._compared_bytes = (
             self._compared_bricks
         ) = 0
@@ -118,7 +119,7 @@ class Space:
 
     def run(self) -> Outcome:
         with contextlib.ExitStack() as stack:
-            self._pool = stack.enter_context(ours.Gd2raft(PEERS, self._folder, keep=True))
+            self._pool = stack.enter_context(ours.Gd2raft(PEERS, self._directory, keep=True))
             self._asker = Orders(self._pool.peers, self._seed, self._note)
             stack.callback(self._asker.close)
             volumes.devices_of(
@@ -299,7 +300,7 @@ class Space:
         images = sum(
             len(disk.images) for directories in disks.values() for disk in directories.values()
         )
-        held = allocations.loops_below(self._pool.hosts[0].folder.parent)
+        held = allocations.loops_below(self._pool.hosts[0].directory.parent)
         found = allocations.differences(devices, there, disks)
         if len(held) != images:
             found.append(

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from bench.life.orders import Answered, Orders, code_of
 from bench.rig.ours import Peer
-from bench.rig.rest_client import Answer
+from bench.rig.rest_client import RestResponse
 from bench.rig.sides import NotDone
 
 GIB = 1 << 30
@@ -93,7 +93,7 @@ class Ledger:
             else:
                 self.held[name] = size
 
-    def missed(self, shape: str, answer: Answer) -> None:
+    def missed(self, shape: str, answer: RestResponse) -> None:
         with self._lock:
             self.done[shape, "no space" if code_of(answer) == "no-space" else "failed"] += 1
 
@@ -203,7 +203,7 @@ class Client:
         self._mine.remove(wanted)
         self._ledger.note(wanted.shape, "deleted", wanted.name, None)
 
-    def _capacity(self, wanted: Wish, answer: Answer) -> int:
+    def _capacity(self, wanted: Wish, answer: RestResponse) -> int:
         """Return the volume's current size in bytes, or 0 if it does not exist.
 
         A successful command's response is enough. Otherwise the pool is queried.
@@ -226,7 +226,7 @@ def share(numbers: range, clients: int, seed: str) -> list[list[Wish]]:
 def devices_of(peers: Sequence[Peer], orders: Orders, per_peer: int, size: int) -> None:
     for peer in peers:
         for number in range(per_peer):
-            directory = peer.host.folder / f"disk{number}"
+            directory = peer.host.directory / f"disk{number}"
             directory.mkdir()
             orders.give(
                 f"/v1/devices/{peer.id}",

@@ -42,12 +42,12 @@ class Client:
     `errors` lists everything that failed, and `pause_s` is its longest operation.
     """
 
-    def __init__(self, name: str, folder: Path, pace_s: float) -> None:
+    def __init__(self, name: str, directory: Path, pace_s: float) -> None:
         self.name = name
         self.errors: list[str] = []
         self.pause_s = 0.0
         self.rounds = 0
-        self._folder = folder
+        self._directory = directory
         self._written: dict[Path, str] = {}
         self._chance = random.Random(name)
         self._pace_s = pace_s
@@ -57,7 +57,7 @@ class Client:
         self._thread.start()
 
     def _work(self) -> None:
-        log = self._folder / "log"
+        log = self._directory / "log"
         lines: list[str] = []
         try:
             with open(log, "w+") as stays_open:
@@ -83,7 +83,7 @@ class Client:
 
     def _round(self, number: int) -> None:
         data = self._chance.randbytes(self._chance.randrange(1, FILE_BYTES))
-        draft, path = self._folder / "draft", self._folder / f"f{number}"
+        draft, path = self._directory / "draft", self._directory / f"f{number}"
         draft.write_bytes(data)
         draft.rename(path)
         self._written[path] = hashlib.sha256(data).hexdigest()
@@ -121,12 +121,12 @@ class Cluster:
     """Between two rounds of a client."""
 
     def __init__(
-        self, size: int, folder: Path | None = None, *, keep: bool = False, ipv6: bool = False
+        self, size: int, directory: Path | None = None, *, keep: bool = False, ipv6: bool = False
     ) -> None:
         self.ipv6 = ipv6
         self._size = size
         self._stack = contextlib.ExitStack()
-        self._rig = Rig(size + 1, folder=folder, keep=keep)
+        self._rig = Rig(size + 1, directory=directory, keep=keep)
         self.clients: list[Client] = []
 
     def __enter__(self) -> Cluster:
@@ -210,10 +210,12 @@ class Cluster:
     def thin_arbiter(self) -> str:
         """Start it on the clients' machine as setup-thin-arbiter.sh does, and return HOST:PATH."""
         host, path = self.outside, "/run/ta"
-        (host.folder / "ta/.glusterfs/indices").mkdir(parents=True)
-        host.run(["mount", "--mkdir", "--bind", host.folder / "ta", path])
-        text = (host.folder / "etc/thin-arbiter.vol").read_text().replace("/mnt/thin-arbiter", path)
-        volfile = host.folder / "ta.vol"
+        (host.directory / "ta/.glusterfs/indices").mkdir(parents=True)
+        host.run(["mount", "--mkdir", "--bind", host.directory / "ta", path])
+        text = (
+            (host.directory / "etc/thin-arbiter.vol").read_text().replace("/mnt/thin-arbiter", path)
+        )
+        volfile = host.directory / "ta.vol"
         volfile.write_text(text.replace("family inet", "family inet6") if self.ipv6 else text)
         port = "--xlator-option=ta-server.transport.socket.listen-port=24007"
         host.run(["glusterfsd", "--volfile-id=ta", "-f", volfile, "--brick-port=24007", port])
@@ -222,7 +224,7 @@ class Cluster:
     # clients
 
     def mount(self, volume: str, server: int = 0) -> Client:
-        where = self.outside.folder / "mnt" / volume
+        where = self.outside.directory / "mnt" / volume
         where.mkdir(parents=True)
         server_name = self.peers[server].name
         options = "direct-io-mode=enable"
@@ -244,7 +246,7 @@ class Cluster:
         return done.stdout + done.stderr
 
     def command(self, peer: Host, *words: str) -> list[str]:
-        secret = peer.folder / "state" / "auth"
+        secret = peer.directory / "state" / "auth"
         options = [f"--secret-file={secret}"] if secret.exists() else []
         return [str(PROGRAMS / "gd2"), "-y", *options, *words]
 
@@ -299,10 +301,10 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
     """Install the packages' files, a port range, and private directories for gd2raft."""
     for name in ("groups", "hooks"):
         if (INSTALLED / name).is_dir():
-            shutil.copytree(INSTALLED / name, peer.folder / "lib" / name, symlinks=True)
-    shutil.copytree(ETC, peer.folder / "etc", symlinks=True)
-    peer.run(["mount", "--bind", peer.folder / "etc", ETC])
-    peer.run(["mount", "--mkdir", "--bind", peer.folder / "bricks", BRICKS])
+            shutil.copytree(INSTALLED / name, peer.directory / "lib" / name, symlinks=True)
+    shutil.copytree(ETC, peer.directory / "etc", symlinks=True)
+    peer.run(["mount", "--bind", peer.directory / "etc", ETC])
+    peer.run(["mount", "--mkdir", "--bind", peer.directory / "bricks", BRICKS])
     # Its own, for the filter that `undo` may write. Without geo-replication: to configure it, each
     # start of glusterd runs Python many times.
     for lower in Path("/usr/lib").glob("*/glusterfs"):
@@ -316,10 +318,10 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
         peer.run(["ip", "address", "add", f"{peer.address}/64", "dev", "eth0", "nodad"])
         peer.run(["ip", "-4", "address", "flush", "dev", "eth0"])
     names = [f"{f'fd00::{h.number}' if ipv6 else h.address} {h.name} {alias(h)}" for h in hosts]
-    (peer.folder / "hosts").write_text(
+    (peer.directory / "hosts").write_text(
         "\n".join(["127.0.0.1 localhost", *["::1 localhost"] * ipv6, *names, ""])
     )
-    volfile = peer.folder / "etc/glusterd.vol"
+    volfile = peer.directory / "etc/glusterd.vol"
     *lines, end = [
         line for line in volfile.read_text().strip().splitlines() if "max-port" not in line
     ]
@@ -327,7 +329,7 @@ def _furnish(peer: Host, hosts: Sequence[Host], ipv6: bool) -> None:
         "\n".join([*lines, *(f"option {k} {v}" for k, v in options.items()), end, ""])
     )
     config(peer).write_text(
-        f'localstatedir = "{peer.folder}/state"\nrundir = "/run/gd2raft"\nlogdir = "{peer.folder}/log"\n'
+        f'localstatedir = "{peer.directory}/state"\nrundir = "/run/gd2raft"\nlogdir = "{peer.directory}/log"\n'
     )
 
 
@@ -337,4 +339,4 @@ def alias(peer: Host) -> str:
 
 
 def config(peer: Host) -> Path:
-    return peer.folder / "gd2raft.toml"
+    return peer.directory / "gd2raft.toml"

@@ -46,7 +46,7 @@ def at_point(cluster: Cluster, peer: Host, point: int, volume: str, *code: str) 
 
 
 def _killed(cluster: Cluster, peer: Host, point: int, *words: str) -> bool:
-    site = peer.folder / "site"
+    site = peer.directory / "site"
     site.mkdir(exist_ok=True)
     (site / "sitecustomize.py").write_text(KILLED)
     line = ["env", f"PYTHONPATH={site}", "PYTHONDONTWRITEBYTECODE=1", f"KILL_AT={point}"]

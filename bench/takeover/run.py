@@ -94,7 +94,7 @@ def make(cluster: Cluster, more: int) -> list[str]:
         return list(shapes)
     cluster.gluster("volume", "rebalance", "spread", "start")
     # not by `rebalance status`: asked while the process ends, glusterd may stay "in progress"
-    states = [peer.folder / "lib/vols/spread/node_state.info" for peer in cluster.peers]
+    states = [peer.directory / "lib/vols/spread/node_state.info" for peer in cluster.peers]
     wait_for(
         "the rebalance has ended",
         lambda: all("status=3" in state.read_text().split() for state in states),
@@ -137,7 +137,7 @@ def journey(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     yield from change(cluster, volumes[0])
     yield from back(cluster, volumes)
     for peer in cluster.peers:
-        for log in peer.folder.glob("log/**/quotad.log"):
+        for log in peer.directory.glob("log/**/quotad.log"):
             if "signal received" in log.read_text(errors="replace"):
                 yield f"the quota daemon of {peer.name} has crashed"
     for client in cluster.clients:
@@ -147,7 +147,7 @@ def journey(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
 
 def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     cluster.until_adopted(cluster.peers[0], *volumes)
-    hook = cluster.peers[0].folder / "lib/hooks/1/create/pre/S10note.sh"
+    hook = cluster.peers[0].directory / "lib/hooks/1/create/pre/S10note.sh"
     hook.write_text("#!/bin/sh\ntouch /run/hook-ran\n")
     hook.chmod(0o755)
     processes = _working(cluster)
@@ -166,7 +166,7 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         yield from _lines(command, before[command], text)
     for (name, key), theirs in files.items():
         peer = next(p for p in cluster.peers if p.name == name)
-        ours = getspec(peer, key).replace(f"{peer.folder}/state/vols/", MARKS)
+        ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
         yield from (f"{name} {key}: {text}" for text in file_differences(theirs, ours))
 
 
@@ -244,7 +244,7 @@ def detours(cluster: Cluster) -> Iterator[str]:
     yield from _back_with_the_same_bricks(cluster, [first], "rep")
 
     for peer in cluster.peers:  # as `snapshot config` would, which needs LVM
-        info = peer.folder / "lib/vols/rep/info"
+        info = peer.directory / "lib/vols/rep/info"
         info.write_text(info.read_text().replace("hard-limit=256", "hard-limit=9"))
     code: list[str] = []
     cluster.start_gd2raft(new)

@@ -78,11 +78,11 @@ class Tap:
     @classmethod
     def parse(cls, text: str) -> Tap:
         plan = re.search(r"^1\.\.(\d+)", text, re.MULTILINE)
-        checks = [(word == "ok", int(line), said) for word, line, said in CHECK.findall(text)]
+        checks = [(word == "ok", int(line), detail) for word, line, detail in CHECK.findall(text)]
         return cls(
             planned=int(plan[1]) if plan else 0,
             ok=sum(ok for ok, _, _ in checks),
-            failures=[(line, said) for ok, line, said in checks if not ok],
+            failures=[(line, detail) for ok, line, detail in checks if not ok],
             skips_itself=any(line == 0 for _, line, _ in checks),
         )
 

@@ -89,7 +89,7 @@ def main(words: list[str]) -> int:
 def parse(words: list[str]) -> tuple[argparse.Namespace, list[str]]:
     parser = argparse.ArgumentParser(prog="bench upstream", description=__doc__)
     add, count = parser.add_argument, arguments.count
-    add("source", metavar="SOURCE", type=arguments.folder, help="GlusterFS's unpacked source")
+    add("source", metavar="SOURCE", type=arguments.directory, help="GlusterFS's unpacked source")
     add("tests", metavar="TEST", nargs="*", help="a test or directory, such as tests/bugs/cli")
     add("--list", type=Path, help="a file with one test per line (default: the published list)")
     add("--daemon", choices=("gd2raft", "glusterd"), default="gd2raft", help="the daemon to test")

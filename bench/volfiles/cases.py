@@ -153,7 +153,7 @@ HARD_ON_BRICKS = (
 
 
 @dataclass(frozen=True)
-class Seen:
+class VolumeState:
     """The volume as both sides report it: state ("" if absent), kind, bricks and options."""
 
     state: str = ""
@@ -183,7 +183,7 @@ class Case:
         self._names = [name for name in table.options if name not in LEFT_ALONE]
         self._thin = False
 
-    def next(self, seen: Seen) -> Words | None:
+    def next(self, seen: VolumeState) -> Words | None:
         self._left -= 1
         if self._left < 0:
             return None
@@ -191,9 +191,9 @@ class Case:
             return self._create()
         return self._pick(seen)(seen)
 
-    def _pick(self, seen: Seen) -> Callable[[Seen], Words]:
+    def _pick(self, seen: VolumeState) -> Callable[[VolumeState], Words]:
         """Weights: options first of all, since there are so many."""
-        choices: dict[Callable[[Seen], Words], float] = {
+        choices: dict[Callable[[VolumeState], Words], float] = {
             self._set: 45,
             self._change_graph: 16,
             self._reset: 14,
@@ -242,7 +242,7 @@ class Case:
             bricks = (*bricks[:-1], bricks[0])
         return ("create", VOLUME, *words, *bricks, "force")
 
-    def _add(self, seen: Seen) -> Words:
+    def _add(self, seen: VolumeState) -> Words:
         dice, size = self._random, seen.set_size
         sets = len(seen.bricks) // size
         if dice.random() < 0.3 and seen.kind != "disperse":
@@ -260,14 +260,14 @@ class Case:
         count = size * dice.choice((1, 1, 2)) + (1 if dice.random() < 0.1 else 0)
         return ("add-brick", VOLUME, *self._fresh(count), "force")
 
-    def _remove_by_force(self, seen: Seen) -> Words:
+    def _remove_by_force(self, seen: VolumeState) -> Words:
         if seen.replica > 1 and self._random.random() < 0.4:
             size = seen.set_size
             last = tuple(seen.bricks[n] for n in range(size - 1, len(seen.bricks), size))
             return ("remove-brick", VOLUME, "replica", str(size - 1), *last, "force")
         return ("remove-brick", VOLUME, *self._some_sets(seen), "force")
 
-    def _some_sets(self, seen: Seen) -> Words:
+    def _some_sets(self, seen: VolumeState) -> Words:
         """Mostly one, in any order; once in a while one brick less."""
         size = seen.set_size
         sets = max(len(seen.bricks) // size, 1)
@@ -277,7 +277,7 @@ class Case:
         )
         return chosen[:-1] or chosen if self._random.random() < 0.05 else chosen
 
-    def _migrate(self, seen: Seen) -> Words:
+    def _migrate(self, seen: VolumeState) -> Words:
         """start most of the time; stop and commit then name the bricks of the last start, which the
         sides remember.
         """
@@ -286,22 +286,22 @@ class Case:
             return ("remove-brick", VOLUME, *leaving.split(), how)
         return ("remove-brick", VOLUME, *self._some_sets(seen), how)
 
-    def _replace(self, seen: Seen) -> Words:
+    def _replace(self, seen: VolumeState) -> Words:
         old = self._random.choice(seen.bricks)
         return ("replace-brick", VOLUME, old, *self._fresh(1), "commit", "force")
 
     # ---- states and features
 
-    def _start(self, _: Seen) -> Words:
+    def _start(self, _: VolumeState) -> Words:
         return ("start", VOLUME, *(("force",) if self._random.random() < 0.2 else ()))
 
-    def _stop(self, _: Seen) -> Words:
+    def _stop(self, _: VolumeState) -> Words:
         return ("stop", VOLUME)
 
-    def _delete(self, _: Seen) -> Words:
+    def _delete(self, _: VolumeState) -> Words:
         return ("delete", VOLUME)
 
-    def _quota(self, seen: Seen) -> Words:
+    def _quota(self, seen: VolumeState) -> Words:
         enabled = seen.options.get("features.quota") == "on"
         return (
             "quota",
@@ -309,7 +309,7 @@ class Case:
             "disable" if enabled != (self._random.random() < 0.15) else "enable",
         )
 
-    def _bitrot(self, seen: Seen) -> Words:
+    def _bitrot(self, seen: VolumeState) -> Words:
         enabled = seen.options.get("features.bitrot") == "on"
         return (
             "bitrot",
@@ -319,14 +319,14 @@ class Case:
 
     # ---- options
 
-    def _set(self, seen: Seen) -> Words:
+    def _set(self, seen: VolumeState) -> Words:
         pairs: list[str] = []
         for _ in range(self._random.choices((1, 2, 3), (8, 2, 1))[0]):
             name, value = self._pair(seen)
             pairs += [name, value] if name not in pairs[::2] else []  # REST has a name once
         return ("set", VOLUME, *pairs)
 
-    def _pair(self, seen: Seen) -> tuple[str, str]:
+    def _pair(self, seen: VolumeState) -> tuple[str, str]:
         dice = self._random
         if dice.random() < 0.03:
             return dice.choice(("user.note", "user.smb", "user.cifs")), dice.choice(
@@ -350,7 +350,7 @@ class Case:
             name = name[:at] + dice.choice("xz-") + name[at + 1 :]
         return name, value
 
-    def _change_graph(self, seen: Seen) -> Words:
+    def _change_graph(self, seen: VolumeState) -> Words:
         """One to three at once, as they work on each other."""
         running = seen.state == "Started"
         names = [
@@ -367,7 +367,7 @@ class Case:
             ),
         )
 
-    def _set_all(self, _: Seen) -> Words:
+    def _set_all(self, _: VolumeState) -> Words:
         """Mostly options of the pool; now and then one of a volume."""
         dice = self._random
         pool = [n for n in self._names if self._table.options[n].scope == "pool"]
@@ -382,10 +382,10 @@ class Case:
             else dice.choice(illegal(option)),
         )
 
-    def _group(self, _: Seen) -> Words:
+    def _group(self, _: VolumeState) -> Words:
         return ("set", VOLUME, "group", self._random.choice(GROUPS))
 
-    def _reset(self, seen: Seen) -> Words:
+    def _reset(self, seen: VolumeState) -> Words:
         dice = self._random
         force = ("force",) if dice.random() < 0.3 else ()
         stored = sorted(set(seen.options) - {"leaving"})

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from types import MappingProxyType
 from typing import NamedTuple
 
-from bench.volfiles.cases import Seen, Words
+from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
 from gd2raft.core.volumes.option_conflicts import IO_CACHE, implied
 from gd2raft.core.volumes.option_values import in_seconds, truth
@@ -94,7 +94,7 @@ def volfile_differences(theirs: Mapping[str, str], ours: Mapping[str, str]) -> I
             yield from (f"{name}: {text}" for text in file_differences(theirs[name], ours[name]))
 
 
-def seen_differences(theirs: Seen, ours: Seen) -> Iterator[str]:
+def seen_differences(theirs: VolumeState, ours: VolumeState) -> Iterator[str]:
     for name in ("state", "kind", "bricks", "replica", "arbiter", "disperse", "redundancy"):
         want, have = getattr(theirs, name), getattr(ours, name)
         if want != have:
@@ -382,7 +382,7 @@ HALF_WRITTEN = (
 """This lasts until its next successful command, which rewrites them."""
 
 
-def volfiles_meant_to_differ(seen: Seen, theirs: Outcome, ours: Outcome) -> str | None:
+def volfiles_meant_to_differ(seen: VolumeState, theirs: Outcome, ours: Outcome) -> str | None:
     """Why the volfiles of a volume with these options differ on purpose, after a command with these
     outcomes.
     """

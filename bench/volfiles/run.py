@@ -26,7 +26,7 @@ from bench.common import arguments, report
 from bench.rig import ours, theirs
 from bench.rig.glusterd_rpc import GlusterdBroken
 from bench.rig.namespaces import why_not as why_no_rig
-from bench.volfiles.cases import VOLUME, Case, Seen, Words
+from bench.volfiles.cases import VOLUME, Case, VolumeState, Words
 from bench.volfiles.compare import (
     IMPLIED,
     IN_SECONDS,
@@ -90,18 +90,18 @@ class Pair:
         self._used_all = False
         # of the volume, as glusterd had it before the command
         self._xlators: frozenset[str] = frozenset()
-        self._before = Seen()  # the volume, before the command
+        self._before = VolumeState()  # the volume, before the command
 
     def live(self, commands: Case | list[Words]) -> Life:
         """Run until the first difference or the end. The volume is deleted afterwards."""
         self._lives += 1
         self._xlators = frozenset()
-        self._before = Seen()
+        self._before = VolumeState()
         # short: glusterd 10.3 fails to create a thin arbiter when its bricks have long names
         name = f"v{self._lives}"
         life = Life([], [])
         given = iter([] if isinstance(commands, Case) else commands)
-        seen, leaving = Seen(), ""
+        seen, leaving = VolumeState(), ""
         try:
             while True:
                 known = replace(
@@ -127,7 +127,7 @@ class Pair:
             if name not in self._dead:
                 self._clean(name)
 
-    def _template(self, seen: Seen, name: str) -> Seen:
+    def _template(self, seen: VolumeState, name: str) -> VolumeState:
         return replace(seen, bricks=tuple(brick.replace(name, VOLUME) for brick in seen.bricks))
 
     def _step(self, words: Words) -> tuple[Outcome, list[str]]:
@@ -307,7 +307,11 @@ def parser() -> argparse.ArgumentParser:
     options.add_argument("--verbose", action="store_true", help="every command as it is given")
     arguments.output(options, "put the figures into docs/")
     options.add_argument(
-        "--folder", type=Path, default=DISK, help=f"where both sides have their state [{DISK}]"
+        "--folder",
+        dest="directory",
+        type=Path,
+        default=DISK,
+        help=f"where both sides have their state [{DISK}]",
     )
     return options
 
@@ -335,8 +339,10 @@ def _run(options: argparse.Namespace) -> int:
         else range(options.seed, options.seed + options.random)
     )
     with contextlib.ExitStack() as stack:
-        our = Ours(stack.enter_context(ours.Gd2raft(PEERS, options.folder)))
-        their = Theirs(stack.enter_context(theirs.RealGlusterd(PEERS, options.folder, hooks=False)))
+        our = Ours(stack.enter_context(ours.Gd2raft(PEERS, options.directory)))
+        their = Theirs(
+            stack.enter_context(theirs.RealGlusterd(PEERS, options.directory, hooks=False))
+        )
         run_cases(Pair(their, our, tally, options.verbose), seeds, not options.no_shrink)
     report.show(table(tally))
     for why, count in sorted(tally.deviations.items()):

@@ -21,7 +21,7 @@ from bench.rig.glusterd_rpc import GlusterdRefused
 from bench.rig.ours import Gd2raft, RestFailed
 from bench.rig.sides import wait_for
 from bench.rig.theirs import RealGlusterd
-from bench.volfiles.cases import BRICKS, HOSTS, Seen, Words
+from bench.volfiles.cases import BRICKS, HOSTS, VolumeState, Words
 from gd2volgen.tables import option_table
 
 COMMAND_DEADLINE_S = 120.0
@@ -91,11 +91,11 @@ class Theirs:
             return Outcome(False, str(error))
         return Outcome(True, "")
 
-    def seen(self, volume: str) -> Seen:
+    def seen(self, volume: str) -> VolumeState:
         try:
             info = self.pool.connection.info(volume)
         except GlusterdRefused:
-            return Seen()
+            return VolumeState()
         bricks = tuple(info[f"brick{n}"] for n in range(1, int(info["brick_count"]) + 1))
         options = {
             key.removeprefix("option."): value
@@ -104,7 +104,7 @@ class Theirs:
         }
         # shown with every volume once set
         options = {name: value for name, value in options.items() if name not in POOL_OPTIONS}
-        return Seen(
+        return VolumeState(
             STATES[info["status"]],
             KINDS[info["type"]],
             bricks,
@@ -116,7 +116,7 @@ class Theirs:
         )
 
     def volfiles(self, volume: str) -> Volfiles:
-        lib = self.host.folder / "lib"
+        lib = self.host.directory / "lib"
         directory = lib / "vols" / volume
         bricks = {_brick_file(volume, brick) for brick in self.seen(volume).bricks}
         names = {path: path.name for path in directory.glob("*.vol") if "gfproxy" not in path.name}
@@ -129,9 +129,11 @@ class Theirs:
         secrets = self._secrets(directory)
         return Volfiles({name: replaced(path.read_text(), secrets) for path, name in names.items()})
 
-    def _secrets(self, folder: Path) -> dict[str, str]:
+    def _secrets(self, directory: Path) -> dict[str, str]:
         info = dict(
-            line.split("=", 1) for line in (folder / "info").read_text().splitlines() if "=" in line
+            line.split("=", 1)
+            for line in (directory / "info").read_text().splitlines()
+            if "=" in line
         )
         return {
             info["volume-id"]: "ID",
@@ -212,16 +214,16 @@ class Ours:
             raise
         return gd2volgen.decode(json.dumps(found))
 
-    def seen(self, volume: str) -> Seen:
+    def seen(self, volume: str) -> VolumeState:
         try:
             info = self.peer.call("GET", f"/v1/volumes/{volume}")
         except RestFailed as error:
             if error.status == 404:
-                return Seen()
+                return VolumeState()
             raise
         first = info["subvols"][0]
         kind = first["type"].lower()
-        return Seen(
+        return VolumeState(
             info["state"],
             kind,
             tuple(

@@ -18,7 +18,7 @@ from bench.chaos.restarts import Restart
 from bench.chaos.tables import Outcome
 from bench.chaos.verdict import State
 from bench.common import report
-from bench.rig.rest_client import Answer
+from bench.rig.rest_client import RestResponse
 from gd2raft.core import model
 
 RUN_S = 300.0
@@ -114,8 +114,8 @@ def test_an_outcome_is_one_json_object_and_one_section_of_the_docs(
 
 @pytest.mark.fast
 def test_unexpected_replies_are_counted_by_kind_regardless_of_names_and_request_ids() -> None:
-    def refusal(status: int, message: str, request: str) -> Answer:
-        return Answer(
+    def refusal(status: int, message: str, request: str) -> RestResponse:
+        return RestResponse(
             status,
             {},
             {
@@ -129,7 +129,7 @@ def test_unexpected_replies_are_counted_by_kind_regardless_of_names_and_request_
     for number in range(3):
         results.strange(refusal(404, f"volume r{number} does not exist", str(number)))
         results.strange(refusal(500, "the disk failed", str(number)))
-    results.strange(Answer(502, {}, None))
+    results.strange(RestResponse(502, {}, None))
     assert results.odd == {"404 c": 3, "500 c: the disk failed": 3, "502: null": 1}
 
 

@@ -23,7 +23,7 @@ PORT, PATIENCE_S = 9000, 0.5
 
 @pytest.fixture(scope="module")
 def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rig]:
-    with Rig(2, folder=tmp_path_factory.mktemp("rig")) as built:
+    with Rig(2, directory=tmp_path_factory.mktemp("rig")) as built:
         yield built
 
 
@@ -61,9 +61,9 @@ def test_a_cut_blocks_one_direction_until_every_fault_that_caused_it_has_ended(
     network.cut([(0, 1)])
     network.cut([(0, 1)])
     assert arrive(one, two) == [] and len(arrive(two, one)) == 1
-    network.mend([(0, 1)])
+    network.repair([(0, 1)])
     assert arrive(one, two) == []
-    network.mend([(0, 1)])
+    network.repair([(0, 1)])
     assert len(arrive(one, two)) == 1
 
 
@@ -92,7 +92,7 @@ def test_all_faults_can_be_repaired_at_once(rig: Rig, network: Network) -> None:
     network.cut([(0, 1)])
     network.lose([(1, 0)], 99)
     network.slow([(0, 1)], (0.0, 0.1))
-    network.mend_all()
+    network.repair_all()
     assert len(arrive(*rig.hosts)) == len(arrive(*reversed(rig.hosts))) == 1
 
 

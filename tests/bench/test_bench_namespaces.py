@@ -24,7 +24,7 @@ SERVER = "import socket,sys; s=socket.create_server((sys.argv[1],8000)); c=s.acc
 
 @pytest.fixture(scope="module")
 def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rig]:
-    with Rig(2, folder=tmp_path_factory.mktemp("rig")) as built:
+    with Rig(2, directory=tmp_path_factory.mktemp("rig")) as built:
         yield built
 
 
@@ -145,9 +145,9 @@ def test_a_failing_command_reports_the_host_the_command_and_the_cause(rig: Rig) 
 def test_run_is_private_and_the_rig_directory_is_shared(rig: Rig) -> None:
     first, second = rig.hosts
     mine = f"/run/mine-{uuid.uuid4()}"
-    first.run(["bash", "-c", f"echo a > {mine}; echo b > {first.folder}/ours"])
+    first.run(["bash", "-c", f"echo a > {mine}; echo b > {first.directory}/ours"])
     assert first.path(mine).read_text() == "a\n"
-    assert (first.folder / "ours").read_text() == "b\n"
+    assert (first.directory / "ours").read_text() == "b\n"
     assert not second.path(mine).exists()
     assert not Path(mine).exists()
 
@@ -155,7 +155,7 @@ def test_run_is_private_and_the_rig_directory_is_shared(rig: Rig) -> None:
 def test_two_concurrent_rigs_have_the_same_addresses_and_are_isolated(
     rig: Rig, tmp_path: Path
 ) -> None:
-    with Rig(1, folder=tmp_path) as other:
+    with Rig(1, directory=tmp_path) as other:
         assert other.hosts[0].address == rig.hosts[0].address
         rig.hosts[0].popen([sys.executable, "-c", SERVER, rig.hosts[0].address])
         wait_for("the server listens", lambda: 8000 in rig.hosts[0].listening(), DEADLINE_S)
@@ -166,7 +166,7 @@ def test_two_concurrent_rigs_have_the_same_addresses_and_are_isolated(
 
 
 def test_all_processes_exit_with_the_rig(tmp_path: Path) -> None:
-    with Rig(1, folder=tmp_path) as rig:
+    with Rig(1, directory=tmp_path) as rig:
         rig.hosts[0].run(["bash", "-c", "setsid sleep 1000 &"])
         outside = _outside_pids(rig)
         assert len(outside) >= 2
@@ -177,7 +177,7 @@ def test_all_processes_exit_with_the_rig(tmp_path: Path) -> None:
 def test_all_processes_exit_even_when_the_owner_is_killed(tmp_path: Path) -> None:
     script = (
         "import sys, time\nfrom bench.rig.namespaces import Rig\n"
-        f"with Rig(1, folder={str(tmp_path)!r}) as rig:\n"
+        f"with Rig(1, directory={str(tmp_path)!r}) as rig:\n"
         "    rig.hosts[0].popen(['sleep', '1000'])\n"
         "    print(rig.hosts[0].pid, flush=True)\n"
         "    time.sleep(1000)\n"
@@ -200,7 +200,7 @@ def test_a_rig_that_cannot_be_built_leaves_nothing_behind(
         raise RigError("rig: ip: no")
 
     monkeypatch.setattr(Rig, "_plug", broken)
-    with pytest.raises(RigError), Rig(2, folder=tmp_path):
+    with pytest.raises(RigError), Rig(2, directory=tmp_path):
         pass
     assert list(tmp_path.iterdir()) == []
 
@@ -231,7 +231,7 @@ def _outside_pids(rig: Rig) -> list[int]:
 
 
 def test_only_packets_with_a_payload_are_counted(tmp_path: Path) -> None:
-    with Rig(2, folder=tmp_path) as own:
+    with Rig(2, directory=tmp_path) as own:
         first, second = own.hosts
         for host in own.hosts:
             host.count_sent()

@@ -111,7 +111,7 @@ def test_gd2raft_completes_a_round_of_every_command(tmp_path: Path) -> None:
 @pytest.mark.skipif(bool(why_not() or theirs.why_not()), reason="needs root and glusterd")
 def test_the_real_glusterd_answers_the_queries(tmp_path: Path) -> None:
     with theirs.RealGlusterd(1, tmp_path) as side:
-        brick = side.hosts[0].folder / "bricks" / "v"
+        brick = side.hosts[0].directory / "bricks" / "v"
         words = f"volume create v {side.hosts[0].address}:{brick} force"
         side.connection.command(
             words,

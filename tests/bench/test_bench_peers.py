@@ -539,11 +539,11 @@ def iter_until(lines: Iterable[str], word: str) -> Iterator[str]:
             return
 
 
-def left_of(folder: Path) -> list[Path]:
+def left_of(directory: Path) -> list[Path]:
     """List the processes that have the directory in their command line."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):  # The process may have exited meanwhile.
-            if str(folder).encode() in path.read_bytes():
+            if str(directory).encode() in path.read_bytes():
                 found.append(path)
     return found

@@ -45,10 +45,10 @@ http.server.ThreadingHTTPServer((sys.argv[1], 24007), Handler).serve_forever()
 
 
 def test_our_client_signs_each_request_and_keeps_its_connection(tmp_path: Path) -> None:
-    with Rig(1, folder=tmp_path) as rig:
+    with Rig(1, directory=tmp_path) as rig:
         peer = Peer(rig.hosts[0])
-        (peer.folder / "state").mkdir()
-        (peer.folder / "state" / "auth").write_text(SECRET + "\n")
+        (peer.directory / "state").mkdir()
+        (peer.directory / "state" / "auth").write_text(SECRET + "\n")
         peer.launch([sys.executable, "-c", STAND_IN, rig.hosts[0].address])
         wait_for("the stand-in answers", peer.ping, 30)
         assert peer.id == "some-id"

@@ -13,7 +13,7 @@ from searches import LONG
 from bench.rig import ours, theirs
 from bench.rig.namespaces import why_not
 from bench.volfiles import run
-from bench.volfiles.cases import BRICKS, HOSTS, VOLUME, Case, Seen
+from bench.volfiles.cases import BRICKS, HOSTS, VOLUME, Case, VolumeState
 from bench.volfiles.compare import (
     Before,
     asked_xlators,
@@ -31,7 +31,9 @@ VOLFILE = "volume a\n    type storage/posix\n    option x 1\nend-volume\nvolume 
 
 @pytest.mark.fast
 def test_a_case_is_determined_by_its_seed() -> None:
-    seen = Seen("Created", "distribute", ("10.77.0.1:/run/b/VOL_1", "10.77.0.2:/run/b/VOL_2"))
+    seen = VolumeState(
+        "Created", "distribute", ("10.77.0.1:/run/b/VOL_1", "10.77.0.2:/run/b/VOL_2")
+    )
     first, again, other = (
         [case.next(seen) for _ in range(4)]
         for case in (Case(seed, option_table()) for seed in (7, 7, 8))
@@ -47,7 +49,7 @@ def test_a_changed_option_a_missing_block_and_a_missing_file_are_reported() -> N
     ]
     assert "ours also has []" in next(file_differences(VOLFILE, VOLFILE.split("volume b")[0]))
     assert list(volfile_differences({"v.vol": VOLFILE}, {})) == ["v.vol: ours makes no such file"]
-    assert list(seen_differences(Seen("Started"), Seen("Stopped"))) == [
+    assert list(seen_differences(VolumeState("Started"), VolumeState("Stopped"))) == [
         "info: state is 'Stopped', glusterd 'Started'"
     ]
 
@@ -175,12 +177,12 @@ def test_volfiles_may_differ_only_with_two_debug_xlators_or_after_a_failed_glust
     one, two = (
         {"debug.trace": "posix", name: "locks"} for name in ("features.shard", "debug.delay-gen")
     )
-    assert volfiles_meant_to_differ(Seen("Created", options=one), yes, yes) is None
-    assert volfiles_meant_to_differ(Seen("Created", options=two), yes, yes) is not None
-    assert volfiles_meant_to_differ(Seen("Created"), late, no) is not None
+    assert volfiles_meant_to_differ(VolumeState("Created", options=one), yes, yes) is None
+    assert volfiles_meant_to_differ(VolumeState("Created", options=two), yes, yes) is not None
+    assert volfiles_meant_to_differ(VolumeState("Created"), late, no) is not None
     assert (
-        volfiles_meant_to_differ(Seen("Created"), no, no)
-        is volfiles_meant_to_differ(Seen("Created"), late, yes)
+        volfiles_meant_to_differ(VolumeState("Created"), no, no)
+        is volfiles_meant_to_differ(VolumeState("Created"), late, yes)
         is None
     )
 

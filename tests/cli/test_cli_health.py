@@ -13,7 +13,7 @@ from cli_kit import (
 
 def finding(code, what, **more):
     return {
-        "code": code, "what": what, "do": f"mend {code}", "severity": "warning", "since": None,
+        "code": code, "what": what, "do": f"fix {code}", "severity": "warning", "since": None,
         "about": {"kind": "peer", "name": "node2", "peer-id": PEER_2, "volume": ""}, **more,
     }  # fmt: skip
 
@@ -35,7 +35,7 @@ def test_health_shows_each_problem_with_its_age_and_one_remedy_per_code(gd2, pee
     assert result.code == 0
     assert result.out.startswith("not healthy, 3 problems found: 2 peers, 1 volume (1 started)\n")
     assert re.search(r"^VOLUME_OFFLINE \(for \d+ d\): volume v1$", result.out, re.MULTILINE)
-    assert result.out.count("What to do: mend BRICK_OFFLINE") == 1
+    assert result.out.count("What to do: fix BRICK_OFFLINE") == 1
     assert json.loads(gd2("health", "--json", peers=peer).out) == health_of(*found)
 
 
@@ -43,7 +43,7 @@ def test_health_names_the_first_commands_to_type_once_each(gd2, peer):
     found = [finding("BRICK_OFFLINE", "a brick", command=f"start {v}") for v in "aabcd"]
     peer.answers["GET /v1/health"] = (200, health_of(*found))
     assert gd2("health", peers=peer).out.endswith(
-        "  What to do: mend BRICK_OFFLINE\n    start a\n    start b\n    start c\n    start d\n"
+        "  What to do: fix BRICK_OFFLINE\n    start a\n    start b\n    start c\n    start d\n"
     )
 
 
@@ -61,7 +61,7 @@ def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
     result = gd2("health", "--check", peers=peer)
     assert (result.code, result.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
-    assert result.err == "notice PLAIN_HTTP: it is open\n  mend PLAIN_HTTP\n"
+    assert result.err == "notice PLAIN_HTTP: it is open\n  fix PLAIN_HTTP\n"
     assert not gd2("health", "--json", peers=peer).err
 
 
@@ -138,4 +138,4 @@ def test_status_counts_one_cause_once(gd2, peer):
 
 def test_a_finding_whose_cause_is_not_listed_is_an_entry_of_its_own(gd2, peer):
     peer.answers["GET /v1/health"] = (200, health_of(stopped_brick()[0]))
-    assert "What to do: mend VOLUME_OFFLINE" in gd2("health", peers=peer).out
+    assert "What to do: fix VOLUME_OFFLINE" in gd2("health", peers=peer).out

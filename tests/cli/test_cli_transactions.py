@@ -23,7 +23,7 @@ LEFT = [
         "step": "brick.prepare",
         "error": "no answer",
         "host": "node2",
-        "meaning": "folder /b stays marked",
+        "meaning": "directory /b stays marked",
     }
 ]
 
@@ -80,7 +80,7 @@ def test_abort_warns_what_is_left_on_which_peer(gd2, peer):
     peer.answers[f"POST /v1/transactions/{ID}/abort"] = (202, info("undoing"))
     peer.answers[f"GET /v1/transactions/{ID}"] = (200, info("failed", **{"left-undone": LEFT}))
     out = gd2("transaction", "abort", ID, "-y", peers=peer).out
-    assert "Still to be undone" in out and "node2: folder /b stays marked (no answer)" in out
+    assert "Still to be undone" in out and "node2: directory /b stays marked (no answer)" in out
     assert f"gd2 transaction forget {ID}" in out
     assert peer.seen[0].method == "POST"
 

@@ -58,7 +58,7 @@ def test_quorum_is_lost_after_the_grace_period_and_regained_at_once() -> None:
     assert judge.note(False, 1.0 + GRACE_S) is Standing.LOST
     assert judge.note(False, 500.0) is Standing.LOST
     assert judge.note(True, 501.0) is Standing.HELD
-    assert judge.note(False, 502.0) is Standing.HELD, "the grace counts anew"
+    assert judge.note(False, 502.0) is Standing.HELD, "the grace period restarts"
 
 
 def test_a_daemon_that_starts_without_peers_changes_no_process_during_the_grace_period() -> None:

@@ -423,7 +423,7 @@ def on_bricks(number: int, *others: int) -> tuple[Barrier, ...]:
 
 
 def disk_missing(step: Step) -> StepProblem:
-    return StepProblem(peer_id=step.peer_id, step=step.kind, error="its disk is away", away=True)
+    return StepProblem(peer_id=step.peer_id, step=step.kind, error="its disk is missing", away=True)
 
 
 def test_an_undo_on_a_missing_disk_becomes_a_leftover_that_blocks_only_that_step_on_that_brick() -> (
@@ -441,7 +441,7 @@ def test_an_undo_on_a_missing_disk_becomes_a_leftover_that_blocks_only_that_step
     ]
     assert (
         free(pool)
-        and "will undo this automatically when it can (its disk is away)"
+        and "will undo this automatically when it can (its disk is missing)"
         in remembered(pool).warnings[-1]
     )
     left = model.load("", pool.state.get(f"leftovers/{peer_id(2)}/t").value, Leftover)  # type: ignore[union-attr]

@@ -23,19 +23,19 @@ PREPARE_S, PLAY_S = 60.0, 400.0
 # attributes.
 _ROOT_SCRIPT = """
 set -e
-folder=$1 base=$2 checkout=$3
-mkdir "$folder/layer" "$folder/root"
-mount -t tmpfs -o mode=755 tmpfs "$folder/layer"
-mkdir "$folder/layer/upper" "$folder/layer/work"
-mount -t overlay overlay -o lowerdir="$base",upperdir="$folder/layer/upper",workdir="$folder/layer/work" "$folder/root"
-for shared in proc sys dev run; do mount --rbind "/$shared" "$folder/root/$shared"; done
-cd "$folder/root"
+directory=$1 base=$2 checkout=$3
+mkdir "$directory/layer" "$directory/root"
+mount -t tmpfs -o mode=755 tmpfs "$directory/layer"
+mkdir "$directory/layer/upper" "$directory/layer/work"
+mount -t overlay overlay -o lowerdir="$base",upperdir="$directory/layer/upper",workdir="$directory/layer/work" "$directory/root"
+for shared in proc sys dev run; do mount --rbind "/$shared" "$directory/root/$shared"; done
+cd "$directory/root"
 rm -rf var/lib/gd2raft var/log/gd2raft etc/gd2raft opt/gd2raft opt/gd2raft.tar etc/systemd/system/glusterd.service
 rm -f root/.bashrc  # of whoever works here: bash reads it for each command that comes by ssh
 rm -f etc/fstab
 [ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
 touch etc/fstab
-cp "$folder/hosts" etc/hosts
+cp "$directory/hosts" etc/hosts
 uname -n > etc/hostname
 mkdir -p bricks run/sshd var/cache/compiled "$checkout/.dev/compiled"
 mount --bind "$checkout/.dev/compiled" var/cache/compiled
@@ -48,8 +48,8 @@ mount -t tmpfs -o mode=755 tmpfs bricks
 _SHARE_SCRIPT = 'mkdir -p "$0/root$1" && mount --bind "$1" "$0/root$1"'
 """If /tmp is a separate file system, the overlay of / lacks its contents."""
 _SSHD = """Port 22
-HostKey {folder}/host-key
-AuthorizedKeysFile {folder}/key.pub
+HostKey {directory}/host-key
+AuthorizedKeysFile {directory}/key.pub
 PermitRootLogin prohibit-password
 PasswordAuthentication no
 StrictModes no
@@ -61,7 +61,9 @@ SetEnv PIP_NO_COMPILE=1
 
 
 def make_root(host: Host, system: Path = Path("/")) -> None:
-    host.run(["bash", "-c", _ROOT_SCRIPT, "root", host.folder, system, ROOT], timeout_s=PREPARE_S)
+    host.run(
+        ["bash", "-c", _ROOT_SCRIPT, "root", host.directory, system, ROOT], timeout_s=PREPARE_S
+    )
 
 
 class Machines:
@@ -73,7 +75,7 @@ class Machines:
     def __init__(self, rig: Rig) -> None:
         self.rig = rig
         self.hosts = rig.hosts
-        self.files = rig.folder / "control"
+        self.files = rig.directory / "control"
 
     def prepare(self) -> None:
         self.files.mkdir()
@@ -84,11 +86,11 @@ class Machines:
                 timeout=PREPARE_S,
             )
             assert made.returncode == 0, made.stderr
-        (self.files / "sshd_config").write_text(_SSHD.format(folder=self.files))
+        (self.files / "sshd_config").write_text(_SSHD.format(directory=self.files))
         (self.files / "ansible.cfg").write_text(self._settings())
         for host in self.hosts:
             make_root(host)
-            host.run(["bash", "-c", _SHARE_SCRIPT, host.folder, self.files], timeout_s=PREPARE_S)
+            host.run(["bash", "-c", _SHARE_SCRIPT, host.directory, self.files], timeout_s=PREPARE_S)
             self.listen(host)
 
     def listen(self, host: Host) -> None:
@@ -96,7 +98,7 @@ class Machines:
         host.popen(
             [
                 "chroot",
-                host.folder / "root",
+                host.directory / "root",
                 "/usr/sbin/sshd",
                 "-D",
                 "-e",
@@ -141,7 +143,7 @@ class Machines:
     def on(self, host: Host, command: str, check: bool = True) -> str:
         """Run a shell command in the host's own root, and return its output without trailing space."""
         return host.run(
-            ["chroot", host.folder / "root", "/bin/sh", "-c", command], check=check
+            ["chroot", host.directory / "root", "/bin/sh", "-c", command], check=check
         ).stdout.strip()
 
     def written(self, host: Host) -> set[str]:
@@ -149,7 +151,7 @@ class Machines:
 
         apt's cache is left out, because even a query may create it.
         """
-        upper = host.folder / "layer" / "upper"
+        upper = host.directory / "layer" / "upper"
         found = host.run(["find", upper, "!", "-type", "d", "-printf", "/%P\\n"]).stdout.split()
         return {file for file in found if not file.startswith("/var/cache/apt/")}
 

@@ -72,7 +72,7 @@ exec env -i container=rig PATH="$PATH" chroot "$root" /lib/systemd/systemd --sys
 """
 
 
-class Said(NamedTuple):
+class ShellResult(NamedTuple):
     code: int
     out: str
 
@@ -96,7 +96,7 @@ class SystemdMachine:
     def path(self, inside: str) -> Path:
         return Path(f"/proc/{self.pid}/root/{inside}")
 
-    def type(self, command: str) -> Said:
+    def type(self, command: str) -> ShellResult:
         """Run a bash command as root on the machine, and return its exit code and output."""
         enter = [
             "nsenter",
@@ -124,7 +124,7 @@ class SystemdMachine:
         done = subprocess.run(
             words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=COMMAND_S
         )
-        return Said(done.returncode, done.stdout + done.stderr)
+        return ShellResult(done.returncode, done.stdout + done.stderr)
 
     def done(self, command: str) -> str:
         output = self.type(command)
@@ -152,7 +152,7 @@ class SystemdMachine:
         return False
 
     def log(self) -> str:
-        return (self.host.folder / "systemd.log").read_text()[-3000:]
+        return (self.host.directory / "systemd.log").read_text()[-3000:]
 
 
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -190,9 +190,9 @@ def systemd_machine(
     with Rig(1 + neighbours) as rig:
         host, group = rig.hosts[0], base / f"gd2-test-{os.getpid()}"
         make_root(host, system)
-        host.run(["mkdir", "-p", f"{host.folder}/root{HERE}"])
-        with _loop(host.folder / "disk", disk_bytes) as loop:
-            words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.folder, group, version, *DEVICES]
+        host.run(["mkdir", "-p", f"{host.directory}/root{HERE}"])
+        with _loop(host.directory / "disk", disk_bytes) as loop:
+            words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.directory, group, version, *DEVICES]
             process = host.popen(["env", f"LOOP={loop}", *words], log="systemd.log")
             try:
                 machine = SystemdMachine(rig, process)

@@ -112,7 +112,7 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
 def written(machine: SystemdMachine) -> set[str]:
     """List the files that the machine has written or deleted."""
     found = machine.host.run(
-        ["find", machine.host.folder / "layer" / "upper", "!", "-type", "d", "-printf", "/%P\\n"]
+        ["find", machine.host.directory / "layer" / "upper", "!", "-type", "d", "-printf", "/%P\\n"]
     )
     return set(found.stdout.splitlines())
 

@@ -67,9 +67,9 @@ def daemon(host: Host) -> set[int]:
 @contextmanager
 def client_at_work(there: Machines, client: Host) -> Iterator[None]:
     """Run a client on the mount, and check that none of its calls fails."""
-    log = client.folder / "steady.log"
+    log = client.directory / "steady.log"
     log.unlink(missing_ok=True)
-    work = client.popen(["chroot", client.folder / "root", "/bin/sh", "-c", _STEADY], log=log)
+    work = client.popen(["chroot", client.directory / "root", "/bin/sh", "-c", _STEADY], log=log)
     try:
         yield
         there.on(client, "touch /tmp/enough")

@@ -98,5 +98,5 @@ def test_bricks_stop_before_the_network_and_their_disk_at_shutdown_and_at_no_oth
         assert machine.path("root/outlived").read_text() == ""
         assert "/bricks" not in machine.done("cat /proc/mounts")
         (mount / "after").write_text("after")
-        assert (other.brick_folder("v") / "after").read_text() == "after"
-        assert "has not responded" not in (other.folder / "client.log").read_text()
+        assert (other.brick_directory("v") / "after").read_text() == "after"
+        assert "has not responded" not in (other.directory / "client.log").read_text()

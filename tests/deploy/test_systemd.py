@@ -29,7 +29,7 @@ WATCHDOG_S = 3.0
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
+def directory() -> Iterator[Path]:
     """Create a directory whose path is short enough for sockets."""
     made = Path(tempfile.mkdtemp(prefix="gd2-unit-"))
     yield made
@@ -38,19 +38,19 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture
-def systemd(folder: Path) -> Iterator[socket.socket]:
+def systemd(directory: Path) -> Iterator[socket.socket]:
     """The end of the notification socket that systemd reads."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
-        sock.bind(str(folder / "notify"))
+        sock.bind(str(directory / "notify"))
         sock.settimeout(DEADLINE_S)
         yield sock
 
 
-def daemon(folder: Path, address: str) -> subprocess.Popen[bytes]:
+def daemon(directory: Path, address: str) -> subprocess.Popen[bytes]:
     dirs = [
         word
         for key in ("localstatedir", "rundir", "logdir")
-        for word in (f"--{key}", f"{folder}/{key}")
+        for word in (f"--{key}", f"{directory}/{key}")
     ]
     addresses = [
         "--clientaddress",
@@ -58,13 +58,13 @@ def daemon(folder: Path, address: str) -> subprocess.Popen[bytes]:
         "--peeraddress",
         f"{address}:24008",
         "--hooksdir",
-        f"{folder}/hooks",
+        f"{directory}/hooks",
     ]
     variables = {
-        "NOTIFY_SOCKET": f"{folder}/notify",
+        "NOTIFY_SOCKET": f"{directory}/notify",
         "WATCHDOG_USEC": str(int(WATCHDOG_S * 1_000_000)),
     }
-    with (folder / "out").open("wb") as out:
+    with (directory / "out").open("wb") as out:
         return subprocess.Popen(
             [DAEMON, *dirs, *addresses],
             env={**os.environ, **variables},
@@ -76,11 +76,11 @@ def daemon(folder: Path, address: str) -> subprocess.Popen[bytes]:
 
 @pytest.mark.real
 def test_the_service_notifies_systemd_that_it_is_ready_alive_and_stopping(
-    systemd: socket.socket, folder: Path
+    systemd: socket.socket, directory: Path
 ) -> None:
     address = f"127.{demo.free_net(1)}.0.1"
-    process = daemon(folder, address)
-    assert systemd.recv(100) == b"READY=1", (folder / "out").read_text()
+    process = daemon(directory, address)
+    assert systemd.recv(100) == b"READY=1", (directory / "out").read_text()
     with urllib.request.urlopen(f"http://{address}:24007/ping", timeout=DEADLINE_S) as answer:
         assert answer.status == 200
     for _ in range(3):
@@ -161,10 +161,10 @@ def test_an_unreachable_supervisor_does_not_stop_the_daemon(address: str) -> Non
 
 
 @pytest.mark.fast
-def test_a_full_notification_socket_does_not_block(folder: Path) -> None:
+def test_a_full_notification_socket_does_not_block(directory: Path) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
-        sock.bind(str(folder / "notify"))
-        supervisor = Supervisor(str(folder / "notify"), 1.0)
+        sock.bind(str(directory / "notify"))
+        supervisor = Supervisor(str(directory / "notify"), 1.0)
         sent = [supervisor.say("WATCHDOG=1") for _ in range(5000)]
     assert sent[0]
     assert not sent[-1]

@@ -261,7 +261,7 @@ async def test_a_significant_shortfall_in_the_size_of_a_device_is_reported(
     world.storage.on_events(None)  # as the store does
     revision = world.store.revision
     await asyncio.sleep(0.05)
-    assert world.store.revision == revision, "it is told once"
+    assert world.store.revision == revision, "it is reported once"
     world.disk.there = 12 * GIB
     await until(lambda: short() == 0)
     found = devices.find(model.View(world.store), "d1")

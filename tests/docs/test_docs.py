@@ -121,7 +121,7 @@ def pool() -> Iterator[Pool]:
         open_pool(PEERS, Path(directory), "loopback") as made,
     ):
         for peer, name in itertools.product(made.peers, ("b1", "b2", "devices")):
-            peer.brick_folder(name).mkdir()
+            peer.brick_directory(name).mkdir()
         yield made.start()
 
 
@@ -133,7 +133,7 @@ def on_this_machine(command: str, pool: Pool) -> str:
     for number, peer in enumerate(pool.peers, 1):
         command = re.sub(rf"(?<=node{number}[: ])/bricks/", f"{peer.bricks}/", command)
         command = re.sub(rf"\bnode{number}\b", peer.address, command)
-    command = command.replace(" /backup/", f" {pool[0].folder}/")
+    command = command.replace(" /backup/", f" {pool[0].directory}/")
     return (
         f"{command} --allow-root-dir"
         if re.match("gd2 volume (create|add-brick) (?!.*--size)", command)
@@ -153,11 +153,11 @@ def test_the_marked_commands_work_in_order(pool: Pool, monkeypatch: pytest.Monke
     The quickstart test executes each.
     """
     first = pool[0]
-    monkeypatch.chdir(first.folder)
+    monkeypatch.chdir(first.directory)
     monkeypatch.setenv("GD2_ENDPOINTS", f"http://{first.address}:{REST_PORT}")
     monkeypatch.setenv("GD2_AUTH_SECRET", (first.state / "auth").read_text().strip())
     monkeypatch.setenv("NO_COLOR", "1")
-    with contextlib.closing(Shell(first.folder)) as shell:
+    with contextlib.closing(Shell(first.directory)) as shell:
         for step in (step for block in runnable() for step in block.steps):
             command = on_this_machine(step.command, pool)
             if re.fullmatch(r"gd2 [\w .,:/=%-]*", command):

@@ -107,7 +107,7 @@ def test_every_command_of_the_tour_prints_what_the_page_shows(
         "the bricks should have gone on as the same processes, on the same ports"
     )
     assert not demo.processes_of(directory), "the tour leaves processes behind"
-    assert not directory.exists(), "the tour leaves its folder behind"
+    assert not directory.exists(), "the tour leaves its directory behind"
 
 
 def sockets_of(directory: Path) -> list[str]:

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 import pytest
 from kit.disks import ThinVolumes
 from kit.machine import Loopback
-from kit.peer import Answer, Peer
+from kit.peer import Peer, PeerResponse
 from kit.snapshots import Scenario, checksums, fill
 from kit.traps import WITH_TRAPS, Points
 from kit.waiting import until
@@ -127,9 +127,9 @@ def test_snapshots_of_thin_volumes_that_an_administrator_made(peer: Peer) -> Non
 @long_only
 def test_a_restore_keeps_an_enlarged_volume_and_spares_its_thin_pool(peer: Peer) -> None:
     ThinVolumes(peer, new_disk(10, 2 * GIB), "grown", pool_size="300M").create("grown")
-    alone, shared = (peer.folder / "grown" / name for name in ("grown", "grown-shared"))
+    alone, shared = (peer.directory / "grown" / name for name in ("grown", "grown-shared"))
 
-    def post(path: str, **body: object) -> Answer:
+    def post(path: str, **body: object) -> PeerResponse:
         return peer.call("POST", f"/v1/{path}", body or None, timeout_s=3 * WAIT_S)
 
     assert post("volumes/grown/start").status == 200
@@ -268,7 +268,7 @@ def test_a_hanging_or_absent_disk_affects_only_its_own_brick_and_keeps_its_space
 
 @long_only
 def test_a_pool_file_turns_an_empty_disk_into_a_volume(peer: Peer) -> None:
-    disk, file = new_disk(9, 2 * GIB), peer.folder / "pool.yaml"
+    disk, file = new_disk(9, 2 * GIB), peer.directory / "pool.yaml"
     devices = f"peers: {{{peer.address}: {{devices: {{{disk}: {{tags: {{use: file}}}}}}}}}}\n"
     file.write_text(devices + "volumes: {filed: {size: 3GiB, tags: {use: file}}}")
     assert "volumes.filed.size" in peer.gd2("diff", "-f", file).err, "the disk was measured"

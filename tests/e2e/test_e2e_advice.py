@@ -49,20 +49,20 @@ def test_following_the_advice_solves_the_problem(make_pool: MakePool) -> None:
     assert not warnings_of(peer, OPTIONS, {"options": {"nfs.disable": "on"}})
     assert not warnings_of(peer, OPTIONS, {"options": {"auth.allow": "10.77.9.9"}})
     healthy(peer)
-    with tmpfs(peer.machine, peer.run_folder / "mounts", "ro"):
+    with tmpfs(peer.machine, peer.run_directory / "mounts", "ro"):
         refused = peer.gd2("volume", "clear-locks", "v", "/", "kind", "all", "posix")
     assert "full or read-only" in refused.err
     follow(peer, "volume quota v limit-usage / 1GB")
 
     mount = pool.mount("v")
-    reaches_all(mount.path, "file", [peer.brick_folder(name) for name in "ab"])
+    reaches_all(mount.path, "file", [peer.brick_directory(name) for name in "ab"])
     mount.detach()
     peer.must("POST", "/v1/volumes/v/stop")
-    shutil.rmtree(peer.brick_folder("b"))  # Its disk is replaced.
+    shutil.rmtree(peer.brick_directory("b"))  # Its disk is replaced.
     assert "start v force" in peer.call("POST", "/v1/volumes/v/start").message
     assert "reset-brick" in peer.gd2("volume", "start", "v", "force").err
     follow(peer, f"volume reset-brick v {bricks[1]} {bricks[1]} commit force")
-    until((peer.brick_folder("b") / "file").exists, "the new disk is filled")
+    until((peer.brick_directory("b") / "file").exists, "the new disk is filled")
     follow(peer, "volume delete v")
 
 
@@ -79,13 +79,13 @@ def test_one_copy_becomes_three_in_one_step_once_it_is_unmounted(make_pool: Make
     assert refused.code == "copies-first" and pool[0].address in refused.message
     mount.detach()
     until(lambda: pool[0].must("POST", "/v1/volumes/v/expand", body), "the client is gone")
-    copies = [peer.brick_folder("v") / "d/f" for peer in pool.peers]
+    copies = [peer.brick_directory("v") / "d/f" for peer in pool.peers]
     until(lambda: all(copy.read_text() == "x" for copy in copies), "the new bricks are filled")
     assert (pool.mount("v").path / "d/f").read_text() == "x"
 
     last = pool[2]  # The cause of a brick's exit differs from what blocks its start.
     pid = pool.online("v")[last.brick("v")]
-    last.brick_folder("v").rename(last.brick_folder("unmounted"))
+    last.brick_directory("v").rename(last.brick_directory("unmounted"))
     last.machine.run(["kill", "-9", str(pid)])
     health_says(pool[0], "BRICK_OFFLINE", "its disk is not mounted")
 

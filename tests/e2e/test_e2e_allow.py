@@ -39,14 +39,14 @@ def writes(pool: Pool, client: Machine, address: str) -> bool:
     A client that is refused may be mounted for a moment.
     """
     run_well(client, ["ip", "route", "replace", NETWORK, "dev", "eth0", "src", address])
-    target = client.folder / "mnt"
+    target = client.directory / "mnt"
     target.mkdir(exist_ok=True)
-    log = client.folder / f"{address}.log"
+    log = client.directory / f"{address}.log"
     source = f"{pool[0].address}:/v"
     command = f'mount -t glusterfs -o log-file={log} {source} "$0" && touch "$0/{address}"'
     client.run(["sh", "-c", command, target])
     client.run(["umount", "-l", target])
-    arrived = pool[0].brick_folder("v") / address
+    arrived = pool[0].brick_directory("v") / address
     if not arrived.exists():
         return False
     arrived.unlink()

@@ -50,7 +50,7 @@ def test_an_option_applies_by_the_time_that_it_is_acknowledged(pool: Pool) -> No
 def test_a_failed_start_leaves_the_volume_as_it_was(pool: Pool) -> None:
     pool.create("v", peers=[0, 1], replica=2)
     assert "type protocol/client" in pool[0].gluster("system", "getspec", "v").out
-    obstacle = pool[1].brick_folder("v") / ".glusterfs/indices/xattrop"
+    obstacle = pool[1].brick_directory("v") / ".glusterfs/indices/xattrop"
     obstacle.touch()
     failed = pool[0].gd2("volume", "start", "v")
     assert failed.code and "gd2 volume start v force" in failed.err
@@ -69,8 +69,8 @@ def test_a_copy_is_added_while_self_heal_is_off_and_filled_once_it_is_on(pool: P
     mount.detach()
     added = pool[0].gd2_done("volume", "add-brick", "v", "replica", 3, pool[2].brick("v"), "force")
     assert "new copies stay empty" in added.err
-    assert any(os.getxattr(pool[2].brick_folder("v"), "trusted.afr.dirty"))
-    copy = pool[2].brick_folder("v") / "file"
+    assert any(os.getxattr(pool[2].brick_directory("v"), "trusted.afr.dirty"))
+    copy = pool[2].brick_directory("v") / "file"
     assert not copy.exists()
     pool[0].gd2_done("volume", "heal", "v", "enable")
 

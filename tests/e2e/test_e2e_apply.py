@@ -18,7 +18,7 @@ pytestmark = pytest.mark.real
 
 
 def with_file(peer: Peer, command: str, text: str, *more: str) -> Ran:
-    file = peer.folder / "pool.yaml"
+    file = peer.directory / "pool.yaml"
     peer.machine.seen(file).write_text(text)
     return peer.gd2(command, "-f", file, *more, timeout_s=200)
 
@@ -41,7 +41,7 @@ def file_of_the_install_page(pool: Pool) -> str:
     text = "\n".join(write.splitlines()[1:-1]).replace("100GiB", "1GiB")
     text = text.replace(" snapshot-factor: 1.5,", "")  # Only LVM can reserve room for snapshots.
     for number, peer in enumerate(pool.peers, 1):
-        peer.machine.seen(disk := peer.folder / "disk").mkdir()
+        peer.machine.seen(disk := peer.directory / "disk").mkdir()
         device = f"{{{disk}: {{provisioner: loop, size: 2GiB}}}}"
         text = text.replace(f"node{number}:", f"{peer.address}:").replace("[/dev/sdb]", device, 1)
     return text
@@ -85,7 +85,7 @@ def change_settings(first: Peer) -> None:
     )
     spec = first.gd2_done("spec").out
     assert "objects: 10" in spec and "hidden-text" not in out + spec
-    secret = first.folder / "ann"
+    secret = first.directory / "ann"
     first.machine.seen(secret).write_text(out.partition("shown only once: ")[2].split()[0])
     ann = ("--user", "ann", "--secret-file", secret)
     assert first.gd2(*ann, "volume", "set", "data", "user.a", "b", "--dry-run").code == 1
@@ -103,7 +103,7 @@ def dry_runs_change_nothing(pool: Pool) -> None:
     assert "no plan" in first.gd2_done("volume", "heal", "data", "full", "--dry-run").out
     first.gd2_done("user", "remove", "ann", "--dry-run")
     assert first.gd2("volume", "delete", "data", "--dry-run").code == 1, "it is started"
-    backup = first.folder / "backup"
+    backup = first.directory / "backup"
     assert first.gd2("cluster", "export", backup, "--dry-run").code == 2
     assert not first.machine.seen(backup).exists()
     missing = with_file(first, "diff", f"volumes:\n  v:\n    bricks: [{pool[1].brick('no/b')}]")
@@ -137,4 +137,4 @@ def test_an_interrupted_move_to_another_brick_is_completed_and_keeps_the_files(
     peer.gd2_done("volume", "remove-brick", "v", old, "start")
     assert "1 command" in applied(peer, text.replace("BRICK", new), "--allow-destructive")
     until(lambda: len(list(mount.path.iterdir())) == 10, "the mount shows all files")
-    assert peer.machine.seen(peer.brick_folder("new") / "7").read_text() == "7"
+    assert peer.machine.seen(peer.brick_directory("new") / "7").read_text() == "7"

@@ -26,8 +26,8 @@ def shell(machine: Machine, script: str) -> str:
 def test_the_daemon_on_the_machines_socket_keeps_glusterds_files(make_pool: MakePool) -> None:
     pool = defaults(make_pool(2, "namespaces"), glusterdsocket="/run/glusterd.socket")
     for peer in pool.peers:
-        logs = str(peer.folder / "own-log")
-        peer.config.write_text(peer.config.read_text().replace(str(peer.folder / "log"), logs))
+        logs = str(peer.directory / "own-log")
+        peer.config.write_text(peer.config.read_text().replace(str(peer.directory / "log"), logs))
     pool.start().form()
     first, second = (peer.machine for peer in pool.peers)
     replicated(pool, "v", [peer.address for peer in pool.peers])
@@ -59,11 +59,11 @@ def test_the_daemon_on_the_machines_socket_keeps_glusterds_files(make_pool: Make
 
 def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: MakePool) -> None:
     peer = make_pool(1, "namespaces")[0]
-    machine, work = peer.machine, peer.folder / "work"
-    pid_file = peer.folder / "glusterd.pid"
-    volfile = peer.folder / "glusterd.vol"
+    machine, work = peer.machine, peer.directory / "work"
+    pid_file = peer.directory / "glusterd.pid"
+    volfile = peer.directory / "glusterd.vol"
     volfile.write_text(f"volume management\n option working-directory {work}\nend-volume\n")
-    run = f"--xlator-option=management.run-directory={peer.folder}/pids"
+    run = f"--xlator-option=management.run-directory={peer.directory}/pids"
     start = [*ENTRY_POINT, "-f", volfile, "-p", pid_file, "-LDEBUG", "--global-threading", run]
 
     assert machine.run(start).returncode == 0
@@ -76,10 +76,10 @@ def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: Mak
     shell(machine, "gluster --mode=script system:: uuid reset")
     new_id = shell(machine, "gluster system:: uuid get").replace(": ", "=")
     assert shell(machine, f"grep UUID {work}/glusterd.info") == new_id != cloned_id
-    shell(machine, f"gluster volume create v $(hostname):{peer.brick_folder('v')} force")
+    shell(machine, f"gluster volume create v $(hostname):{peer.brick_directory('v')} force")
     shell(machine, "gluster volume start v")
     assert "status=1\n" in (work / "vols/v/info").read_text()
-    assert "glusterfsd" in shell(machine, f"ps -o comm= $(cat {peer.folder}/pids/vols/v/*.pid)")
+    assert "glusterfsd" in shell(machine, f"ps -o comm= $(cat {peer.directory}/pids/vols/v/*.pid)")
 
     shell(machine, "gluster volume bitrot v enable")
     shell(machine, "grep features/bit-rot $(gluster system:: getwd)/bitd/bitd-server.vol")
@@ -98,9 +98,9 @@ def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: Mak
 
 def test_the_entry_point_does_not_start_on_a_glusterds_volumes(make_pool: MakePool) -> None:
     peer = make_pool(1, "namespaces")[0]
-    info = Path(peer.folder, "work/vols/v/info")
+    info = Path(peer.directory, "work/vols/v/info")
     info.parent.mkdir(parents=True)
     info.touch()
-    option = f"management.working-directory={peer.folder}/work"
+    option = f"management.working-directory={peer.directory}/work"
     refused = peer.machine.run([*ENTRY_POINT, "--xlator-option", option])
     assert refused.returncode == 2 and "gd2 takeover check" in refused.stderr

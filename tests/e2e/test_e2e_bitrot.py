@@ -86,7 +86,7 @@ def a_file_is_signed_on_every_brick(pool: Pool, mount: Mount) -> str:
             left[:] = [
                 peer
                 for peer in left
-                if SIGNATURE not in os.listxattr(peer.brick_folder("v1") / "d" / name)
+                if SIGNATURE not in os.listxattr(peer.brick_directory("v1") / "d" / name)
             ]
             return not left
 
@@ -111,7 +111,7 @@ def a_file_is_signed_on_every_brick(pool: Pool, mount: Mount) -> str:
 def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
     pool: Pool, mount: Mount, name: str
 ) -> None:
-    with (pool[1].brick_folder("v1") / "d" / name).open("r+b") as file:
+    with (pool[1].brick_directory("v1") / "d" / name).open("r+b") as file:
         file.write(b"X")
     begun = pool[0].gd2_done("--json", "volume", "bitrot", "v1", "scrub", "ondemand").json
     assert len(begun["begun"]) == 2
@@ -121,7 +121,7 @@ def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
         SCRUB_S,
     )
     (bad,) = node["corrupted-objects"]
-    assert (bad["path"], bad["brick"]) == (f"/d/{name}", str(pool[1].brick_folder("v1")))
+    assert (bad["path"], bad["brick"]) == (f"/d/{name}", str(pool[1].brick_directory("v1")))
     assert node_of(pool, 0)["error-count"] == 0
     text = pool[0].gd2_done("volume", "bitrot", "v1", "scrub", "status").out
     assert f"Bad file: /d/{name} on" in text
@@ -130,7 +130,7 @@ def a_byte_flipped_on_a_brick_is_found_and_the_good_copy_is_read(
 
 
 def a_bad_copy_is_repaired_as_the_guide_says(pool: Pool, mount: Mount, name: str) -> None:
-    brick = pool[1].brick_folder("v1")
+    brick = pool[1].brick_directory("v1")
     assert "bitrot" in pool[0].gd2_done("volume", "repair", "v1", "--wait").out
     assert (brick / "d" / name).read_bytes() == GOOD
 

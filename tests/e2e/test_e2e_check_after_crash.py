@@ -28,7 +28,7 @@ def test_a_name_that_a_power_cut_took_from_one_brick_is_reported(make_pool: Make
 
     power_off(peer)
     note.write_text(json.dumps({"boot": "the boot before the power cut"}))
-    (peer.brick_folder("v") / "dir/changed").unlink()
+    (peer.brick_directory("v") / "dir/changed").unlink()
     peer.altered(
         "from gd2raft.features.check import after_crash; after_crash.SETTLE_S = 5.0",
         after_imports=True,

@@ -242,8 +242,8 @@ def test_a_brick_without_inodes_is_named_as_the_reason_why_a_heal_is_stuck(pool:
         until(lambda: cause in str(pool[1].get("/v1/health")), "health names the brick", every=0.5)
         for words in (("volume", "heal", "v", "--wait"), ("peer", "ok-to-stop", pool[0].address)):
             ran = pool[1].gd2(*words)
-            said = " ".join((ran.out + ran.err).split())
-            assert ran.code == 1 and cause in said and "will not help" in said, said
+            output = " ".join((ran.out + ran.err).split())
+            assert ran.code == 1 and cause in output and "will not help" in output, output
         pool.remove("v")
     finally:
         pool[2].machine.run(["umount", "-l", str(disk)])

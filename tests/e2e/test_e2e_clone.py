@@ -39,8 +39,8 @@ def equipped(pool: Pool) -> Pool:
 class Writer:
     """Creates files until it is stopped, and syncs each file before it starts the next."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.made = 0
         self.error = ""
         self._stop = threading.Event()
@@ -52,9 +52,9 @@ class Writer:
 
     def _run(self) -> None:
         try:
-            self.folder.mkdir()
+            self.directory.mkdir()
             while not self._stop.wait(0.03):
-                with (self.folder / f"{self.made:06d}").open("wb") as file:
+                with (self.directory / f"{self.made:06d}").open("wb") as file:
                     file.write(self.text(self.made))
                     file.flush()
                     os.fsync(file.fileno())
@@ -82,20 +82,20 @@ class Writer:
         assert not self.error and not self._thread.is_alive()
 
 
-def is_of_one_moment(folder: Path, at_least: int, at_most: int) -> bool:
+def is_of_one_moment(directory: Path, at_least: int, at_most: int) -> bool:
     """Check that all files but the last are complete, and that none is missing in between.
 
     The last file was being created at that instant. As after a power cut, it may be empty or on too
     few bricks to be read (ENOTCONN, ENOENT).
     """
-    names = sorted(os.listdir(folder))
+    names = sorted(os.listdir(directory))
     assert (
         names == [f"{number:06d}" for number in range(len(names))]
         and at_least <= len(names) <= at_most + 1
     )
     for number, name in enumerate(names):
         try:
-            text = (folder / name).read_bytes()
+            text = (directory / name).read_bytes()
         except OSError as error:
             assert name == names[-1] and number >= at_least, (
                 f"{name} of {len(names)}, {at_least} to {at_most} were whole then: {error.strerror}"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from kit.machine import USUAL, tmpfs
-from kit.peer import Answer
+from kit.peer import PeerResponse
 from kit.pool import Pool, mark_of
 from kit.waiting import until
 from searches import long_only
@@ -66,7 +66,7 @@ def test_a_volume_of_every_shape_is_created_started_mounted_and_deleted(
     until(lambda: not any(p.brick_pids() for p in pool.peers), "no brick runs")
     pool[2].must("DELETE", f"/v1/volumes/{shape}")
     assert pool.settled() == {}
-    assert mark_of(pool[0].brick_folder(shape)), (
+    assert mark_of(pool[0].brick_directory(shape)), (
         "the files of a deleted volume stay, and so does the mark that says whose they were"
     )
 
@@ -88,14 +88,14 @@ def test_a_thin_arbiter_volume_has_two_bricks_and_the_client_knows_the_arbiter(
     # there.
     mount = pool.mount("thin", peer=0)
     until(lambda: (mount.path / "f").write_bytes(b"both bricks") == 11, "the volume can be written")
-    assert (pool[1].brick_folder("thin") / "f").read_bytes() == b"both bricks"
+    assert (pool[1].brick_directory("thin") / "f").read_bytes() == b"both bricks"
     mount.detach()
 
 
 # refusals
 
 
-def refused(pool: Pool, answer: Answer, status: int, *words: str) -> None:
+def refused(pool: Pool, answer: PeerResponse, status: int, *words: str) -> None:
     """Check that the create is refused with this message, and leaves no trace on any peer."""
     assert answer.status == status, f"{answer.status}: {answer.message}"
     for word in words:
@@ -112,7 +112,7 @@ def clean(pool: Pool) -> None:
     for peer in pool.peers:
         for directory in peer.bricks.iterdir():
             if directory.is_dir():
-                os.rename(directory, peer.folder / f"old-{os.urandom(8).hex()}")
+                os.rename(directory, peer.directory / f"old-{os.urandom(8).hex()}")
 
 
 @pytest.mark.usefixtures("clean")
@@ -145,7 +145,7 @@ def test_shapes_that_do_not_fit_are_refused(pool: Pool) -> None:
     refused(pool, pool[0].call("POST", "/v1/volumes", nested), 400, "is inside another brick")
 
 
-def place(pool: Pool, path: str | Path, **words: object) -> Answer:
+def place(pool: Pool, path: str | Path, **words: object) -> PeerResponse:
     """Request a volume with two valid bricks and this brick on the second peer."""
     good = [pool[0].brick("good"), pool[2].brick("good")]
     body = {
@@ -171,7 +171,7 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent directory", "mkdir -p")
     refused(pool, place(pool, peer.state), 500, "daemon's own directory")
     refused(pool, place(pool, peer.state / "raft" / "brick"), 500, "daemon's own directory")
-    refused(pool, place(pool, peer.run_folder / "brick"), 500, "daemon's own directory")
+    refused(pool, place(pool, peer.run_directory / "brick"), 500, "daemon's own directory")
     refused(pool, place(pool, "relative/path"), 400, "PEER:/path")
     assert file.read_text() == "data"
     assert not directory.exists() or not list(directory.iterdir())
@@ -228,7 +228,7 @@ def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged
     pool: Pool,
 ) -> None:
     pool.made("holder", peers=[1], started=False)
-    held = pool[1].brick_folder("holder")
+    held = pool[1].brick_directory("holder")
     (held / "sub").mkdir()
     before = mark_of(held)
     for path in (held, held / "sub", held.parent, f"{held}/", f"/{held}"):
@@ -237,8 +237,8 @@ def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged
         assert "holder" in answer.message
         assert set(pool.settled()) == {"holder"}
     assert mark_of(held) == before
-    assert not mark_of(pool[0].brick_folder("good"))
-    assert not mark_of(pool[2].brick_folder("good"))
+    assert not mark_of(pool[0].brick_directory("good"))
+    assert not mark_of(pool[2].brick_directory("good"))
     (held / "sub").rmdir()
 
 
@@ -246,7 +246,7 @@ def test_a_brick_in_or_of_another_volume_is_refused_and_that_volume_is_unchanged
 def test_a_directory_shared_by_two_peers_is_never_two_bricks_even_with_force(pool: Pool) -> None:
     if USUAL != "loopback":
         pytest.skip("these peers share no file system")
-    directory = pool[0].brick_folder("shared")
+    directory = pool[0].brick_directory("shared")
     both = [f"{peer.address}:{directory}" for peer in (pool[0], pool[1])]
     answer = pool[0].call("POST", "/v1/volumes", {"name": "v", "force": True, "bricks": both})
     refused(pool, answer, 500, "both peers see the same file system")
@@ -292,7 +292,7 @@ def test_a_duplicate_volume_name_and_a_brick_on_an_unknown_peer_are_refused(
     again = pool.create("twice", peers=[1])
     assert again.status == 409
     assert "already exists" in again.message
-    assert not mark_of(pool[1].brick_folder("twice"))
+    assert not mark_of(pool[1].brick_directory("twice"))
 
 
 @pytest.mark.usefixtures("clean")
@@ -310,7 +310,7 @@ def test_a_brick_on_a_peer_that_is_down_is_refused_with_its_name(pool: Pool) -> 
         assert down.address in answer.message
         assert "not online" in answer.message
         assert "v" not in pool[1].volumes()
-        assert not mark_of(pool[0].brick_folder("v"))
+        assert not mark_of(pool[0].brick_directory("v"))
     finally:
         down.start().ready()
         pool.whole()

@@ -140,7 +140,7 @@ def see_the_past(page: Page, pool: Pool) -> None:
 
 
 def lose_a_brick(page: Page, pool: Pool) -> None:
-    directory, pids = pool[1].brick_folder("b"), pool.online(NAME)
+    directory, pids = pool[1].brick_directory("b"), pool.online(NAME)
     away = directory.rename(directory.with_name("away"))  # This prevents an immediate restart.
     page.run(NOTE_WHEN_RED)
     pool[1].kill_process(pids[pool[1].brick("b")])
@@ -222,7 +222,7 @@ def see_a_peer(page: Page, pool: Pool) -> None:
     page.find(".tile", gd2raft.__version__)
     page.find(".tile", "in service")
     page.find("[data-key=Disks] td .space", " of ")
-    (directory := pool[1].folder / "device").mkdir()
+    (directory := pool[1].directory / "device").mkdir()
     page.click("button", "Add a disk")
     submit(page, device=str(directory), limit="1 GiB")
     page.find("[data-key=Disks] td", "loop device")

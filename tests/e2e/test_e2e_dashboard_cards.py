@@ -20,7 +20,7 @@ NAME, DISK = "projects", "/run/disk"
 
 def create_on_btrfs(site: Site) -> None:
     for host in site.peers:
-        (image := host.folder / "disk.img").touch()
+        (image := host.directory / "disk.img").touch()
         os.truncate(image, 2 << 30)
         host.run(["mkfs.btrfs", "-q", image])
         host.run(["mkdir", DISK])

@@ -171,13 +171,13 @@ def test_a_device_that_cannot_be_set_up_is_refused_with_a_hint_and_left_untouche
 ) -> None:
     """The default kind is lvm, which may not be installed."""
     asked, peer = equipped[0], equipped[1]
-    directory, link = peer.folder / "disk2", peer.folder / "link"
+    directory, link = peer.directory / "disk2", peer.directory / "link"
     peer.machine.seen(directory).mkdir(exist_ok=True)
     peer.machine.seen(link).unlink(missing_ok=True)
     peer.machine.seen(link).symlink_to(disk_of(peer))
     for path, why in (
         (directory, f"{directory} provisioner loop"),
-        (peer.folder / "none", "lsblk"),
+        (peer.directory / "none", "lsblk"),
         (disk_of(peer) / "sub", "counted twice"),
     ):
         result = asked.gd2("device", "add", peer.address, str(path))

@@ -75,7 +75,7 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
     pool.start()
     Subvolumes([peer]).create("good")
     peer.must("POST", "/v1/volumes/good/start")
-    disk = peer.folder / "disk"
+    disk = peer.directory / "disk"
 
     whole = os.statvfs(peer.machine.seen(disk))
     size = peer.get("/v1/volumes/good/status")["size"]["capacity"]

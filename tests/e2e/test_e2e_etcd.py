@@ -183,7 +183,7 @@ def test_a_daemon_that_starts_while_etcd_is_down_serves_its_cached_state_and_cat
     )
     assert pool[1].call("POST", "/v1/volumes/v/stop").status == 503
     mount = pool.mount("v", peer=1)
-    (mount.path / "file").write_text("written while etcd was away")
+    (mount.path / "file").write_text("written while etcd was down")
     etcd.start(0)
     until(
         lambda: pool[1].status["quorum"] and pool[1].status["revision"] >= revision,

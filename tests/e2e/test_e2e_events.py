@@ -233,7 +233,9 @@ def test_heals_and_what_clients_notice_are_reported(
     pids, mount = pool.online("v"), pool.mount("v")
 
     def lose(name: str) -> float:
-        peer.brick_folder(name).rename(peer.brick_folder(f"{name}.away"))  # or it is restarted
+        peer.brick_directory(name).rename(
+            peer.brick_directory(f"{name}.away")
+        )  # or it is restarted
         peer.kill_process(pids[peer.brick(name)])
         return time.time()
 
@@ -242,13 +244,13 @@ def test_heals_and_what_clients_notice_are_reported(
     receiver.wait_for("HEAL_PENDING", time.time())
     receiver.wait_for(down, lose("v-2"))
     for name in ("v-1", "v-2"):
-        peer.brick_folder(f"{name}.away").rename(peer.brick_folder(name))
+        peer.brick_directory(f"{name}.away").rename(peer.brick_directory(name))
     peer.must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
     output = until(
         lambda: [e for e in peer.get("/v1/events") if e["name"] == up], "the brick reconnects"
     )
     receiver.wait_for(up, datetime.fromisoformat(output[0]["timestamp"]).timestamp())
-    index = peer.machine.seen(peer.brick_folder("v") / INDEX)
+    index = peer.machine.seen(peer.brick_directory("v") / INDEX)
 
     def healed() -> bool:
         peer.call("POST", "/v1/volumes/v/heal")
@@ -281,7 +283,7 @@ def test_a_client_cut_off_from_running_bricks_is_reported_but_a_graph_switch_is_
     def cut_off(*closed: int) -> Iterator[None]:
         listed = ", ".join(map(str, closed))
         with firewall(client, f"tcp sport {{ {listed} }} tcp flags psh reject with tcp reset"):
-            client.run(["stat", "-f", client.folder / "mnt"])  # the answers end the connections
+            client.run(["stat", "-f", client.directory / "mnt"])  # the answers end the connections
             yield
 
     with mounted(client, f"{peer.address}:/v") as path:
@@ -307,7 +309,9 @@ def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_withou
     pool = make_pool(1, "namespaces")
     peer = pool[0]
     peer.altered(NO_POLLING, after_imports=True)
-    files = {f"ssl.{name}": peer.folder / name for name in ("private-key", "own-cert", "ca-list")}
+    files = {
+        f"ssl.{name}": peer.directory / name for name in ("private-key", "own-cert", "ca-list")
+    }
 
     def certify(valid_s: float) -> float:
         order = Order("a company", "services", ("s",), "n", valid_s=int(valid_s), now=time.time())
@@ -322,7 +326,7 @@ def test_a_full_disk_an_expiring_certificate_and_their_repair_are_noticed_withou
         print(f"{name} is noted after {delay_s:.2f} s")
 
     certify(2 * SOON_S)
-    with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=20m") as disk:
+    with tmpfs(peer.machine, peer.brick_directory("v").parent, "size=20m") as disk:
         pool.start().made("v", started=False)
         options = {"server.ssl": "on", "client.ssl": "on"} | {k: str(v) for k, v in files.items()}
         peer.must("POST", "/v1/volumes/v/options", {"options": options})
@@ -349,21 +353,21 @@ def test_a_daemon_restart_neither_resolves_nor_repeats_open_findings(make_pool: 
         found = peer.get("/v1/health")["findings"]
         return {(f["code"], f["about"]["name"], f["since"]) for f in found if f["since-exact"]}
 
-    with tmpfs(peer.machine, peer.brick_folder("v").parent, "size=40m") as disk:
+    with tmpfs(peer.machine, peer.brick_directory("v").parent, "size=40m") as disk:
         (peer.machine.seen(disk) / "filler").write_bytes(bytes(37 << 20))
         pool.start().made("v", peers=(0, 0))
         assert peer.get("/v1/volumes/v/status")["size"]["capacity"] == 40 << 20, "one disk"
         peer.must("POST", "/v1/volumes/v/stop")
         peer.must("DELETE", "/v1/volumes/v")
         for name in ("v", "v-1"):
-            shutil.rmtree(peer.machine.seen(peer.brick_folder(name)))
+            shutil.rmtree(peer.machine.seen(peer.brick_directory(name)))
         pool.made("v", peers=(0, 0), replica=2)  # Only a replica can have pending heals.
         peer.gd2_done("volume", "heal", "v", "disable")
-        pids, gone = pool.online("v"), peer.machine.seen(peer.brick_folder("v-1"))
+        pids, gone = pool.online("v"), peer.machine.seen(peer.brick_directory("v-1"))
         until(lambda: len(since()) == 2, "both bricks are full")
         gone.rename(gone.with_name("gone"))
         peer.kill_process(pids[peer.brick("v-1")])
-        waiting = peer.machine.seen(peer.brick_folder("v") / INDEX) / "a-file"
+        waiting = peer.machine.seen(peer.brick_directory("v") / INDEX) / "a-file"
         waiting.touch()
         until(lambda: {"BRICK_OFFLINE", "HEAL_PENDING"} <= codes(peer).keys(), "both are found")
         before, last = since(), peer.get("/v1/events")[-1]["id"]

@@ -27,7 +27,7 @@ def test_a_volume_is_served_without_a_feature(
     mount = pool.mount("v1")
     (mount.path / "file").write_text("served")
 
-    assert (pool[0].brick_folder("v1") / "file").read_text() == "served"
+    assert (pool[0].brick_directory("v1") / "file").read_text() == "served"
     assert pool[0].call("POST", ENABLE[feature]).code == "no-such-route"
     assert pool[0].gluster("volume", "status", "v1").code == 0
     refused = pool[0].gluster("volume", feature, "v1", "enable")

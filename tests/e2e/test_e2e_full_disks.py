@@ -24,7 +24,7 @@ def test_without_space_for_logs_the_daemon_keeps_working_and_health_names_the_di
     pool = make_pool(1, "namespaces")
     peer, machine = pool[0], pool[0].machine
     peer.configure(logfile="gd2.log")
-    with tmpfs(machine, peer.folder / "log", "size=200k") as logs:
+    with tmpfs(machine, peer.directory / "log", "size=200k") as logs:
         pool.start()
         filler = machine.seen(logs) / "filler"
         with pytest.raises(OSError, match="No space"), filler.open("wb", buffering=0) as file:
@@ -72,7 +72,7 @@ def test_a_lost_run_directory_and_a_read_only_state_disk_are_reported(
     assert "performance.cache-size" in findings(peer)["OPTIONS_UNUSABLE"]
     peer.must("DELETE", "/v1/volumes/v/options", {"all": True})
 
-    shutil.rmtree(peer.run_folder)
+    shutil.rmtree(peer.run_directory)
     peer.get("/v1/volumes/v/heal-info")
     for pid in re.findall(r"pid (\d+)", findings(peer)["SOCKET_LOST"]):
         run_well(machine, ["kill", pid])  # as health advises
@@ -82,7 +82,7 @@ def test_a_lost_run_directory_and_a_read_only_state_disk_are_reported(
     pool.online("v")
     peer.gd2_done("volume", "status", "v", "clients")
 
-    brick = peer.brick_folder("v")
+    brick = peer.brick_directory("v")
     peer.must("POST", "/v1/volumes/v/options", {"options": {"storage.health-check-interval": "0"}})
     run_well(machine, ["mount", "-o", "bind,ro", brick, brick])
     assert f"{brick} is read-only" in findings(peer)["FOLDER_UNWRITABLE"]
@@ -116,7 +116,7 @@ def test_a_new_secret_that_cannot_be_written_is_written_later(make_pool: MakePoo
     peer, machine = pool[0], pool[0].machine
     peer.configure(logfile="gd2.log")
     pool.start()
-    auth, log = peer.state / "auth", machine.seen(peer.folder / "log" / "gd2.log")
+    auth, log = peer.state / "auth", machine.seen(peer.directory / "log" / "gd2.log")
     old = machine.seen(auth).read_text()
     run_well(machine, ["mount", "-o", "bind,ro", auth, auth])
     peer.gd2_done("-y", "cluster", "rekey")
@@ -198,7 +198,7 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
     for options in ("bind", "remount,bind,ro"):
         run_well(stuck.machine, ["mount", "-o", options, stuck.state, stuck.state])
     stuck.start().ready()
-    directories = [peer.brick_folder("v") for peer in pool.peers[1:]]
+    directories = [peer.brick_directory("v") for peer in pool.peers[1:]]
     with mounted(client, f"{stuck.address}:/v") as path:
         until(
             lambda: pool[1].gd2_done("volume", "add-brick", "v", pool[2].brick("v")),
@@ -217,7 +217,7 @@ def a_peer_that_cannot_follow_gives_no_mount_the_old_bricks_of_a_volume(pool: Po
         )
         (path / "new").mkdir()
         assert all((directory / "new").is_dir() for directory in directories)
-    target = client.folder / "second"
+    target = client.directory / "second"
     target.mkdir()
     mount = ["mount", "-t", "glusterfs", f"{stuck.address}:/v", target]
     assert client.run(mount).returncode != 0

@@ -130,7 +130,7 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
     code, report = sharded.run("check", "v", "--deep")
     assert (code, report["problems"]) == (0, [])
 
-    writable = secondary.client.folder / "writable"
+    writable = secondary.client.directory / "writable"
     writable.mkdir()
     mount = ["glusterfs", "-s", secondary.hosts[0].name, "--volfile-id=w", "--client-pid=-4"]
     secondary.client.run([*mount, writable])
@@ -198,7 +198,7 @@ def test_growing_the_primary_deletes_nothing_on_the_secondary() -> None:
         assert pair.differences() == []
         primary.gluster("volume", "add-brick", "v", primary.brick("v4"), "force")
         primary.gd2("volume", "rebalance", "v", "fix-layout", "start", "--wait")
-        primary.client.run(["umount", primary.client.folder / pair.here.name])
+        primary.client.run(["umount", primary.client.directory / pair.here.name])
         pair.here.rmdir()
         primary.mount("v")
         pair.shell("for i in $(seq 40); do cat g$i h$i; done")

@@ -181,7 +181,7 @@ def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
         until_follows_changelogs(session)
         markers = [host.path(f"/var/lib/glusterd/{MARKER}") for host in primary.hosts]
         times = {int(marker.stat().st_mtime) for marker in markers}
-        logs = [h.folder / "log/geo-replication/v_peer3_w/gsyncd.log" for h in primary.hosts]
+        logs = [h.directory / "log/geo-replication/v_peer3_w/gsyncd.log" for h in primary.hosts]
 
         def full_crawls() -> int:
             return sum(log.read_text().count("starting hybrid crawl") for log in logs)

@@ -95,9 +95,9 @@ def test_heal_info_and_profiles_are_reported(pool: Pool) -> None:
 
     asked = re.compile(r'^gd2raft_rpc_frames_total.*"out".*"(?:volume.ask|bricks.status)".*', re.M)
     before = asked.findall(peer.text("/metrics"))
-    done(peer, "get-state", "odir", peer.folder, "file", "detail.txt", "detail")
+    done(peer, "get-state", "odir", peer.directory, "file", "detail.txt", "detail")
     assert asked.findall(peer.text("/metrics")) == before != [], "get-state asks no other peer"
-    state = (peer.folder / "detail.txt").read_text()
+    state = (peer.directory / "detail.txt").read_text()
     assert ".Brick1.status: Started" in state
     assert ".Brick1.Client1.opversion: " in state
     assert ".Brick2.path: " in state
@@ -142,9 +142,9 @@ def test_peers_are_listed_and_unsupported_commands_are_reported(pool: Pool) -> N
     assert len(described) > 200
     assert all(option.findtext("description") for option in described), "GlusterFS's own"
     assert "UUID: " in done(peer, "system::", "uuid", "get")
-    state = done(peer, "get-state", "odir", peer.folder, "file", "state.txt")
-    assert str(peer.folder / "state.txt") in state
-    assert (peer.folder / "state.txt").read_text().startswith(f"[Global]\nMYUUID: {peer.id}\n")
+    state = done(peer, "get-state", "odir", peer.directory, "file", "state.txt")
+    assert str(peer.directory / "state.txt") in state
+    assert (peer.directory / "state.txt").read_text().startswith(f"[Global]\nMYUUID: {peer.id}\n")
 
 
 def test_a_peer_can_be_used_immediately_after_its_probe(make_pool: MakePool) -> None:

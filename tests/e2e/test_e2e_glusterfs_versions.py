@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from kit.machine import Machine, run_well
 from kit.network import health_says
-from kit.peer import Answer, Peer
+from kit.peer import Peer, PeerResponse
 from kit.pool import MakePool
 from kit.traffic import Writer
 from kit.waiting import until
@@ -27,11 +27,11 @@ def op_versions(peer: Peer) -> tuple[int, int]:
     return int(found["cluster.op-version"]), int(found["cluster.max-op-version"])
 
 
-def switch_on(peer: Peer, option: str) -> Answer:
+def switch_on(peer: Peer, option: str) -> PeerResponse:
     return peer.call("POST", "/v1/volumes/v/options", {"options": {option: "on"}})
 
 
-def raise_to_11(peer: Peer) -> Answer:
+def raise_to_11(peer: Peer) -> PeerResponse:
     return peer.call("POST", "/v1/cluster/options", {"options": {"cluster.op-version": "110000"}})
 
 
@@ -42,7 +42,7 @@ def has_simple_quota(peer: Peer) -> bool:
 
 def mounted(client: Machine, server: Peer) -> Path | None:
     """Mount volume v on that machine. Return the path that the test sees, or None on failure."""
-    target, log = client.folder / "v", client.folder / "v.log"
+    target, log = client.directory / "v", client.directory / "v.log"
     target.mkdir(exist_ok=True)
     source = f"{server.address}:/v"
     done = client.run(["mount", "-t", "glusterfs", "-o", f"log-file={log}", source, target])
@@ -75,7 +75,7 @@ def test_a_volume_works_through_its_lifecycle_on_debian_13(make_pool: MakePool) 
     first.gd2_done(
         "volume", "replace-brick", "v", second.brick("v"), second.brick("new"), "commit", "force"
     )
-    healed = second.brick_folder("new")
+    healed = second.brick_directory("new")
     until(
         lambda: [f.stat().st_size for f in healed.glob("d/*")] == [3000] * 20,
         "the volume is healed",
@@ -98,7 +98,7 @@ def test_a_volume_works_through_its_lifecycle_on_debian_13(make_pool: MakePool) 
         lambda: first.gluster("volume", "rebalance", "v", "status").out.count("completed") == 2,
         "the volume is rebalanced",
     )
-    assert any(first.brick_folder("more").glob("d/*"))
+    assert any(first.brick_directory("more").glob("d/*"))
     writer.check()
     pool.remove("v")
     assert not first.brick_pids() and not second.brick_pids()
@@ -130,7 +130,7 @@ def test_a_pool_is_upgraded_from_glusterfs_10_to_11_under_an_old_client(
     writer = Writer(path, every_s=0.5)
     writer.start()
     (pool.mount("v").path / "by-11").write_text("new client")
-    assert (old.brick_folder("v") / "by-11").read_text() == "new client"
+    assert (old.brick_directory("v") / "by-11").read_text() == "new client"
     (path / "by-11").unlink()
     for refusal in (switch_on(new, OPTION_OF_11), raise_to_11(new)):
         assert f"peer {old.address} supports up to 100000 (GlusterFS 10)" in refusal.message
@@ -160,13 +160,13 @@ def test_a_pool_is_upgraded_from_glusterfs_10_to_11_under_an_old_client(
     assert refusal.code == "old-client" and f"volume v: {too_old} (" in refusal.message
     writer.end()
     writer.check()
-    run_well(client, ["umount", client.folder / "v"])
+    run_well(client, ["umount", client.directory / "v"])
     until(
         lambda: switch_on(new, OPTION_OF_11).status == 200,
         "the op-version is set without that client",
     )
     assert not mounted(client, new)
-    assert "op-version which is not supported" in (client.folder / "v.log").read_text()
+    assert "op-version which is not supported" in (client.directory / "v.log").read_text()
     health_says(old, "MOUNT_FAILED", f"client {client.address} was refused")
     new.must("DELETE", "/v1/volumes/v/options", {"options": [OPTION_OF_11]})
     assert mounted(client, new)

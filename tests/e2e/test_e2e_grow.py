@@ -9,7 +9,7 @@ import warnings
 from pathlib import Path
 
 import pytest
-from kit.peer import Answer
+from kit.peer import PeerResponse
 from kit.pool import NO_SPINNING, MakePool, Pool
 from kit.rebalance import FILES, JOB_S, data_files, job_of, over
 from kit.traffic import writing
@@ -39,7 +39,7 @@ def left_the_volume(pool: Pool, volume: str, brick: str) -> None:
     """
     path, bricks = f"/v1/volumes/{volume}/remove-brick", {"bricks": [brick]}
 
-    def commit() -> Answer:
+    def commit() -> PeerResponse:
         return pool[1].call("POST", f"{path}/commit", bricks)
 
     try:
@@ -79,9 +79,9 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
                 peer.start()
                 peer.ready()
         assert over(pool[2], "v", writer_on=pool)["id"] == started["id"]
-        assert data_files(pool[2].brick_folder("v")) and data_files(pool[3].brick_folder("v")), (
-            "nothing was moved"
-        )
+        assert data_files(pool[2].brick_directory("v")) and data_files(
+            pool[3].brick_directory("v")
+        ), "nothing was moved"
 
         pids = pool.online("v")
         leaving = pool[0].brick("v")
@@ -94,8 +94,8 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
             peer.ready()
         over(pool[1], "v", "remove-brick", writer_on=pool)
         left_the_volume(pool, "v", leaving)
-    one.check([peer.brick_folder("v") for peer in pool.peers])
-    assert data_files(pool[0].brick_folder("v")) == []
+    one.check([peer.brick_directory("v") for peer in pool.peers])
+    assert data_files(pool[0].brick_directory("v")) == []
     left = pool.online("v")
     assert left == {name: pid for name, pid in pids.items() if name != leaving}, (
         "a brick that stays was restarted"
@@ -104,7 +104,7 @@ def test_a_volume_grows_and_shrinks_under_a_writer_while_daemons_are_killed(
     assert pool[3].get("/v1/jobs")[0]["status"] == "committed"
     volume = pool.settled()["v"]
     assert [b["path"] for s in volume["subvols"] for b in s["bricks"]] == [
-        str(pool[i].brick_folder("v")) for i in (1, 2, 3)
+        str(pool[i].brick_directory("v")) for i in (1, 2, 3)
     ]
 
 
@@ -118,7 +118,7 @@ def test_two_sets_are_emptied_at_once_while_clients_come_and_go(make_pool: MakeP
         pool.mount("v", peer=1)
         assert over(pool[0], "v", "remove-brick", writer_on=pool)["id"] == started["id"]
         pool[0].must("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": leaving})
-    one.check([pool[0].brick_folder(name) for name in ("v", "v-2")])
+    one.check([pool[0].brick_directory(name) for name in ("v", "v-2")])
     assert len(pool.online("v")) == 2
 
 
@@ -130,7 +130,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     pool[0].must("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [third]})
     over(pool[0], "v", "remove-brick")
     mount = pool.mount("v").path
-    forgotten = pool[0].brick_folder("v-2") / "forgotten"
+    forgotten = pool[0].brick_directory("v-2") / "forgotten"
     forgotten.write_bytes(b"precious")
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/commit", {"bricks": [third]})
     assert refused.status == 500 and "forgotten" in refused.message, refused.message
@@ -139,7 +139,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     # A killed rebalance process leaves the source of a move, or a link file with a size.
     for name, mode in (("source", 0o3644), ("link", 0o1000), ("not-arrived", 0o3644)):
         (mount / name).write_bytes(b"moved")
-        (new,) = [p for b in ("v", "v-1") if (p := pool[0].brick_folder(b) / name).exists()]
+        (new,) = [p for b in ("v", "v-1") if (p := pool[0].brick_directory(b) / name).exists()]
         left = Path(shutil.copy2(new, forgotten.parent))
         os.setxattr(left, "trusted.glusterfs.dht.linkto", b"v-client-0\0")
         left.chmod(mode)
@@ -159,7 +159,7 @@ def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failur
     pool.made("v", peers=[0, 0], options=NO_SPINNING)
     pids = pool.online("v")
     second = pool[0].brick("v-1")
-    directory = pool[0].brick_folder("v-1")
+    directory = pool[0].brick_directory("v-1")
     directory.rename(directory.with_name("away"))  # This prevents an automatic restart.
     pool[0].kill_process(pids[second])
     until(lambda: not all(b["online"] for b in pool.brick_status("v")), "the brick is down")

@@ -90,7 +90,7 @@ def a_brick_is_stopped(pool: Pool) -> None:
     assert "Health:  1 problem " in status and re.search(r"^v +degraded", status, re.MULTILINE)
     type_commands(pool, entry)
     becomes_healthy(pool[0])
-    assert (pool[1].brick_folder("v") / "missed").read_text() == "new"
+    assert (pool[1].brick_directory("v") / "missed").read_text() == "new"
 
 
 def self_heal_is_disabled(pool: Pool) -> None:
@@ -101,7 +101,7 @@ def self_heal_is_disabled(pool: Pool) -> None:
     type_commands(pool, only_entry(pool[0], "BRICK_OFFLINE", "HEAL_PENDING"))
     type_commands(pool, only_entry(pool[0], "VOLUME_DEGRADED", "disabled"))
     becomes_healthy(pool[0])
-    assert (pool[1].brick_folder("v") / "missed").read_text() == "newer"
+    assert (pool[1].brick_directory("v") / "missed").read_text() == "newer"
 
 
 def a_service_is_stopped(pool: Pool) -> None:
@@ -116,7 +116,7 @@ def a_daemon_is_down(pool: Pool) -> None:
 
 
 def a_copy_is_damaged(pool: Pool) -> None:
-    copy = pool[1].brick_folder("v") / "missed"
+    copy = pool[1].brick_directory("v") / "missed"
     copy.write_text("")
     pool[0].gd2("volume", "check", "v", "--wait")
     entry = only_entry(pool[0], "VOLUME_DAMAGED")
@@ -127,7 +127,7 @@ def a_copy_is_damaged(pool: Pool) -> None:
 
 def a_server_is_restored(pool: Pool) -> None:
     restored = next(peer for peer in pool.peers[1:] if peer is not pool.leader())
-    root, directory = pool.mount("v").path, restored.brick_folder("v")
+    root, directory = pool.mount("v").path, restored.brick_directory("v")
     state, files = back_up(restored), copies.backup_of(directory)
     before = stamp_file.latest(directory / STAMP)[1].own.number
     set_option(pool[0], "v", "user.after", "the backup")
@@ -173,7 +173,7 @@ def test_health_leads_a_pool_of_three_out_of_each_fault(make_pool: MakePool) -> 
 def a_file_is_in_split_brain(pool: Pool) -> None:
     peer = pool[0]
     pool.made("v", peers=[0, 0], replica=2, options={"cluster.self-heal-daemon": "off"})
-    bricks = [peer.brick_folder(name) for name in ("v", "v-1")]
+    bricks = [peer.brick_directory(name) for name in ("v", "v-1")]
     for away, text in ((None, "both "), (bricks[1], "earlier"), (bricks[0], "later")):
         if away:
             peer.kill_process(pool.online("v")[peer.brick(away.name)], signal.SIGTERM)

@@ -31,7 +31,7 @@ def topology(pool: Pool) -> list[dict[str, Any]]:
                         "hostnames": {"manage": [peer.address], "storage": [peer.address]},
                         "zone": number,
                     },
-                    "devices": [{"name": str(peer.folder / "disk"), "tags": {"tier": "gold"}}],
+                    "devices": [{"name": str(peer.directory / "disk"), "tags": {"tier": "gold"}}],
                 }
                 for number, peer in enumerate(pool.peers, 1)
             ]
@@ -44,7 +44,7 @@ def test_a_topology_is_loaded_and_volumes_are_created_and_deleted_through_any_pe
 ) -> None:
     pool = make_pool(3).start()
     for peer in pool.peers:
-        (peer.folder / "disk").mkdir()
+        (peer.directory / "disk").mkdir()
     first = client(pool, (0,))
     made = first.topology_load(topology(pool))
     assert (

@@ -71,10 +71,10 @@ class Cli:
 
 
 def devices_of(pool: Pool, number: int) -> list[str]:
-    return [str(pool[number].folder / name) for name in ("disk", "disk2")]
+    return [str(pool[number].directory / name) for name in ("disk", "disk2")]
 
 
-def topology_file(pool: Pool, folder: Path) -> str:
+def topology_file(pool: Pool, directory: Path) -> str:
     """Write a file like heketi's topology-sample.json.
 
     Each node has a `zone`. Devices appear as objects and, as in old files, as plain names.
@@ -91,7 +91,7 @@ def topology_file(pool: Pool, folder: Path) -> str:
                 "devices": [{"name": first, "destroydata": False}, second],
             }
         )
-    path = folder / "topology.json"
+    path = directory / "topology.json"
     path.write_text(json.dumps({"clusters": [{"nodes": nodes}]}))
     return str(path)
 
@@ -170,7 +170,7 @@ def nodes_and_devices(cli: Cli, pool: Pool, cluster: str, nodes: list[dict[str, 
     )
     assert "contains 2 devices" in cli.refused("node", "delete", node)
 
-    more = pool[1].folder / "more"
+    more = pool[1].directory / "more"
     more.mkdir()
     assert "No such file" in cli.refused("device", "add", f"--name={more}-not", f"--node={node}")
     assert "destroydata is not offered" in cli.refused(

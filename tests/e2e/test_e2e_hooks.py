@@ -29,14 +29,14 @@ def put(peer: Peer, where: str, text: str = "", name: str = "S50test", mode: int
     """Install a script on the peer that records its location and arguments, then runs `text`."""
     path = peer.hooks / "1" / where / name
     path.parent.mkdir(parents=True, exist_ok=True)
-    note = f'printf "%s\\n" "{where} {name} $*" >> {peer.folder}/ran'
+    note = f'printf "%s\\n" "{where} {name} $*" >> {peer.directory}/ran'
     path.write_text(f"#!/bin/sh\n{note}\n{text}\n")
     path.chmod(mode)
     return path
 
 
 def ran(peer: Peer) -> list[str]:
-    notes = peer.folder / "ran"
+    notes = peer.directory / "ran"
     return notes.read_text().splitlines() if notes.exists() else []
 
 
@@ -60,7 +60,7 @@ def with_scripts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
 def three(with_scripts: Pool) -> Pool:
     """Each peer has a script before and after every operation, and none has run yet."""
     for peer in with_scripts.peers:
-        (peer.folder / "ran").unlink(missing_ok=True)
+        (peer.directory / "ran").unlink(missing_ok=True)
     return with_scripts
 
 
@@ -122,22 +122,22 @@ def test_scripts_find_the_volume_files_where_glusterd_would_keep_them(
 ) -> None:
     pool = make_pool(1)
     for where in ("start/pre", "start/post", "delete/pre", "delete/post"):
-        copy = f'd=$(echo "$*" | tr " " "\\n" | sed -n s/--gd-workdir=//p); cat "${{d:-$GLUSTERD_WORKDIR}}/vols/v1/info" > {pool[0].folder}/{where.replace("/", "-")} 2>&1'
+        copy = f'd=$(echo "$*" | tr " " "\\n" | sed -n s/--gd-workdir=//p); cat "${{d:-$GLUSTERD_WORKDIR}}/vols/v1/info" > {pool[0].directory}/{where.replace("/", "-")} 2>&1'
         put(pool[0], where, copy)
     pool.start()
     pool.made("v1", options={"user.smb": "disable"})
-    started = pool[0].folder / "start-post"
+    started = pool[0].directory / "start-post"
     until(
         lambda: started.exists() and started.stat().st_size,
         "the script after the start has run: later it finds a stopped volume",
     )
     pool.remove("v1")
     until(
-        lambda: len(ran(pool[0])) == 4 and (pool[0].folder / "delete-post").stat().st_size,
+        lambda: len(ran(pool[0])) == 4 and (pool[0].directory / "delete-post").stat().st_size,
         "all scripts have run",
     )
     found = {
-        where: (pool[0].folder / where).read_text()
+        where: (pool[0].directory / where).read_text()
         for where in ("start-pre", "start-post", "delete-pre", "delete-post")
     }
     assert "status=0\n" in found["start-pre"] and "user.smb=disable\n" in found["start-pre"]
@@ -208,7 +208,9 @@ def test_a_command_terminates_when_a_daemon_is_killed_during_its_script(
     script = put(leader, "stop/pre", "exec sleep 20.5")
     known(leader, "stop/pre")
     other = next(p for p in pool.peers if p is not leader)
-    asked = leader.machine.start([*gd2(leader), "volume", "stop", "v1"], leader.folder / "stop.log")
+    asked = leader.machine.start(
+        [*gd2(leader), "volume", "stop", "v1"], leader.directory / "stop.log"
+    )
     until(lambda: ran(leader), "the script runs")
     leader.kill()
     asked.wait(60)

@@ -51,7 +51,7 @@ def shown(peer: Peer, name: str | None = None) -> bytes:
 def site_certificate(peer: Peer) -> tuple[Path, Path, Path]:
     """Write a certificate, its key and its CA, none of which belongs to the pool."""
     issued = fill(Order("site", "services", ("site",), "site", (peer.address,)))
-    files = peer.folder / "site.pem", peer.folder / "site.key", peer.folder / "site-ca.pem"
+    files = peer.directory / "site.pem", peer.directory / "site.key", peer.directory / "site-ca.pem"
     for file, text in zip(files, (issued.certificate, issued.key, issued.authority), strict=True):
         file.write_text(text)
     return files
@@ -74,13 +74,13 @@ def assert_trusted(peer: Peer, ca: Path) -> None:
 
 def test_go_gnutls_and_nss_follow_changes_of_the_ca(make_pool: MakePool) -> None:
     (peer,) = make_pool(1, "loopback").start().peers
-    copies = [Path(shutil.copy(ca_of(peer), peer.folder / "ca0.pem"))]
+    copies = [Path(shutil.copy(ca_of(peer), peer.directory / "ca0.pem"))]
     before = shown(peer)
     peer.gd2_done("cluster", "rekey")
     until(lambda: ca_of(peer).read_text() != copies[0].read_text(), "the CA changes")
     until(lambda: shown(peer) != before, "the peer presents a new certificate")
-    copies.append(Path(shutil.copy(ca_of(peer), peer.folder / "ca1.pem")))
-    store = f"sql:{peer.folder}"
+    copies.append(Path(shutil.copy(ca_of(peer), peer.directory / "ca1.pem")))
+    store = f"sql:{peer.directory}"
     assert run("certutil", "-N", "--empty-password", "-d", store).returncode == 0
     for copy in copies:
         assert_trusted(peer, copy)
@@ -136,7 +136,7 @@ def test_an_own_certificate_is_served_and_replaced_without_a_restart(make_pool: 
 def nginx(peer: Peer) -> Iterator[None]:
     """Run the documented configuration, and other servers that keep nginx's defaults."""
     certificate, key, _ = site_certificate(peer)
-    directory, upstream = peer.folder, f"{peer.address}:{REST_PORT}"
+    directory, upstream = peer.directory, f"{peer.address}:{REST_PORT}"
     documented = CONFIGURATION.read_text()
     for example, actual in {
         "listen 443": f"listen {peer.address}:{DOCUMENTED}",
@@ -179,7 +179,7 @@ def through(
 ) -> http.client.HTTPResponse:
     sock = socket.create_connection((peer.address, port), 60)
     if port == DOCUMENTED:
-        context = ssl.create_default_context(cafile=peer.folder / "site-ca.pem")
+        context = ssl.create_default_context(cafile=peer.directory / "site-ca.pem")
         sock = context.wrap_socket(sock, server_hostname=peer.address)
     connection = http.client.HTTPConnection(peer.address, port)
     connection.sock = sock
@@ -194,7 +194,7 @@ def test_the_dashboard_streams_and_gd2_work_behind_nginx(make_pool: MakePool) ->
     secret = (peer.state / "auth").read_text().strip()
 
     def gd2(endpoints: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-        files = "--secret-file", peer.state / "auth", "--cacert", peer.folder / "site-ca.pem"
+        files = "--secret-file", peer.state / "auth", "--cacert", peer.directory / "site-ca.pem"
         return run(BIN / "gd2", "--endpoints", endpoints, *files, *arguments)
 
     with nginx(peer):

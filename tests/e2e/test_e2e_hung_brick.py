@@ -21,7 +21,7 @@ def test_a_hung_brick_is_unhealthy_until_it_resumes(make_pool: MakePool) -> None
     pool.start()
     pool.made("v", peers=[0], options={OPTION: "1"})
     pid = pool.online("v")[peer.brick("v")]
-    until((peer.brick_folder("v") / FILE).exists, "its first health check")
+    until((peer.brick_directory("v") / FILE).exists, "its first health check")
 
     def reported() -> list[str]:
         found = peer.get("/v1/health")["findings"]

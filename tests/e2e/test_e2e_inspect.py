@@ -209,7 +209,7 @@ def entries_wait_while_a_brick_is_away_and_none_when_it_was_healed(
     pool[1].gd2_done("volume", "heal", "v1")
     until(lambda: counts_of(pool, "v1") == [0, 0, 0], "no heal is pending", HEAL_S, every=0.5)
     assert entries_of(pool, "v1") == [set(), set(), set()]
-    assert (pool[2].brick_folder("v1") / "missed").read_bytes() == b"m" * 5000
+    assert (pool[2].brick_directory("v1") / "missed").read_bytes() == b"m" * 5000
     assert len(pool[0].gd2_done("--json", "volume", "heal", "v1", "full").json["begun"]) >= 1
 
 
@@ -250,7 +250,7 @@ def a_split_brain_is_shown_and_settled(pool: Pool, mount: Mount) -> None:
     assert pool[0].gd2("volume", "heal", "v2").code == 1, "a heal was begun that is switched off"
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "bigger-file", "/f")
     pool[1].gd2_done("volume", "heal", "v2", "split-brain", "source-brick", bricks[0], "/h")
-    directories = [pool[i].brick_folder("v2") for i in (0, 1)]
+    directories = [pool[i].brick_directory("v2") for i in (0, 1)]
     until(
         lambda: (
             [(f / name).read_bytes() for f in directories for name in "fh"]

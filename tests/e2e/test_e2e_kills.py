@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import pytest
-from kit.peer import Answer, Peer
+from kit.peer import Peer, PeerResponse
 from kit.pool import Pool, mark_of
 from kit.waiting import pause, until
 from searches import LONG, draws
@@ -51,7 +51,7 @@ class Asked(threading.Thread):
     def __init__(self, peer: Peer, method: str, path: str, body: object = None) -> None:
         super().__init__(daemon=True)
         self._arguments = (peer, method, path, body)
-        self.answer: Answer | None = None
+        self.answer: PeerResponse | None = None
         self.start()
 
     def run(self) -> None:
@@ -61,7 +61,7 @@ class Asked(threading.Thread):
         except (OSError, http.client.HTTPException, ValueError):
             self.answer = None
 
-    def ended(self) -> Answer | None:
+    def ended(self) -> PeerResponse | None:
         self.join(90)
         assert not self.is_alive(), "a request hangs"
         return self.answer
@@ -97,7 +97,7 @@ def choose(pool: Pool, chance: random.Random, by: Peer, kind: str) -> list[Peer]
 def whole_or_nothing(pool: Pool, name: str, state: str) -> dict[str, Any] | None:
     """Check that the volume and its bricks' volume-ids exist on all peers or on none."""
     volumes = pool.settled(seconds=SETTLE_S)
-    marks = [mark_of(p.brick_folder(name)) for p in pool.peers]
+    marks = [mark_of(p.brick_directory(name)) for p in pool.peers]
     volume = volumes.get(name)
     if volume is None:
         assert marks == [None] * 3, f"{name} is not there, but bricks bear its mark ({state})"
@@ -250,7 +250,7 @@ def test_a_restarted_daemon_reports_what_was_decided_while_it_was_down(pool: Poo
     pool.whole()
 
 
-def answered(peer: Peer, path: str) -> Answer | None:
+def answered(peer: Peer, path: str) -> PeerResponse | None:
     try:
         return peer.call("GET", path)
     except (OSError, http.client.HTTPException):

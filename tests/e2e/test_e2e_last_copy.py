@@ -35,7 +35,7 @@ def second_is_behind(pool: Pool, name: str, count: int, **layout: int) -> list[s
     mount = pool.mount(name)
     until(lambda: (mount.path / "file").write_text("old"), "the volume is writable")
     until(
-        lambda: (peer.brick_folder(f"{name}-1") / "file").stat().st_size,
+        lambda: (peer.brick_directory(f"{name}-1") / "file").stat().st_size,
         "the second brick has the file",
     )
     volume(peer, f"reset-brick {name} {bricks[1]} start accept-loss")
@@ -66,10 +66,10 @@ def test_the_last_complete_copy_stays_until_it_is_copied_or_given_up(make_pool: 
         return True
 
     until(removed_after_heal, "the brick may go", every=0.5)
-    assert (peer.brick_folder("rep-1") / "file").read_text() == "new"
+    assert (peer.brick_directory("rep-1") / "file").read_text() == "new"
 
     good, _, arbiter = second_is_behind(pool, "arb", 3, replica=2, arbiter=1)
-    shutil.move(peer.brick_folder("arb"), peer.brick_folder("dead"))
+    shutil.move(peer.brick_directory("arb"), peer.brick_directory("dead"))
     assert "remove-brick arb replica 1" in refused(peer, f"reset-brick arb {good} start")
     volume(peer, f"remove-brick arb replica 1 {good} {arbiter} force accept-loss")
     assert (pool.mount("arb").path / "file").read_text() == "old"
@@ -90,21 +90,21 @@ def test_a_forced_peer_replace_neither_drops_nor_overwrites_the_last_complete_co
     pool.start().form()
     pool.made("v", peers=(1, 0, 0), replica=2, arbiter=1, options=NO_SPINNING)
     volume(peer, "heal v disable")
-    mount, behind = pool.mount("v"), peer.brick_folder("v")
-    reaches_all(mount.path, "old", [behind, lost.brick_folder("v")])
+    mount, behind = pool.mount("v"), peer.brick_directory("v")
+    reaches_all(mount.path, "old", [behind, lost.brick_directory("v")])
     volume(peer, f"reset-brick v {peer.brick('v')} start accept-loss")
     (mount.path / "new").write_text("new")
     mount.detach()
     volume(peer, f"reset-brick v {peer.brick('v')} {peer.brick('v')} commit force")
     kill_machine(lost)
     shutil.rmtree(lost.state)
-    disk = lost.brick_folder("v").rename(lost.brick_folder("unmounted"))
+    disk = lost.brick_directory("v").rename(lost.brick_directory("unmounted"))
     lost.start().ready()
     until(lambda: not all(p["online"] for p in peer.peers()), "the lost peer is offline")
 
     replace = ("peer", "replace", lost.address, lost.address, "force")
     assert "mount the disk" in peer.gd2(*replace).err
-    disk.rename(lost.brick_folder("v"))
+    disk.rename(lost.brick_directory("v"))
     until(lambda: len(lost.peers()) == 1, "the refused daemon is a pool of one again")
     peer.gd2_done(*replace)
     assert "trusted.afr.v-client-0" not in os.listxattr(behind), "each copy blames the other"
@@ -129,7 +129,7 @@ def test_a_copy_that_is_known_to_have_missed_writes_does_not_silently_become_the
     pool.start().form()
     pool.made("v", replica=2, options=NO_SPINNING)
     mount = pool.mount("v")
-    reaches_all(mount.path, "old", [peer.brick_folder("v") for peer in pool.peers])
+    reaches_all(mount.path, "old", [peer.brick_directory("v") for peer in pool.peers])
     if maintenance:
         lost.gd2_done("peer", "maintenance", survivor.address, "enter", "--wait")
     else:

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 @contextmanager
 def mounted(machine: Machine, text: bytes) -> Iterator[Path]:
-    file, target = machine.folder / "kept.vol", machine.folder / "tried"
+    file, target = machine.directory / "kept.vol", machine.directory / "tried"
     file.write_bytes(text[text.index(b"volume ") :] + b"end-volume\n")
     target.mkdir(exist_ok=True)
     machine.run(
@@ -61,7 +61,7 @@ def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) 
         peer.must("POST", "/v1/volumes/tls/start")
         pool.made("squashed", peers=(0,))
         certify(client, peer)
-        (target := client.folder / "mount").mkdir()
+        (target := client.directory / "mount").mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{leaver.address}:/tls", target])
         writers = [Writer(at, 0.6) for at in (client.seen(target), pool.mount("plain").path)]
         for writer in writers:
@@ -106,9 +106,9 @@ def test_a_detached_peer_is_locked_out_while_clients_write(make_pool: MakePool) 
     self_heal_gets_the_new_password(peer, client.address)
 
 
-def writes(folder: Path) -> bool:
+def writes(directory: Path) -> bool:
     try:
-        (folder / uuid.uuid4().hex).mkdir()
+        (directory / uuid.uuid4().hex).mkdir()
     except OSError:
         return False
     return True
@@ -118,7 +118,7 @@ def mounts_of_a_peer(pool: Pool) -> tuple[Path, Path]:
     """Mount once with the peer's certificate, and once with the password that avoids squashing."""
     peer, leaver = pool.peers
     peer.must("POST", "/v1/volumes/squashed/options", {"options": {"server.root-squash": "on"}})
-    (target := leaver.folder / "as-root").mkdir()
+    (target := leaver.directory / "as-root").mkdir()
     pool.mounts.append(as_root := Mount(leaver, "squashed", target))
     words = "-s", leaver.address, "--volfile-id", "squashed", "-l", f"{target}.log"
     run_well(leaver.machine, ["glusterfs", *words, "--no-root-squash=yes", target])
@@ -129,10 +129,10 @@ def mounts_of_a_peer(pool: Pool) -> tuple[Path, Path]:
 
 def open_mounts_lose_their_rights(peer: Peer, tls: Path, squashed: Path) -> None:
     until(lambda: not writes(tls) and not writes(squashed), "they are disconnected", every=0.3)
-    peer.brick_folder("squashed").chmod(0o777)
+    peer.brick_directory("squashed").chmod(0o777)
     until(lambda: writes(squashed), "the former peer is back as an ordinary client", every=0.3)
     (squashed / "later").mkdir()
-    assert (peer.brick_folder("squashed") / "later").stat().st_uid != 0
+    assert (peer.brick_directory("squashed") / "later").stat().st_uid != 0
     assert not writes(tls)
 
 
@@ -157,10 +157,10 @@ def clients_get_new_files(peer: Peer, client: Machine, trusted: Path) -> None:
     before = changes(trusted, before)
     assert mounts(client, text), "with the same, two signers later"
     assert "app1" in peer.call("POST", "/v1/clients/rekey", {"action": "commit"}).message
-    old = Path(shutil.move(client.folder / "app1", client.folder / "old"))
+    old = Path(shutil.move(client.directory / "app1", client.directory / "old"))
     certify(client, peer)
     assert (old / "glusterfs.ca").read_text() not in (
-        client.folder / "app1/glusterfs.ca"
+        client.directory / "app1/glusterfs.ca"
     ).read_text()
     assert mounts(client, text), "with the new ones, before the commit"
     peer.gd2_done("client", "rekey", "commit")
@@ -217,10 +217,10 @@ def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool:
         peer.must("POST", "/v1/volumes/v/start")
         for machine, name in ((staying, "app1"), (revoked, "app2")):
             certify(machine, peer, name)
-            (machine.folder / "mount").mkdir()
-            words = "mount", "-t", "glusterfs", f"{peer.address}:/v", machine.folder / "mount"
+            (machine.directory / "mount").mkdir()
+            words = "mount", "-t", "glusterfs", f"{peer.address}:/v", machine.directory / "mount"
             run_well(machine, words)
-        kept, lost = (machine.seen(machine.folder / "mount") for machine in (staying, revoked))
+        kept, lost = (machine.seen(machine.directory / "mount") for machine in (staying, revoked))
         own = pool.mount("v").path
 
         def connected() -> set[str]:
@@ -230,7 +230,7 @@ def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool:
         until(lambda: all(map(writes, (kept, lost, own))), "all write")
         others = {end for end in connected() if not end.startswith(f"{revoked.address}:")}
         peer.gd2_done("client", "rekey", "start")
-        shutil.rmtree(staying.folder / "app1")
+        shutil.rmtree(staying.directory / "app1")
         certify(staying, peer)
         peer.gd2_done("client", "rekey", "commit", "force")
         until(lambda: not writes(lost), "the brick disconnects it", every=0.3)
@@ -239,4 +239,4 @@ def test_a_revoked_client_loses_its_open_mount_and_others_keep_theirs(make_pool:
         certify(revoked, peer, "app3")
         until(lambda: writes(lost), "the client is back with new certificate files", every=0.5)
         for machine in (staying, revoked):
-            run_well(machine, ["umount", machine.folder / "mount"])
+            run_well(machine, ["umount", machine.directory / "mount"])

@@ -55,7 +55,7 @@ def test_a_lost_brick_directory_is_named_and_the_volume_stays_stopped(pool: Pool
     pool.made("v", peers=(0, 1))
     pool[0].must("POST", "/v1/volumes/v/stop")
     no_brick_runs(pool)
-    lost = pool[1].brick_folder("v")
+    lost = pool[1].brick_directory("v")
     shutil.rmtree(lost)
     start = pool[0].call("POST", "/v1/volumes/v/start")
     assert start.status == 500

@@ -26,7 +26,7 @@ def test_local_clients_stay_with_their_daemon_and_only_mounts_wait_for_other_pee
 
 def a_mount_through_localhost_finds_its_daemon_again(pool: Pool) -> None:
     peer = pool[0]
-    log = peer.folder / "client.log"
+    log = peer.directory / "client.log"
     with mounted(peer.machine, "localhost:/v") as mount:
         graph = mount / ".meta/graphs/active"
         assert not (graph / "v-io-cache").exists()

@@ -32,7 +32,7 @@ def damage_log(pool: Pool, peer: Peer) -> str:
 
 
 def restart_wiped(pool: Pool, peer: Peer, number: int) -> None:
-    peer.state.rename(peer.folder / f"state.away{number}")
+    peer.state.rename(peer.directory / f"state.away{number}")
     peer.start().ready()
     until(
         lambda: not any(all(p["online"] for p in o.peers()) for o in pool.peers if o is not peer),
@@ -67,17 +67,17 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     fill(mount.path, "before")
     lost, old = pool[2], pool[2].id
     message = damage_log(pool, lost)
-    fill(mount.path, "while-away", folders=1)
+    fill(mount.path, "while-away", directories=1)
     wanted = tree(mount.path)
     restart_wiped(pool, lost, 1)
     pool[0].gd2_done(*way_out(message, lost, lost))
     assert lost.id != old, "it came back under the identity that it had voted by"
     serves(pool, mount.path, wanted)
-    healed(lost.brick_folder("v1"), mount)
+    healed(lost.brick_directory("v1"), mount)
     assert len(lost.brick_pids()) == 1, "one process for the brick"
 
     kill_machine(lost)  # now the disk of the brick is lost too
-    shutil.rmtree(lost.brick_folder("v1"))
+    shutil.rmtree(lost.brick_directory("v1"))
     restart_wiped(pool, lost, 2)
     command = way_out(message, lost, lost)
     refused = pool[1].gd2(*command)
@@ -87,7 +87,7 @@ def test_a_peer_with_a_damaged_log_is_replaced_as_the_message_advises(
     until(lambda: len(lost.peers()) == 1, "the refused daemon is a pool of one again")
     pool[1].gd2_done(*command, "force")
     serves(pool, mount.path, wanted)
-    healed(lost.brick_folder("v1"), mount)
+    healed(lost.brick_directory("v1"), mount)
 
 
 def test_a_wiped_voter_that_runs_again_is_reported_as_waiting_for_replacement(

@@ -66,7 +66,7 @@ def what_is_written_is_on_every_brick(pool: Pool, mount: Mount) -> None:
     (mount.path / "f1").write_bytes(os.urandom(4 << 20))
     wanted = digest(mount.path / "f1")
     for peer in pool.peers:
-        assert digest(peer.brick_folder("b1") / "f1") == wanted
+        assert digest(peer.brick_directory("b1") / "f1") == wanted
 
 
 def the_daemon_that_serves_the_mount_is_killed(pool: Pool, mount: Mount) -> None:

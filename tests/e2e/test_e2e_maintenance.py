@@ -110,7 +110,7 @@ def test_three_peers_go_through_maintenance_one_at_a_time(make_pool: MakePool) -
 
         done = second.gd2_done("peer", "maintenance", first.address, "exit", "--wait")
         assert "fully healed" in done.out and "waiting: volume v: brick" in done.err
-    assert all(writer.is_on(peer.brick_folder("v")) for peer in pool.peers)
+    assert all(writer.is_on(peer.brick_directory("v")) for peer in pool.peers)
     states = [first.get(f"/v1/peers/{peer.id}/maintenance")["state"] for peer in pool.peers]
     assert states == ["none"] * 3
 
@@ -142,7 +142,7 @@ def test_a_pool_of_two_hands_the_vote_over_and_keeps_accepting_changes(make_pool
             writer.more()
             peer.gd2_done("peer", "maintenance", peer.address, "exit", "--wait")
             assert "VOLUME_DEGRADED" not in codes(peer, "findings")
-    assert all(writer.is_on(peer.brick_folder("v")) for peer in pool.peers)
+    assert all(writer.is_on(peer.brick_directory("v")) for peer in pool.peers)
 
     # A brick that is being reset stays offline, so its peer is not healed.
     brick, maintenance = second.brick("v"), ("peer", "maintenance", second.address)
@@ -164,7 +164,7 @@ def test_the_old_connections_of_an_idle_mount_are_not_waited_for(make_pool: Make
     maintenance = ("peer", "maintenance", second.address)
     first.gd2_done(*maintenance, "enter", "--wait")
     first.gd2_done(*maintenance, "exit", "--wait", "for", "25s")  # Less than RECONNECT_S.
-    assert (second.brick_folder("v") / "file").read_text() == "data"
+    assert (second.brick_directory("v") / "file").read_text() == "data"
 
 
 def test_a_dispersed_volume_is_healed_under_a_writing_client(make_pool: MakePool) -> None:

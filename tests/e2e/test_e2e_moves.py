@@ -104,7 +104,7 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
         writer.more()
     writer.check()
     until(
-        lambda: writer.is_on(mover.brick_folder("v")),
+        lambda: writer.is_on(mover.brick_directory("v")),
         "what the moved brick missed is healed",
         120.0,
         every=0.5,
@@ -115,11 +115,11 @@ def test_a_voter_with_a_brick_moves_under_a_running_writer_and_nothing_fails(
     # Both the new and the old name refer to the moved brick.
     for name in (mover.address, old):
         refused = pool[0].gd2(
-            "volume", "reset-brick", "v", f"{name}:{mover.brick_folder('v')}", "start"
+            "volume", "reset-brick", "v", f"{name}:{mover.brick_directory('v')}", "start"
         )
         assert refused.code == 0, refused.err
         pool[0].gd2_done(
-            "volume", "reset-brick", "v", f"{name}:{mover.brick_folder('v')}", "commit", "force"
+            "volume", "reset-brick", "v", f"{name}:{mover.brick_directory('v')}", "commit", "force"
         )
         pool.online("v")
 
@@ -241,7 +241,9 @@ def bricks_below(peer: Peer) -> list[int]:
     return [
         pid
         for pid in peer.brick_pids()
-        if any(f"{peer.folder}/" in word for word in peer.machine.gluster_processes().get(pid, []))
+        if any(
+            f"{peer.directory}/" in word for word in peer.machine.gluster_processes().get(pid, [])
+        )
     ]
 
 

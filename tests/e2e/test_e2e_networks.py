@@ -68,14 +68,14 @@ def test_clients_have_another_network_than_servers_and_reach_every_brick(
     first.gd2_done("volume", "start", "d")
     assert set(pool.online("d")) == set(bricks), "it is shown as it was typed"
     with mounted(client, "node2:/d") as path:
-        reaches_all(path, "before", [peer.brick_folder("d") for peer in pool.peers])
+        reaches_all(path, "before", [peer.brick_directory("d") for peer in pool.peers])
         fallbacks = "volfile servers: node1:24007 node2:24007 node3:24007"
-        assert fallbacks in (client.folder / "client.log").read_text()
+        assert fallbacks in (client.directory / "client.log").read_text()
         healthy(first)
         pids = pool.online("d")
         pool[1].gd2_done("peer", "probe", "node1")  # as users of glusterd do
         assert "node1" in {p["name"] for p in pool[1].peers()}
-        reaches_all(path, "after", [peer.brick_folder("d") for peer in pool.peers])
+        reaches_all(path, "after", [peer.brick_directory("d") for peer in pool.peers])
         assert pool.online("d") == pids, "a brick was restarted"
 
 
@@ -116,7 +116,7 @@ def test_machines_with_ipv6_only_need_no_settings(make_pool: MakePool) -> None:
     with pytest.raises(AssertionError, match="no client would reach the bricks"):
         gd2("volume", "reset", "v", "transport.address-family")
     with mounted(pool.spare[0], "node2:/v", "xlator-option=*.address-family=inet6") as path:
-        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
 
 def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
@@ -151,7 +151,7 @@ def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
     assert replicated(pool, "four", [peer.id for peer in pool.peers]) == ""
     assert brick(first, "both1", "four") in pool.online("four")
     with mounted(client, "both1:/four") as path:
-        reaches_all(path, "f", [peer.brick_folder("four") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("four") for peer in pool.peers])
     assert replicated(pool, "six", ("six1", "six2")) == ""
 
     def gets_in(source: str) -> bool:
@@ -165,7 +165,7 @@ def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
             mounted(client, "six1:/six", "xlator-option=*.address-family=inet6") as path,
         ):
             (path / source).touch()
-        return (first.brick_folder("six") / source).exists()
+        return (first.brick_directory("six") / source).exists()
 
     options = {"auth.allow": "fd00:7::/64, FD00:0::9", "auth.reject": "fd00:7::2/128"}
     first.must("POST", "/v1/volumes/six/options", {"options": options})
@@ -180,7 +180,7 @@ def test_with_both_address_families_a_volume_uses_the_family_of_its_names(
     for line in advice:
         first.gd2_done(*line.replace("HOST", "six1").split())
     with mounted(client, "six1:/mix", "xlator-option=*.address-family=inet6") as path:
-        reaches_all(path, "f", [peer.brick_folder("mix") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("mix") for peer in pool.peers])
 
     both = brick(first, first.address, "no"), brick(pool[1], "fd00::2", "no")
     assert "IPv4 or IPv6" in first.gd2("volume", "create", "no", *both, "force").err
@@ -256,11 +256,11 @@ def test_a_machine_is_found_by_an_alias_and_renamed_under_a_client(make_pool: Ma
         first.gd2_done("volume", "reset-brick", "v", old, new, "commit", "force")
         assert new in pool.online("v")
         healthy(first)
-        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
     assert second.id in first.gd2_done("peer", "status", "Alias").out
     assert first.get("/v1/devices/alias") == []
-    source = {"hostname": "alias", "brickname": str(second.brick_folder("v"))}
+    source = {"hostname": "alias", "brickname": str(second.brick_directory("v"))}
     first.must("POST", "/v1/volumes/v/split-brain/source-brick", source)
     assert first.must("POST", "/v1/peers/alias", {"address": "store2"})["name"] == "store2"
 
@@ -305,7 +305,7 @@ def test_clones_that_cannot_resolve_each_other_join_and_continue_without_the_fir
     until(lambda: others[0].status["leader"] in ids, "one of the others leads")
     others[0].must("POST", f"/v1/peers/{others[1].id}", {"metadata": {"rack": "7"}})
     with mounted(pool.spare[0], f"{others[1].address}:/v") as path:
-        reaches_all(path, "f", [peer.brick_folder("v") for peer in others])
+        reaches_all(path, "f", [peer.brick_directory("v") for peer in others])
 
 
 def test_a_mount_at_boot_waits_until_enough_machines_are_up(make_pool: MakePool) -> None:
@@ -340,10 +340,10 @@ def test_an_unreachable_thin_arbiter_is_reported_until_it_is_reachable(make_pool
     assert "witness cannot be resolved" in peer.gd2_done("volume", "start", "t").err
     knows(peer.machine, f"{witness.address} witness")
     health_says(peer, "BRICK_UNREACHABLE", "Connection refused")
-    (witness.folder / "ta/.glusterfs/indices").mkdir(parents=True)
+    (witness.directory / "ta/.glusterfs/indices").mkdir(parents=True)
     text = Path("/etc/glusterfs/thin-arbiter.vol").read_text()
-    volfile = witness.folder / "ta.vol"
-    volfile.write_text(text.replace("/mnt/thin-arbiter", str(witness.folder / "ta")))
+    volfile = witness.directory / "ta.vol"
+    volfile.write_text(text.replace("/mnt/thin-arbiter", str(witness.directory / "ta")))
     port = "--xlator-option=ta-server.transport.socket.listen-port=24007"
     run_well(witness, ["glusterfsd", "--volfile-id=ta", "-f", volfile, port])
     healthy(peer)

@@ -88,4 +88,4 @@ def test_a_copy_that_missed_writes_after_a_graph_switch_is_healed_when_its_daemo
     assert "connected = 0" in (mount.path / ".meta/graphs/active/v-client-1/private").read_text()
     mount.detach()  # a client heals too
     pool[1].start()
-    until(lambda: writer.is_on(pool[1].brick_folder("v")), "the copy is healed")
+    until(lambda: writer.is_on(pool[1].brick_directory("v")), "the copy is healed")

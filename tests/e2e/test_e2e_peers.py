@@ -178,9 +178,9 @@ def test_a_daemon_of_an_incompatible_release_is_refused_and_continues_alone(
 
 def test_a_daemon_with_a_join_secret_joins_only_a_pool_that_knows_it(make_pool: MakePool) -> None:
     pool = make_pool(3)
-    secret = pool[0].folder / "join-secret"
+    secret = pool[0].directory / "join-secret"
     secret.write_text("correct horse battery staple\n")
-    wrong = pool[0].folder / "wrong-secret"
+    wrong = pool[0].directory / "wrong-secret"
     wrong.write_text("something else\n")
     pool[0].configure(joinsecretfile=str(wrong))
     pool[1].configure(joinsecretfile=str(secret))

@@ -85,7 +85,7 @@ def what_was_there_is_counted_when_quota_is_enabled(pool: Pool) -> None:
     for peer in pool.peers:
         until(
             lambda peer=peer: (
-                os.getxattr(peer.brick_folder("v1") / "d", SIZE)[:8] == MIB.to_bytes(8, "big")
+                os.getxattr(peer.brick_directory("v1") / "d", SIZE)[:8] == MIB.to_bytes(8, "big")
             ),
             "the usage is counted on every brick",
         )
@@ -198,7 +198,7 @@ def a_limit_follows_its_directory_and_can_be_removed(pool: Pool, mount: Mount) -
         "more than the old limit can be written",
     )
     for peer in pool.peers:
-        assert LIMIT not in os.listxattr(peer.brick_folder("v1") / "renamed")
+        assert LIMIT not in os.listxattr(peer.brick_directory("v1") / "renamed")
 
 
 def a_limit_of_a_directory_that_is_gone_can_be_removed(pool: Pool, mount: Mount) -> None:
@@ -221,8 +221,8 @@ def a_new_brick_knows_the_limit_of_the_root(pool: Pool) -> None:
     )
     pool.online("v1")
     for peer in pool.peers:
-        assert os.getxattr(peer.brick_folder("more"), LIMIT) == os.getxattr(
-            peer.brick_folder("v1"), LIMIT
+        assert os.getxattr(peer.brick_directory("more"), LIMIT) == os.getxattr(
+            peer.brick_directory("v1"), LIMIT
         )
     until(
         lambda: all(q and not q & b for q, b in zip(map(quotads, pool.peers), before, strict=True)),
@@ -242,7 +242,7 @@ def disable_ends_quotad_and_takes_every_mark_away(pool: Pool, mount: Mount) -> N
 
     def clean() -> bool:
         directories = [
-            peer.brick_folder("v1") / name
+            peer.brick_directory("v1") / name
             for peer in pool.peers
             for name in ("", "renamed", "renamed/below", "e")
         ]

@@ -24,7 +24,7 @@ def test_a_limit_that_fails_for_a_missing_brick_leaves_the_volume_unlocked(
     (first,) = (
         name
         for name in ("v", "v-1")
-        if "trusted.glusterfs.dht.mds" in os.listxattr(peer.brick_folder(name) / "d")
+        if "trusted.glusterfs.dht.mds" in os.listxattr(peer.brick_directory(name) / "d")
     )
     peer.gd2_done("volume", "reset-brick", "v", peer.brick(first), "start")
     assert (

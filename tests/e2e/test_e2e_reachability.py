@@ -93,7 +93,7 @@ def test_a_client_behind_port_forwarding_gets_names_and_health_reports_what_it_l
             health_says(first, "CLIENT_CUT_OFF", "it reached peer1", f"port {port}")
         first.gd2_done("volume", "heal", "v")  # The first mount wrote to only one copy.
         healthy(first)
-        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
 
 def test_bricks_named_by_address_get_names_for_a_client_behind_nat(make_pool: MakePool) -> None:
@@ -110,14 +110,14 @@ def test_bricks_named_by_address_get_names_for_a_client_behind_nat(make_pool: Ma
     for number, peer in enumerate(pool.peers, 1):
         first.gd2_done("peer", "edit", peer.address, "address", f"peer{number}")
     with mounted(client, "peer1:/v") as path:
-        reaches_all(path, "f", [peer.brick_folder("v") for peer in pool.peers])
+        reaches_all(path, "f", [peer.brick_directory("v") for peer in pool.peers])
 
 
 def test_slow_wrong_or_unavailable_dns_does_not_split_the_pool(make_pool: MakePool) -> None:
     pool = defaults(make_pool(3, "namespaces", spare=1))
     (first, second, third), client = pool.peers, pool.spare[0]
     right = {name: peer.address for name, peer in zip(NODES, pool.peers, strict=True)}
-    copies = [peer.brick_folder("v") for peer in pool.peers]
+    copies = [peer.brick_directory("v") for peer in pool.peers]
     with dns(client, [client, *(peer.machine for peer in pool.peers)]) as answers:
         pool.start()
         assert "/etc/hosts" in first.call("POST", "/v1/peers", {"addresses": ["node2"]}).message

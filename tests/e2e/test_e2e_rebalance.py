@@ -7,7 +7,7 @@ import signal
 import pytest
 from kit.pool import NO_SPINNING, MakePool
 from kit.rebalance import FILES, JOB_S, REPLICATED_FILES, data_files, job_of, over, rebalance_pids
-from kit.traffic import FOLDERS, Writer, reading, staying_in
+from kit.traffic import DIRECTORIES, Writer, reading, staying_in
 from kit.waiting import pause, until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -33,7 +33,7 @@ def test_clients_find_every_file_while_a_volume_that_has_just_grown_is_rebalance
     mounts = [pool.mount("v").path, pool.mount("v").path]
     filler = Writer(mounts[0])
     for number in range(REPLICATED_FILES):
-        filler.write(f"folder{number % FOLDERS}/file{number}", 100)
+        filler.write(f"folder{number % DIRECTORIES}/file{number}", 100)
     with reading(mounts, sorted(filler.sums)):
         pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")
@@ -76,7 +76,7 @@ def test_no_file_is_moved_by_two_peers_when_a_daemon_was_down_at_the_start_of_th
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(REPLICATED_FILES):
-        filler.write(f"folder{number % FOLDERS}/file{number}", 100)
+        filler.write(f"folder{number % DIRECTORIES}/file{number}", 100)
     more = [peer.brick("more") for peer in pool.peers]
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
@@ -92,7 +92,7 @@ def test_no_file_is_moved_by_two_peers_when_a_daemon_was_down_at_the_start_of_th
     pool[1].start().ready()
     assert over(pool[0], "v")["files"] > 0, "nothing was moved"
     for peer in pool.peers:
-        text = (peer.folder / "log" / "v-rebalance.log").read_text(errors="replace")
+        text = (peer.directory / "log" / "v-rebalance.log").read_text(errors="replace")
         assert "node uuid" in text and "node uuid : 00000000-" not in text
     filler.check()
 
@@ -106,11 +106,11 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
     pool.online("v")
     filler = Writer(pool.mount("v").path)
     for number in range(3 * FILES):
-        filler.write(f"folder{number % FOLDERS}/file{number}")
+        filler.write(f"folder{number % DIRECTORIES}/file{number}")
     more = [pool[0].brick("more-1"), pool[0].brick("more-2")]
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
-    log = pool[0].folder / "log" / "v-rebalance.log"
+    log = pool[0].directory / "log" / "v-rebalance.log"
 
     def crawls() -> int:
         return log.read_bytes().count(b"start_crawl using commit hash") if log.exists() else 0
@@ -125,7 +125,7 @@ def test_a_rebalance_outlives_its_process_and_its_daemon_and_so_does_its_result(
     pool[0].start().ready()
     ended = over(pool[0], "v")
     filler.check()
-    assert all(data_files(pool[0].brick_folder(name)) for name in ("more-1", "more-2"))
+    assert all(data_files(pool[0].brick_directory(name)) for name in ("more-1", "more-2"))
     pool[0].restart().ready()
     assert pool[0].get(f"/v1/jobs/{ended['id']}") == ended
     assert rebalance_pids(pool, "v") == {}
@@ -174,12 +174,12 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     )
     one = Writer(pool.mount("v").path)
     for n in range(50):
-        one.write(f"folder{n % FOLDERS}/file{n}")
+        one.write(f"folder{n % DIRECTORIES}/file{n}")
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[1].brick("v")], "force": True})
     pool.online("v")
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
     pool[0].kill_process(old, signal.SIGSTOP)
-    log = pool[1].folder / "log" / "v-rebalance.log"
+    log = pool[1].directory / "log" / "v-rebalance.log"
     until(
         lambda: log.exists() and "-client-1: Connected" in log.read_text(errors="replace"),
         "the process has found the new brick",
@@ -191,8 +191,8 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
     )
     pool[0].kill_process(old, signal.SIGCONT)
     over(pool[0], "v")
-    assert len(list(pool[1].brick_folder("v").glob("folder*"))) == FOLDERS
-    assert all(10 < len(data_files(peer.brick_folder("v"))) < 40 for peer in pool.peers)
+    assert len(list(pool[1].brick_directory("v").glob("folder*"))) == DIRECTORIES
+    assert all(10 < len(data_files(peer.brick_directory("v"))) < 40 for peer in pool.peers)
     one.check()
     assert (
         "restarting rebalance: it listed directories on a brick that lacks some of them"

@@ -25,7 +25,7 @@ def shown(peer: Peer) -> dict[str, Any]:
 
 def all_bricks(pool: Pool) -> set[tuple[Path, int]]:
     """List the bricks by pid and machine directory, since a pid alone is not unique."""
-    return {(peer.folder, pid) for peer in pool.peers for pid in peer.brick_pids()}
+    return {(peer.directory, pid) for peer in pool.peers for pid in peer.brick_pids()}
 
 
 @pytest.mark.timeout(300)
@@ -123,9 +123,9 @@ def test_an_exported_pool_is_checked_and_restored_elsewhere_with_its_peers_and_v
     assert "nothing was overwritten" in ran.err
     other.kill(signal.SIGTERM)
     for peer in pool.peers:
-        peer.state.rename(peer.folder / "lost-state")
+        peer.state.rename(peer.directory / "lost-state")
     assert "users ann" not in done(offline(first, *restore, "revoke")).out
-    first.state.rename(first.folder / "revoked-state")
+    first.state.rename(first.directory / "revoked-state")
     assert "users ann" in done(offline(first, *restore)).out
     first.start().ready()
     until(lambda: first.status["quorum"], "the peer leads")

@@ -27,7 +27,7 @@ def test_health_forgets_what_a_removed_brick_has_missed(make_pool: MakePool) -> 
         reaches_all(
             mounts[name].path,
             "old",
-            [pool[p].brick_folder(f"{name}-{n}") for n, p in enumerate(peers)],
+            [pool[p].brick_directory(f"{name}-{n}") for n, p in enumerate(peers)],
         )
     power_off(lost)
     for mount in mounts.values():

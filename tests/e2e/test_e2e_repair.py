@@ -29,7 +29,7 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
     mount = pool.mount("v1")
     fill(mount.path, "before")
     kill_machine(pool[2])
-    fill(mount.path, "while-dead", folders=1)
+    fill(mount.path, "while-dead", directories=1)
     until(
         lambda: (
             pool[2].address
@@ -38,11 +38,11 @@ def test_a_brick_of_a_dead_peer_is_replaced_and_filled_while_a_client_writes(
         "the peer is seen as down",
     )
     replace(pool, 1, "v1", pool[2].brick("v1"), pool[3].brick("new"))
-    fill(mount.path, "after", folders=1)
+    fill(mount.path, "after", directories=1)
     info = pool[0].volumes()["v1"]
     bricks = [f"{b['host']}:{b['path']}" for b in info["subvols"][0]["bricks"]]
     assert bricks == [pool[0].brick("v1"), pool[1].brick("v1"), pool[3].brick("new")]
-    healed(pool[3].brick_folder("new"), mount)
+    healed(pool[3].brick_directory("new"), mount)
     until(lambda: "v1-client-2" in mount.xlators(), "the client's index is unchanged")
     pool[2].start().ready()
     until(
@@ -78,7 +78,7 @@ def test_bricks_are_repaired_with_all_peers_up(make_pool: MakePool) -> None:
 
 
 def a_replacement_that_is_not_empty_is_refused_and_nothing_changes(pool: Pool) -> None:
-    full = pool[3].brick_folder("full")
+    full = pool[3].brick_directory("full")
     full.mkdir()
     (full / "somebody's").write_text("x")
     before = pool[0].volumes()["v1"], pool.online("v1")
@@ -110,17 +110,17 @@ def a_reset_brick_comes_back_with_what_it_had_and_what_it_missed(pool: Pool, mou
     assert [b["online"] for b in pool.brick_status("v1")] == [True, False, True], (
         "start force brought a reset brick back"
     )
-    fill(mount.path, "missed", folders=1)
+    fill(mount.path, "missed", directories=1)
     refused = pool[0].gd2("volume", "reset-brick", "v1", brick, brick, "commit")
     assert refused.code == 1, refused.out
     assert "is not empty" in refused.err
     pool[2].gd2_done("volume", "reset-brick", "v1", brick, brick, "commit", "force")
     pool.online("v1")
-    healed(pool[1].brick_folder("v1"), mount)
+    healed(pool[1].brick_directory("v1"), mount)
 
 
 def a_reset_brick_comes_back_on_an_empty_disk(pool: Pool, mount: Mount) -> None:
-    brick, directory = pool[1].brick("v1"), pool[1].brick_folder("v1")
+    brick, directory = pool[1].brick("v1"), pool[1].brick_directory("v1")
     pool[1].gd2_done("volume", "reset-brick", "v1", brick, "start")
     until(
         lambda: (
@@ -145,7 +145,7 @@ def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) 
         peer.must(
             "POST",
             "/v1/volumes/v1/resetbrick/start",
-            {"peerid": peer.address, "path": str(peer.brick_folder("v1"))},
+            {"peerid": peer.address, "path": str(peer.brick_directory("v1"))},
         )
     refused = pool[0].gd2(
         "volume",
@@ -161,7 +161,7 @@ def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) 
     last = pool[0].call(
         "POST",
         "/v1/volumes/v1/resetbrick/start",
-        {"peerid": pool[0].address, "path": str(pool[0].brick_folder("v1"))},
+        {"peerid": pool[0].address, "path": str(pool[0].brick_directory("v1"))},
     )
     assert (last.status, last.code) == (400, "not-redundant"), last.message
     for peer in (pool[1], pool[2]):
@@ -169,7 +169,7 @@ def a_brick_is_not_replaced_when_no_other_copy_serves(pool: Pool, mount: Mount) 
         pool[0].gd2_done("volume", "reset-brick", "v1", brick, brick, "commit", "force")
     pool.online("v1")
     until(
-        lambda: tree(pool[1].brick_folder("v1")) == tree(pool[0].brick_folder("v1")),
+        lambda: tree(pool[1].brick_directory("v1")) == tree(pool[0].brick_directory("v1")),
         "all copies are equal",
         HEAL_S,
         every=0.5,
@@ -180,16 +180,16 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
     old = [
         pid
         for pid, argv in pool[3].machine.gluster_processes().items()
-        if str(pool[3].brick_folder("ec")) in argv
+        if str(pool[3].brick_directory("ec")) in argv
     ]
     # Listed before the heal: GlusterFS fails a listing with EBADFD when the directory comes to
     # the new brick between its opendir and readdir.
     wanted = tree(mount.path)
     pool[3].kill_process(old[0], signal.SIGSTOP)  # a brick that hangs
     replace(pool, 0, "ec", pool[3].brick("ec"), pool[0].brick("ec-new"))
-    new = pool[0].brick_folder("ec-new")
+    new = pool[0].brick_directory("ec-new")
     sizes = {
-        name: os.stat(pool[1].brick_folder("ec") / name).st_size
+        name: os.stat(pool[1].brick_directory("ec") / name).st_size
         for name, what in wanted.items()
         if what != "folder" and "link" not in name
     }
@@ -200,7 +200,8 @@ def a_brick_of_an_erasure_coded_volume_is_replaced(pool: Pool, mount: Mount) -> 
         every=0.5,
     )
     versions = {
-        name: os.getxattr(pool[1].brick_folder("ec") / name, "trusted.ec.version") for name in sizes
+        name: os.getxattr(pool[1].brick_directory("ec") / name, "trusted.ec.version")
+        for name in sizes
     }
     until(
         lambda: versions == {name: os.getxattr(new / name, "trusted.ec.version") for name in sizes},
@@ -227,7 +228,7 @@ def a_brick_that_serves_is_replaced_and_filled_so_that_another_can_fail(
     Afterwards, only the new brick has the data of the brick that fails.
     """
     replace(pool, 0, "v1", pool[2].brick("v1"), pool[1].brick("new"))
-    healed(pool[1].brick_folder("new"), mount)
+    healed(pool[1].brick_directory("new"), mount)
     wanted = tree(mount.path)
     victim = pool.online("v1")[pool[0].brick("v1")]
     pool[0].kill()  # or it would start the brick again

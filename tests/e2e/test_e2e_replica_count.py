@@ -36,8 +36,8 @@ def test_new_copies_are_filled_under_a_writer_and_nothing_is_lost(
         pool.online("v")
     one.check()
     assert mount.path.stat().st_mode & 0o777 == 0o751
-    directories = [pool[p].brick_folder(name) for p, name in zip(added, names, strict=True)]
-    good = [pool[p].brick_folder("v") for p in first]
+    directories = [pool[p].brick_directory(name) for p, name in zip(added, names, strict=True)]
+    good = [pool[p].brick_directory("v") for p in first]
     by = len(added) // len(first) or 1  # new ones for each old one
     pairs = [(good[n // by], new) for n, new in enumerate(directories)]
     until(
@@ -83,7 +83,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
         ), refused
         assert (
             pool.settled()["v"]["subvols"][0]["replica-count"] == 2
-            and not pool[2].brick_folder("v-third").exists()
+            and not pool[2].brick_directory("v-third").exists()
         )
         pool[0].must(
             "POST", "/v1/volumes/v/options", {"options": {"cluster.self-heal-daemon": "on"}}
@@ -96,7 +96,7 @@ def test_a_rebalanced_volume_gets_a_third_copy_only_when_its_second_is_filled(
         )
     one.check()
     first, seconds, thirds = (
-        [pool[p].brick_folder(name) for p in turn]
+        [pool[p].brick_directory(name) for p in turn]
         for name, turn in (("v", (0, 1, 2)), ("v-second", (1, 2, 0)), ("v-third", (2, 0, 1)))
     )
     until(
@@ -140,7 +140,7 @@ def test_the_replica_count_is_reduced_and_the_path_can_be_used_again(make_pool: 
         {"bricks": [third], "replica": 2, "force": True},
     )
     assert len(pool.online("v")) == 2 and (mount / "file").read_bytes() == b"kept"
-    assert mark_of(pool[0].brick_folder("v-2")) is not None, "whose brick it was stays visible"
+    assert mark_of(pool[0].brick_directory("v-2")) is not None, "whose brick it was stays visible"
     body = {"name": "w", "bricks": [third], "force": True}
     assert pool[0].call("POST", "/v1/volumes", body).status == 201
 

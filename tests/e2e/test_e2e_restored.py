@@ -60,7 +60,7 @@ def test_either_of_two_peers_catches_up_after_a_restore(make_pool: MakePool) -> 
     pool.online("w")
     mount = pool.mount("w")
     (mount.path / "file").write_text("data")
-    assert [(p.brick_folder("w") / "file").read_text() for p in pool] == ["data", "data"]
+    assert [(p.brick_directory("w") / "file").read_text() for p in pool] == ["data", "data"]
     mount.detach()
     set_option(voter, "v", "user.a", "1")
     agree(pool, a="1")

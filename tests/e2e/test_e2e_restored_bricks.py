@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 
 def generation(peer: Peer, volume: str = "v") -> int:
-    stamp = stamp_file.latest(peer.brick_folder(volume) / STAMP)[1]
+    stamp = stamp_file.latest(peer.brick_directory(volume) / STAMP)[1]
     return stamp.own.number if stamp else 0
 
 
@@ -36,7 +36,7 @@ def change_until_noted(root: Path, peer: Peer) -> None:
 
 
 def is_online(peer: Peer, volume: str = "v") -> bool:
-    path = str(peer.brick_folder(volume))
+    path = str(peer.brick_directory(volume))
     return any(
         b["online"] for b in peer.get(f"/v1/volumes/{volume}/bricks") if b["info"]["path"] == path
     )
@@ -47,7 +47,7 @@ def stale_finding(peer: Peer) -> dict[str, str]:
 
 
 def refill(pool: Pool, asked: Peer, stale: Peer) -> None:
-    directory = stale.brick_folder("v")
+    directory = stale.brick_directory("v")
     asked.gd2_done("volume", "reset-brick", "v", stale.brick("v"), "refill")
     until((directory / "dir/changed").exists, "self-heal fills the brick")
     until(lambda: copies.is_healed(pool, "v"), "self-heal has finished", every=1.0)
@@ -61,14 +61,14 @@ def wait_until_healthy(peer: Peer) -> None:
 def back_up_with_marks(pool: Pool, root: Path) -> tuple[Path, Path]:
     """Back up the first peer while its brick is the heal source for the second one."""
     first, second = pool[0], pool[1]
-    stamp = first.brick_folder("v") / STAMP
+    stamp = first.brick_directory("v") / STAMP
     until(
         lambda: any(seen.port for seen in stamp_file.latest(stamp)[1].seen.values()),
         "the first brick has heard from the second one",
     )
     first.gd2_done("-y", "peer", "maintenance", second.address, "enter", "force")
     (root / "dir/changed").write_text(copies.OLD["dir/changed"])
-    backup = back_up(first), copies.backup_of(first.brick_folder("v"))
+    backup = back_up(first), copies.backup_of(first.brick_directory("v"))
     first.gd2_done("-y", "peer", "maintenance", second.address, "exit", "--wait")
     change_until_noted(root, first)
     for mount in pool.mounts:
@@ -84,7 +84,7 @@ def back_up_with_marks(pool: Pool, root: Path) -> tuple[Path, Path]:
 def test_a_restored_server_does_not_heal_its_partner(make_pool: MakePool, layout) -> None:
     pool = make_pool(layout["replica"]).start().form()
     restored, good = pool[0], pool[1]
-    brick, directory = restored.brick("v"), restored.brick_folder("v")
+    brick, directory = restored.brick("v"), restored.brick_directory("v")
     state, files = back_up_with_marks(pool, copies.filled(pool, "v", **layout))
 
     restore(restored, state)
@@ -119,7 +119,7 @@ def test_a_restored_server_does_not_heal_its_partner(make_pool: MakePool, layout
 
     refill(pool, good, restored)
     wait_until_healthy(good)
-    assert copies.files(directory) == copies.files(good.brick_folder("v")) == copies.NEW
+    assert copies.files(directory) == copies.files(good.brick_directory("v")) == copies.NEW
     (kept,) = (directory / SET_ASIDE_DIRECTORY).iterdir()
     assert copies.files(kept) == copies.OLD
 
@@ -132,7 +132,7 @@ def test_a_server_that_was_restored_while_alone_stops_before_its_partner_starts(
     state, files = back_up_with_marks(pool, copies.filled(pool, "v", replica=2))
     power_off(good)
     restore(restored, state)
-    copies.restore(files, restored.brick_folder("v"))
+    copies.restore(files, restored.brick_directory("v"))
     restored.start().ready()
     until(lambda: is_online(restored), "a server that is alone starts its brick")
 
@@ -151,7 +151,7 @@ def test_a_restored_brick_waits_for_a_partner_that_runs_without_its_daemon(
     state, files = back_up_with_marks(pool, copies.filled(pool, "v", replica=2))
     good.kill()
     restore(restored, state)
-    copies.restore(files, restored.brick_folder("v"))
+    copies.restore(files, restored.brick_directory("v"))
     restored.start().ready()
     until(
         lambda: "without its daemon" in findings(restored).get("BRICK_OFFLINE", {}).get("what", ""),
@@ -160,13 +160,13 @@ def test_a_restored_brick_waits_for_a_partner_that_runs_without_its_daemon(
 
     good.start().ready()
     stale_finding(good)
-    assert copies.files(good.brick_folder("v")) == copies.NEW
+    assert copies.files(good.brick_directory("v")) == copies.NEW
 
 
 def test_the_administrator_chooses_if_no_current_copy_is_online(make_pool: MakePool) -> None:
     pool = make_pool(2).start().form()
     restored, newer = pool[0], pool[1]
-    brick, directory = restored.brick("v"), restored.brick_folder("v")
+    brick, directory = restored.brick("v"), restored.brick_directory("v")
     root = copies.filled(pool, "v", replica=2)
     files = copies.backup_of(directory)
     change_until_noted(root, restored)
@@ -183,12 +183,12 @@ def test_the_administrator_chooses_if_no_current_copy_is_online(make_pool: MakeP
     newer.start().ready()
     until(lambda: "refill" in findings(restored).get("BRICK_OFFLINE", {}).get("do", ""), "advice")
     assert copies.files(pool.mount("v").path) == copies.OLD
-    assert copies.files(newer.brick_folder("v")) == copies.NEW
+    assert copies.files(newer.brick_directory("v")) == copies.NEW
     other = newer.brick("v")
     assert restored.gd2("-y", "volume", "reset-brick", "v", other, other, "commit", "force").code
     refill(pool, restored, newer)
     wait_until_healthy(restored)
-    assert copies.files(newer.brick_folder("v")) == copies.OLD
+    assert copies.files(newer.brick_directory("v")) == copies.OLD
 
 
 @pytest.mark.parametrize(
@@ -201,7 +201,7 @@ def test_a_power_cut_needs_no_help_and_a_restored_or_emptied_disk_is_refilled(
 ) -> None:
     pool = make_pool(3).start().form()
     good, peer = pool[0], pool[1]
-    directory = peer.brick_folder("v")
+    directory = peer.brick_directory("v")
     root = copies.filled(pool, "v", **layout)
     files = copies.backup_of(directory)
     change_until_noted(root, peer)
@@ -236,11 +236,11 @@ def test_a_restored_brick_without_another_copy_runs_and_is_reported(make_pool: M
     pool = make_pool(2).start().form()
     other, restored = pool[0], pool[1]
     root = copies.filled(pool, "v")
-    state, files = back_up(restored), copies.backup_of(restored.brick_folder("v"))
+    state, files = back_up(restored), copies.backup_of(restored.brick_directory("v"))
     change_until_noted(root, restored)
     restore(restored, state)
-    shutil.rmtree(restored.brick_folder("v"))
-    files.rename(restored.brick_folder("v"))
+    shutil.rmtree(restored.brick_directory("v"))
+    files.rename(restored.brick_directory("v"))
     restored.start().ready()
 
     assert "no other brick has the writes" in stale_finding(other)["what"]

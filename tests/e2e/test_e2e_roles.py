@@ -67,8 +67,8 @@ class Site(NamedTuple):
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     with open_pool(1, tmp_path_factory.mktemp("p"), "namespaces") as pool:
-        peer, disk = pool[0], pool[0].folder / "disk"
-        peer.configure(logfile="gd2.log", glusterdlogdir=str(peer.folder / "log"))
+        peer, disk = pool[0], pool[0].directory / "disk"
+        peer.configure(logfile="gd2.log", glusterdlogdir=str(peer.directory / "log"))
         shell(
             peer,
             f"truncate -s 400M {disk}.img; mkfs.btrfs -q {disk}.img; mkdir {disk}; "
@@ -107,7 +107,7 @@ def test_a_symbolic_link_does_not_lead_out_of_a_volume(site: Site) -> None:
     operator = User(site.peer, "linda", "operator", "mine")
     (site.other / "existing").mkdir()
     (site.mine / "own/deep").mkdir(parents=True)
-    (site.mine / "out").symlink_to(site.peer.folder)
+    (site.mine / "out").symlink_to(site.peer.directory)
     (site.mine / "over").symlink_to(site.disk / "other/brick")
     limit, locks = "/v1/quota/mine/limit", "/v1/volumes/mine/clear-locks"
     for path, status in (
@@ -221,7 +221,7 @@ def test_a_secret_option_is_hidden_everywhere_and_survives_spec_and_apply(site: 
     hook.parent.mkdir(parents=True, exist_ok=True)
     hook.write_text('#!/bin/sh\necho "$@"\n')
     hook.chmod(0o755)
-    log = peer.machine.seen(peer.folder / "log")
+    log = peer.machine.seen(peer.directory / "log")
 
     def has_run_hook() -> bool:
         assert peer.gluster("volume", "set", "other", "s3plugin-seckey", f"{PLANTED}-4").code == 0
@@ -241,13 +241,13 @@ def test_a_secret_option_is_hidden_everywhere_and_survives_spec_and_apply(site: 
     shown.append((log / "gd2.log").read_text())
     for text in shown:
         assert re.search(r"s3plugin-seckey.*\[hidden\]", text) and PLANTED not in text, text
-    peer.gd2_done("support-bundle", "file", peer.folder / "bundle.tar.gz")
-    with tarfile.open(peer.machine.seen(peer.folder / "bundle.tar.gz")) as bundle:
+    peer.gd2_done("support-bundle", "file", peer.directory / "bundle.tar.gz")
+    with tarfile.open(peer.machine.seen(peer.directory / "bundle.tar.gz")) as bundle:
         contents = {m.name: file.read() for m in bundle if (file := bundle.extractfile(m))}
     assert [name for name, data in contents.items() if PLANTED.encode() in data] == []
 
-    peer.machine.seen(peer.folder / "pool.yaml").write_text(peer.gd2_done("spec").out)
-    assert "No changes" in peer.gd2_done("apply", "-f", peer.folder / "pool.yaml").out
+    peer.machine.seen(peer.directory / "pool.yaml").write_text(peer.gd2_done("spec").out)
+    assert "No changes" in peer.gd2_done("apply", "-f", peer.directory / "pool.yaml").out
     peer.gd2_done("volume", "set", "other", SECKEY, "[hidden]")
     assert secret in peer.gluster("volume", "get", "other", SECKEY).out
     assert secret in peer.gd2_done("volume", "get", "other", SECKEY).out

@@ -129,7 +129,7 @@ def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
 
 def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
     peer = pool[0]
-    disk = peer.brick_folder("disk")
+    disk = peer.brick_directory("disk")
     disk.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "none", disk], check=True)
     peer.gd2_done("volume", "create", "small", peer.brick("disk/a"), peer.brick("disk/b"), "force")
@@ -186,9 +186,9 @@ def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
     assert "is disabled" in peer.gd2("volume", "heal", "data", "--wait").err
     peer.gd2_done("volume", "heal", "data", "enable")
     assert "fully healed" in peer.gd2_done("volume", "heal", "data", "--wait").out
-    assert len(list(peer.brick_folder("data-1").glob("file*"))) == 20
+    assert len(list(peer.brick_directory("data-1").glob("file*"))) == 20
     one = peer.gd2_done("volume", "status", "data", peer.brick("data-1"), "--json").json
-    assert [brick["info"]["path"] for brick in one] == [str(peer.brick_folder("data-1"))]
+    assert [brick["info"]["path"] for brick in one] == [str(peer.brick_directory("data-1"))]
 
     peer.gd2_done("volume", "add-brick", "data", peer.brick("b2"), peer.brick("b3"), "force")
     reader, terminal = pty.openpty()
@@ -199,13 +199,13 @@ def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
     assert re.search(rb"\[[-#]{20}\] rebalance of data", os.read(reader, 4096))
     job = json.loads(done.stdout)
     assert (done.returncode, job["status"]) == (0, "completed")
-    assert job["files"] == len(list(peer.brick_folder("b2").glob("file*"))) > 0
+    assert job["files"] == len(list(peer.brick_directory("b2").glob("file*"))) > 0
 
 
 def test_a_support_bundle_has_the_logs_and_no_secret(pool: Pool, tmp_path: Path) -> None:
     peer = pool[0]
     user = peer.gd2_done("--json", "user", "add", "bundled", "role", "viewer").json["secret"]
-    logs = "".join(path.read_text(errors="replace") for path in peer.folder.rglob("*.log"))
+    logs = "".join(path.read_text(errors="replace") for path in peer.directory.rglob("*.log"))
     passwords = set(re.findall(r"option \S*password (\S+)", logs))
     assert passwords, "GlusterFS logs the volumes' passwords"
     made = peer.gd2_done("support-bundle", "file", tmp_path / "bundle.tar.gz")

@@ -73,7 +73,7 @@ def test_without_a_majority_only_bricks_with_server_quorum_stop_and_they_return_
     assert time.monotonic() - killed_at > GRACE_S, "it was stopped within the grace"
     assert serving(alone) == {"other": before["other"]}
     health_says(alone, "SERVER_QUORUM_LOST", "1 of 3 peers", "bricks of asks")
-    (mount.path / "file").write_text("I/O goes on")
+    (mount.path / "file").write_text("I/O continues")
     assert all("asks" in serving(peer) for peer in lost), "without a daemon nobody stops a brick"
     for peer in lost:
         peer.start()

@@ -50,7 +50,7 @@ def replaced_brick_is_filled(peer: Peer, volume: str, mount: Mount) -> None:
     (mount.path / "file").write_text(volume)
     old, new = peer.brick(f"{volume}-1"), peer.brick(f"{volume}-new")
     peer.gd2_done("volume", "replace-brick", volume, old, new, "commit", "force")
-    copy = peer.brick_folder(f"{volume}-new") / "file"
+    copy = peer.brick_directory(f"{volume}-new") / "file"
     until(lambda: copy.exists() and copy.read_text() == volume, "the new brick is healed", 60)
 
 
@@ -118,7 +118,7 @@ def writes(peer: Peer, volume: str, mount: Mount, name: str) -> None:
             (mount.path / name).write_text(name)
         except OSError:
             return False
-        return all((peer.brick_folder(f"{volume}-{n}") / name).exists() for n in (0, 1))
+        return all((peer.brick_directory(f"{volume}-{n}") / name).exists() for n in (0, 1))
 
     until(written, f"a write reaches the bricks of {volume}", 60, every=0.3)
 
@@ -163,7 +163,7 @@ def can_write(mount: Mount) -> bool:
 def the_first_volume_can_leave(pool: Pool, pid: int, mount: Mount) -> None:
     peer = pool[0]
     peer.gd2_done("volume", "stop", "a")
-    assert not holds(pid, peer.brick_folder("a-0")) and holds(pid, peer.brick_folder("b-0"))
+    assert not holds(pid, peer.brick_directory("a-0")) and holds(pid, peer.brick_directory("b-0"))
     peer.restart()
     assert pids(pool, "b") == peer.brick_pids() == {pid} and can_write(mount)
     peer.gd2_done("volume", "start", "a")
@@ -173,7 +173,7 @@ def the_first_volume_can_leave(pool: Pool, pid: int, mount: Mount) -> None:
 def a_brick_stopped_by_hand_stays_down_alone(pool: Pool, pid: int) -> None:
     peer = pool[0]
     words = peer.machine.gluster_processes()[pid]
-    peer.machine.run(["gf_attach", "-d", words[words.index("-S") + 1], peer.brick_folder("a-1")])
+    peer.machine.run(["gf_attach", "-d", words[words.index("-S") + 1], peer.brick_directory("a-1")])
     until(lambda: "start a force" in peer.gd2("health").prose, "health reports the stopped brick")
     assert [brick["online"] for brick in pool.brick_status("a")] == [True, False]
     peer.gd2_done("volume", "start", "a", "force")
@@ -182,20 +182,20 @@ def a_brick_stopped_by_hand_stays_down_alone(pool: Pool, pid: int) -> None:
 
 def a_process_has_one_log_and_one_statedump(peer: Peer, pid: int) -> None:
     peer.gd2_done("volume", "log", "b", "rotate")
-    assert len(list(peer.folder.rglob("*a-0.log.*"))) == 1
+    assert len(list(peer.directory.rglob("*a-0.log.*"))) == 1
     assert str(pid) in peer.gd2_done("volume", "statedump", "b").out
 
 
 def a_brick_that_cannot_attach_fails_alone(pool: Pool, pid: int) -> None:
     peer = pool[0]
     peer.gd2_done("volume", "reset-brick", "a", peer.brick("a-1"), "start")
-    assert pids(pool, "b") == {pid} and not holds(pid, peer.brick_folder("a-1"))
+    assert pids(pool, "b") == {pid} and not holds(pid, peer.brick_directory("a-1"))
     peer.gd2_done("volume", "reset-brick", "a", *[peer.brick("a-1")] * 2, "commit", "force")
     assert pids(pool, "a") == {pid}
 
     mark = "trusted.glusterfs.volume-id"
     words = peer.machine.gluster_processes()[pid]
-    directory = peer.brick_folder("a-1")
+    directory = peer.brick_directory("a-1")
     peer.machine.run(["gf_attach", "-d", words[words.index("-S") + 1], directory])
     until(lambda: not holds(pid, directory), "the brick is detached")
     right = os.getxattr(directory, mark)
@@ -214,7 +214,7 @@ def an_option_of_the_whole_process_moves_its_volume(pool: Pool, pid: int, mount:
     until(lambda: pid not in pids(pool, "a"), "the squashed volume has its own process")
     assert pids(pool, "b") == {pid} and len(pids(pool, "a")) == 1
     writes(peer, "b", mount, "not-squashed")
-    assert (peer.brick_folder("b-0") / "not-squashed").stat().st_uid == 0
+    assert (peer.brick_directory("b-0") / "not-squashed").stat().st_uid == 0
 
 
 def the_limit_and_the_options_decide_where_a_brick_goes(pool: Pool, pid: int) -> None:
@@ -237,7 +237,7 @@ def test_a_brick_with_a_failing_disk_is_detached_and_returns(make_pool: MakePool
     peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
     replicate(peer, "a", "storage.health-check-interval", "1")
     (pid,) = pids(pool, "a")
-    check = peer.brick_folder("a-1") / ".glusterfs/health_check"
+    check = peer.brick_directory("a-1") / ".glusterfs/health_check"
     until(check.exists, "the brick checks its disk")
     check.unlink()
     check.mkdir()

@@ -22,13 +22,13 @@ MOUNT_POINT = "/run/gluster/shared_storage"
 
 def writes(pool: Pool, machine: Machine, volume: str, source: str | Path) -> bool:
     """Mount a volume from a server or a volfile, and return whether a file reaches its brick."""
-    target, log = machine.folder / "attempt", machine.folder / "attempt.log"
+    target, log = machine.directory / "attempt", machine.directory / "attempt.log"
     target.mkdir(exist_ok=True)
     log.unlink(missing_ok=True)
     command = f'mount -t glusterfs -o log-file={log} {source} "$0" && touch "$0/arrived"'
     machine.run(["sh", "-c", command, target])
     machine.run(["umount", "-l", target])
-    arrived = pool[0].brick_folder(volume) / "arrived"
+    arrived = pool[0].brick_directory(volume) / "arrived"
     found = arrived.exists()
     arrived.unlink(missing_ok=True)
     return found
@@ -44,17 +44,17 @@ def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
 
     assert writes(pool, client, "ordinary", f"{server.address}:/ordinary")
     assert not writes(pool, client, SHARED, f"{server.address}:/{SHARED}")
-    assert "failed to fetch volume file" in (client.folder / "attempt.log").read_text()
+    assert "failed to fetch volume file" in (client.directory / "attempt.log").read_text()
     assert "only peers may mount" in server.log.read_text()
 
     # The bricks also refuse a client that already has a volfile, as after an upgrade.
-    volfile = client.folder / "kept.vol"
+    volfile = client.directory / "kept.vol"
     volfile.write_text(
         f"volume client\n type protocol/client\n option remote-host {server.address}\n"
-        f" option remote-subvolume {server.brick_folder(SHARED)}\nend-volume\n"
+        f" option remote-subvolume {server.brick_directory(SHARED)}\nend-volume\n"
     )
     assert not writes(pool, client, SHARED, volfile)
-    assert "Authentication failed" in (client.folder / "attempt.log").read_text()
+    assert "Authentication failed" in (client.directory / "attempt.log").read_text()
 
     assert writes(pool, peer.machine, SHARED, f"{peer.address}:/{SHARED}")
     with (
@@ -69,7 +69,7 @@ def test_only_peers_can_mount_shared_storage(make_pool: MakePool) -> None:
         health_says(server, "VOLUME_KEYS_KNOWN", SHARED)
 
         def former_peer_is_refused() -> bool:
-            return peer.machine.run(["touch", peer.machine.folder / "mnt/late"]).returncode != 0
+            return peer.machine.run(["touch", peer.machine.directory / "mnt/late"]).returncode != 0
 
         until(former_peer_is_refused, "the brick refuses the former peer's mount")
         assert (own / "file").read_text() == "text"

@@ -238,7 +238,7 @@ def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
     script = section.partition("```sh\n")[2].partition("```")[0]
     assert script.startswith("#!/bin/sh\n# Usage: backup-volume ")
     wanted = fill(volume(pool, "saved", (1,)).path, "early")
-    (target := first.folder / "backup").mkdir()
+    (target := first.directory / "backup").mkdir()
     settings = [
         f"PATH={BIN}:{os.environ['PATH']}",
         f"SERVER={first.address}",

@@ -124,7 +124,9 @@ def test_a_directory_quota_on_a_sharded_volume_causes_a_warning_in_either_order(
     (volume(pool, "q", (0,)).path / "projects").mkdir()
     peer.gd2_done("volume", "quota", "q", "enable")
     assert not peer.gd2_done(*limit, "/projects", "10MB").err
-    (file := peer.folder / "pool.yaml").write_text("volumes: {q: {options: {features.shard: on}}}")
+    (file := peer.directory / "pool.yaml").write_text(
+        "volumes: {q: {options: {features.shard: on}}}"
+    )
     warning = "size limit on /projects counts only the first shard"
     assert warning in peer.gd2_done("diff", "-f", file).out
     assert warning in peer.gd2_done("volume", "set", "q", "shard", "on").err

@@ -10,7 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from kit.peer import Answer
+from kit.peer import PeerResponse
 from kit.pool import Mount, Pool
 from kit.snapshot_volumes import DISK, pool, volume
 from kit.waiting import until
@@ -104,7 +104,7 @@ def test_a_set_that_lacks_a_brick_is_drained_over_tls_from_a_privileged_port(poo
 
 
 @contextlib.contextmanager
-def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[Answer]]]:
+def stuck_snapshot(pool: Pool, name: str) -> Iterator[tuple[Writers, Future[PeerResponse]]]:
     """Begin a snapshot that has stopped the writers, and that waits for a suspended client.
 
     A program that is started meanwhile waits too, because it inherits and closes the writers' files.

@@ -16,7 +16,7 @@ def test_health_reports_a_split_brain_until_latest_mtime_keeps_the_copy_that_was
     peer = pool[0]
     options = {"cluster.self-heal-daemon": "off", "server.allow-insecure": "off"}
     pool.made("v", peers=[0, 0], replica=2, options=options)
-    first, second = peer.brick_folder("v"), peer.brick_folder("v-1")
+    first, second = peer.brick_directory("v"), peer.brick_directory("v-1")
 
     def write(text: str) -> None:
         mount = pool.mount("v")

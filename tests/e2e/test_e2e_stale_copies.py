@@ -29,7 +29,7 @@ def refused(peer: Peer, line: str, words: str) -> None:
 
 
 def test_a_former_brick_joins_no_set_until_it_is_emptied(pool: Pool) -> None:
-    peer, brick, directory = pool[0], pool[2].brick("v"), pool[2].brick_folder("v")
+    peer, brick, directory = pool[0], pool[2].brick("v"), pool[2].brick_directory("v")
     root = filled(pool, "v", replica=3)
     done(peer, f"remove-brick v replica 2 {brick} force")
     change(root)
@@ -54,7 +54,7 @@ def test_a_reset_brick_returns_with_its_own_data_but_not_with_a_backup(
     pool: Pool, layout: dict[str, int]
 ) -> None:
     name = f"r-{next(iter(layout))}"
-    peer, brick, directory = pool[0], pool[2].brick(name), pool[2].brick_folder(name)
+    peer, brick, directory = pool[0], pool[2].brick(name), pool[2].brick_directory(name)
     root = filled(pool, name, **layout)
     done(peer, f"reset-brick {name} {brick} start")
     subprocess.run(["cp", "-a", directory, f"{directory}.backup"], check=True)
@@ -69,7 +69,7 @@ def test_a_reset_brick_returns_with_its_own_data_but_not_with_a_backup(
 
 
 def test_reused_bricks_must_agree_and_a_blank_one_is_filled(pool: Pool) -> None:
-    peer, directory = pool[0], pool[2].brick_folder("c")
+    peer, directory = pool[0], pool[2].brick_directory("c")
     root = filled(pool, "c", replica=3)
     done(peer, f"remove-brick c replica 2 {pool[2].brick('c')} force")
     (root / "dir/changed").write_text("new")  # Only the contents differ, not even the size.
@@ -90,7 +90,7 @@ def test_reused_bricks_must_agree_and_a_blank_one_is_filled(pool: Pool) -> None:
 def test_a_new_peer_cannot_bring_a_backup_of_the_lost_peers_brick(make_pool: MakePool) -> None:
     pool = make_pool(2).start().form()
     root, lost = filled(pool, "v", replica=2), pool[1]
-    directory = lost.brick_folder("v")
+    directory = lost.brick_directory("v")
     backup = backup_of(directory)
     change(root)
     until(lambda: files(directory) == NEW, "both bricks have the change")

@@ -78,7 +78,7 @@ def test_a_broken_configuration_gives_one_line_that_names_the_key_and_the_file(
 def test_a_missing_or_empty_join_secret_is_not_silently_ignored(
     peer: Peer,
 ) -> None:
-    secret = peer.folder / "secret"
+    secret = peer.directory / "secret"
     peer.configure(joinsecretfile=str(secret))
     fails(peer, "joinsecretfile", str(secret), "No such file", code=2)
     secret.write_text(" \n")
@@ -259,9 +259,9 @@ def test_a_torn_tail_of_the_log_is_recovered_without_losing_what_was_acknowledge
 # a full disk
 
 
-def fill(folder: Path) -> Path:
+def fill(directory: Path) -> Path:
     """Use up all remaining space."""
-    path = folder / "filler"
+    path = directory / "filler"
     with path.open("wb", buffering=0) as file, contextlib.suppress(OSError):
         while file.write(bytes(4096)) == 4096:
             pass

@@ -39,7 +39,7 @@ def test_what_root_stops_stays_down_and_what_crashes_is_restarted(make_pool: Mak
             a_detached_brick_returns_with_the_daemon(pool, peer)
             adopted_processes_are_treated_alike(pool, peer)
             the_stop_all_script_leaves_nothing_running(pool, peer)
-            bricks = [each.machine.seen(each.brick_folder("v")) for each in pool.peers]
+            bricks = [each.machine.seen(each.brick_directory("v")) for each in pool.peers]
             reaches_all(mount, "last", bricks)
 
 
@@ -59,7 +59,7 @@ def a_terminated_brick_releases_its_disk(pool: Pool, peer: Peer, mount: Path) ->
 def a_detached_brick_returns_with_the_daemon(pool: Pool, peer: Peer) -> None:
     arguments = peer.machine.gluster_processes()[brick_pid(peer)]
     socket = arguments[arguments.index("-S") + 1]
-    peer.machine.run(["gf_attach", "-d", socket, peer.brick_folder("v")])
+    peer.machine.run(["gf_attach", "-d", socket, peer.brick_directory("v")])
     stays_down(pool, peer)
     restart(pool, peer)
     assert peer.brick_pids()
@@ -101,11 +101,11 @@ def test_a_brick_that_terminates_itself_after_a_disk_error_is_restarted(
     pool = make_pool(1).start()
     pool.made("v", options={"storage.health-check-interval": "1"})
     before = pool.online("v")
-    check = pool[0].brick_folder("v") / ".glusterfs/health_check"
+    check = pool[0].brick_directory("v") / ".glusterfs/health_check"
     until(check.exists, "the brick checks its disk")
     check.unlink()
     check.mkdir()
-    (log,) = (pool[0].folder / "log/bricks").iterdir()
+    (log,) = (pool[0].directory / "log/bricks").iterdir()
     until(lambda: "health-check failed" in log.read_text(), "the check has failed")
     check.rmdir()
     until(lambda: pool.online("v") != before, "the brick was restarted", 90)
@@ -141,7 +141,7 @@ def restart(pool: Pool, peer: Peer) -> None:
 
 
 def brick_pid_file(peer: Peer) -> Path:
-    name = f"{peer.address}{str(peer.brick_folder('v')).replace('/', '-')}.pid"
+    name = f"{peer.address}{str(peer.brick_directory('v')).replace('/', '-')}.pid"
     return peer.machine.seen(RUN) / "vols/v" / name
 
 

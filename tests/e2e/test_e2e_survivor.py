@@ -27,7 +27,7 @@ def begin(peer: Peer) -> dict[str, object]:
 
 
 def cannot_mount(peer: Peer, volume: str) -> bool:
-    target = peer.folder / f"refused-{time.monotonic_ns()}"
+    target = peer.directory / f"refused-{time.monotonic_ns()}"
     target.mkdir()
     options = [f"--log-file={target}.log", "--volfile-max-fetch-attempts=1"]
     words = ["glusterfs", *options, f"--volfile-server={peer.address}", f"--volfile-id=/{volume}"]
@@ -126,7 +126,7 @@ def test_the_learner_of_two_takes_over_and_the_detached_voter_stops_serving(
     until(lambda: "PEER_DETACHED" in findings(lost), "the old voter knows that it was detached")
     until(lambda: not lost.brick_pids(), "it runs no brick")
     assert lost.volumes() == {} and cannot_mount(lost, "v")
-    assert (lost.brick_folder("v") / "file").read_text() == "before"
+    assert (lost.brick_directory("v") / "file").read_text() == "before"
     gluster(survivor, "peer", "probe", lost.address)
     pool.whole()
     assert "PEER_DETACHED" not in findings(lost)

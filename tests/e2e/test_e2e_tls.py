@@ -60,11 +60,11 @@ def test_no_secret_is_sent_in_clear_text_when_a_peer_joins_and_runs_commands(
         token = second.gd2_done(*afar, "peer", "invite").json["token"]
         plain = "--endpoints", f"http://{first}"
         second.gd2_done(*plain, "webhook", "add", "http://127.0.0.1:9/", "token", HOOK_TOKEN)
-        second.gd2_done(*plain, "client", "certificate", "app", "folder", second.folder / "app")
-        whole, bare = second.folder / "whole", second.folder / "bare"
+        second.gd2_done(*plain, "client", "certificate", "app", "folder", second.directory / "app")
+        whole, bare = second.directory / "whole", second.directory / "bare"
         assert not second.gd2_done(*plain, "cluster", "export", whole).err
-        (second.folder / "ann").write_text(ann)  # her secret can't prove the pool's authority
-        as_ann = *plain, "--user", "ann", "--secret-file", second.folder / "ann"
+        (second.directory / "ann").write_text(ann)  # her secret can't prove the pool's authority
+        as_ann = *plain, "--user", "ann", "--secret-file", second.directory / "ann"
         assert "not sent over plain HTTP" in second.gd2(*as_ann, "peer", "invite").err
         assert "plain HTTP" in second.gd2_done(*as_ann, "cluster", "export", bare).err
     assert "plain HTTP" in second.gd2_done("cluster", "verify", bare).out
@@ -88,7 +88,7 @@ def test_no_secret_is_sent_in_clear_text_when_a_peer_joins_and_runs_commands(
         assert peer.state.stat().st_mode & 0o777 == 0o700
         for name in ("auth", "peer.json", f"tls/{peer.id}.key", "tls/services/own.pem"):
             assert (peer.state / name).stat().st_mode & 0o777 == 0o600, name
-        for file in (*peer.run_folder.rglob("*"), *(peer.folder / "log").rglob("*")):
+        for file in (*peer.run_directory.rglob("*"), *(peer.directory / "log").rglob("*")):
             if file.is_file() and file.stat().st_mode & 0o004:
                 shown[f"{file}, which others may read"] = file.read_bytes()
     for route in ("events", "transactions", "volumes", "users", "cluster/status"):
@@ -108,7 +108,7 @@ NOBODY = 65534
 def others_get_no_password_and_end_nothing(pool: Pool) -> None:
     """Check that other machines and non-root users get no password and can stop nothing."""
     first, second = pool[0], pool[1]
-    brick = f"v.{first.address}.{str(first.brick_folder('v'))[1:].replace('/', '-')}"
+    brick = f"v.{first.address}.{str(first.brick_directory('v'))[1:].replace('/', '-')}"
     inner = [volfile_ask(key) for key in ("shd/v", "rebalance/v", brick)]
     for by, uid in ((first, NOBODY), (second, 0)):
         client, *answers = asked(by, first, [volfile_ask("v"), *inner], uid)
@@ -121,7 +121,7 @@ def others_get_no_password_and_end_nothing(pool: Pool) -> None:
     assert struct.unpack_from(">ii", too_old) == (-1, errno.ENOTSUP)
 
     pids = pool.online("v")
-    sign_out = PORTMAP, 1, 5, bytes(Writer().string(str(first.brick_folder("v"))).i32(0))
+    sign_out = PORTMAP, 1, 5, bytes(Writer().string(str(first.brick_directory("v"))).i32(0))
     event = HANDSHAKE, 2, 5, bytes(Writer().i32(1).opaque(encode_dict({"volname": "v"})))
     for by, uid in ((first, NOBODY), (second, 0)):
         for answer in asked(by, first, [sign_out, event], uid):
@@ -143,7 +143,7 @@ service_tls.ServiceTls.__init__.__defaults__ = (clock,)
 def test_port_24007_answers_https_and_glusterfs_within_tls(make_pool: MakePool) -> None:
     pool = make_pool(1, "loopback")
     peer = pool[0]
-    days = peer.folder / "days"
+    days = peer.directory / "days"
     days.write_text("0")
     peer.altered(CLOCK.format(days=str(days)), after_imports=True)
     pool.start()

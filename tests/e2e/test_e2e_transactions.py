@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from kit.machine import run_well
-from kit.peer import Answer, Peer
+from kit.peer import Peer, PeerResponse
 from kit.pool import MakePool, Pool, mark_of, open_pool
 from kit.waiting import until
 
@@ -20,7 +20,7 @@ class Background:
     """A request in a thread, because it hangs."""
 
     def __init__(self, peer: Peer, method: str, path: str, body: object, key: str = "") -> None:
-        self.answer: Answer | None = None
+        self.answer: PeerResponse | None = None
         self.error: Exception | None = None
 
         def run() -> None:
@@ -32,7 +32,7 @@ class Background:
         self._thread = threading.Thread(target=run, daemon=True)
         self._thread.start()
 
-    def wait(self) -> Answer | None:
+    def wait(self) -> PeerResponse | None:
         self._thread.join(160.0)
         assert not self._thread.is_alive(), "the request hangs"
         return self.answer
@@ -63,12 +63,12 @@ class Cast:
         assert self.slow.process is not None
         self.slow.process.send_signal(signal.SIGCONT)
 
-    def body(self, name: str, *peers: Peer, folder: str = "") -> dict[str, Any]:
+    def body(self, name: str, *peers: Peer, directory: str = "") -> dict[str, Any]:
         return {
             "name": name,
             "force": True,
             "replica": len(peers),
-            "bricks": [p.brick(folder or name) for p in peers],
+            "bricks": [p.brick(directory or name) for p in peers],
         }
 
     def a_half_made_volume(self, name: str) -> Background:
@@ -78,12 +78,12 @@ class Cast:
             self.asked, "POST", "/v1/volumes", self.body(name, self.asked, self.slow, self.dead)
         )
         until(
-            lambda: mark_of(self.dead.brick_folder(name)),
+            lambda: mark_of(self.dead.brick_directory(name)),
             "the brick is made on the peer that will die",
         )
         return asked
 
-    def made_to_fail(self, name: str) -> Answer:
+    def made_to_fail(self, name: str) -> PeerResponse:
         """Kill `dead` after it made its brick, so that it cannot undo it. Kill `slow` too."""
         asked = self.a_half_made_volume(name)
         self.dead.kill()
@@ -105,7 +105,7 @@ class Cast:
         return str(answer.body["errors"][0]["fields"]["transaction"])
 
     def break_disk(self, name: str) -> None:
-        directory = str(self.dead.brick_folder(name).parent)
+        directory = str(self.dead.brick_directory(name).parent)
         for command in (
             ["mount", "--bind", directory, directory],
             ["mount", "-o", "remount,ro,bind", directory],
@@ -113,7 +113,7 @@ class Cast:
             run_well(self.dead.machine, command)
         self.broken.append(directory)
 
-    def mend_disk(self) -> None:
+    def repair_disk(self) -> None:
         while self.broken:
             run_well(self.dead.machine, ["umount", "--lazy", self.broken.pop()])
 
@@ -135,7 +135,7 @@ def cast(four: Pool) -> Iterator[Cast]:
     four.settled()
     found = Cast(four)
     yield found
-    found.mend_disk()
+    found.repair_disk()
     if found.slow.alive:
         found.go_on()
     four.restore()
@@ -154,17 +154,17 @@ def test_a_stuck_command_is_visible_holds_its_locks_and_ends_when_its_disk_is_re
     assert "volume/v1" in cast.asked.gd2_done("cluster", "status").out
     assert "TRANSACTION_STUCK" in cast.asked.gd2("health").out
     refused = cast.asked.call(
-        "POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow, folder="other")
+        "POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow, directory="other")
     )
     assert (refused.status, refused.code) == (409, "locked"), refused.message
     assert identity in str(refused.body["errors"][0]["fields"])
     again = cast.asked.gd2("transaction", "resume", identity)
     assert again.code == 1, "the disk is still broken"
     assert "stuck again" in again.err
-    cast.mend_disk()
+    cast.repair_disk()
     assert "failed" in cast.asked.gd2_done("transaction", "resume", identity).out
     assert cast.phase(identity) == "failed"
-    assert mark_of(cast.dead.brick_folder("v1")) is None, "the brick of a volume that never was"
+    assert mark_of(cast.dead.brick_directory("v1")) is None, "the brick of a volume that never was"
     assert cast.pool.settled() == {}
     cast.asked.must("POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow, cast.dead))
 
@@ -176,14 +176,14 @@ def test_an_aborted_stuck_command_frees_its_locks_and_is_undone_when_the_disk_is
     cast.slow.start().ready()
     aborted = cast.asked.gd2_done("transaction", "abort", identity)
     assert "failed" in aborted.out
-    left = f"{cast.dead.address}: directory {cast.dead.brick_folder('v1')} is still marked as a brick of volume v1"
+    left = f"{cast.dead.address}: directory {cast.dead.brick_directory('v1')} is still marked as a brick of volume v1"
     assert left in aborted.out, "what is left where is not said"
     status = cast.asked.status
     assert (status["locks"], status["transactions"]) == ([], [])
     assert status["leftovers"] == [f"{dead_id(cast)}/{identity}"]
-    cast.mend_disk()
+    cast.repair_disk()
     until(lambda: not cast.asked.status["leftovers"], "the peer has done its undo", 40)
-    assert mark_of(cast.dead.brick_folder("v1")) is None
+    assert mark_of(cast.dead.brick_directory("v1")) is None
 
 
 def test_the_pending_undo_of_a_permanently_lost_disk_can_be_forgotten(cast: Cast) -> None:
@@ -201,9 +201,9 @@ def test_the_pending_undo_of_a_permanently_lost_disk_can_be_forgotten(cast: Cast
             "POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow, cast.dead)
         ).message
     )
-    cast.mend_disk()
+    cast.repair_disk()
     until(lambda: not list((cast.dead.state / "undo").glob("*")), "the undo records are discarded")
-    assert mark_of(cast.dead.brick_folder("v1")) is not None, "what was forgotten was undone"
+    assert mark_of(cast.dead.brick_directory("v1")) is not None, "what was forgotten was undone"
 
 
 def test_a_peer_that_dies_in_the_middle_holds_no_lock_and_undoes_its_part_when_it_returns(
@@ -217,11 +217,11 @@ def test_a_peer_that_dies_in_the_middle_holds_no_lock_and_undoes_its_part_when_i
     assert f"{dead_id(cast)}/{identity}" in status["leftovers"]
     assert "UNDO_LEFT" in cast.asked.gd2("health").out
     cast.asked.must("POST", "/v1/volumes", cast.body("v1", cast.asked, cast.slow))
-    assert mark_of(cast.dead.brick_folder("v1")) is not None
+    assert mark_of(cast.dead.brick_directory("v1")) is not None
     cast.dead.start().ready()
     until(lambda: not cast.asked.status["leftovers"], "the returned peer has done its undo")
-    assert mark_of(cast.dead.brick_folder("v1")) is None
-    assert not cast.dead.brick_folder("v1").exists(), "the directory that was made for it"
+    assert mark_of(cast.dead.brick_directory("v1")) is None
+    assert not cast.dead.brick_directory("v1").exists(), "the directory that was made for it"
     assert list(cast.pool.settled()) == ["v1"]
     assert cast.asked.get("/v1/transactions") == []
     for peer in cast.pool.peers:
@@ -240,11 +240,11 @@ def test_a_command_that_hangs_on_a_stopped_peer_can_be_aborted_at_once(cast: Cas
     assert answer is not None
     assert answer.status == 500, answer.message
     assert "aborted" in answer.message
-    assert mark_of(cast.dead.brick_folder("v1")) is None, "a peer that could be asked was not"
+    assert mark_of(cast.dead.brick_directory("v1")) is None, "a peer that could be asked was not"
     cast.go_on()
     assert cast.pool.settled() == {}
     until(lambda: not cast.asked.status["leftovers"], "the stopped peer has done its undo")
-    assert mark_of(cast.slow.brick_folder("v1")) is None, (
+    assert mark_of(cast.slow.brick_directory("v1")) is None, (
         "a step that was long on its way was done after all"
     )
 
@@ -288,7 +288,7 @@ def test_a_command_is_undone_when_the_leader_dies_and_idempotency_keys_give_the_
     assert first.status == again.status == 500, (first, again)
     assert list(cast.asked.volumes()) == ["v0"]
     assert not any(
-        mark_of(p.brick_folder(name))
+        mark_of(p.brick_directory(name))
         for p in (cast.asked, cast.slow, cast.dead)
         for name in ("v1", "v2")
     )

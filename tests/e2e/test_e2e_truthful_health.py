@@ -55,8 +55,8 @@ def xfs_disk(directory: Path) -> Iterator[Path]:
 def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_healed(
     pool: Pool,
 ) -> None:
-    peer, new = pool[0], pool[2].brick_folder("new")
-    with xfs_disk(pool[2].brick_folder("v")) as disk:
+    peer, new = pool[0], pool[2].brick_directory("new")
+    with xfs_disk(pool[2].brick_directory("v")) as disk:
         options = NO_SPINNING | {"storage.health-check-interval": "1"}
         pool.made("v", replica=3, options=options)
         pool.online("v")
@@ -136,7 +136,7 @@ def test_two_servers_have_one_name_each_and_get_recovery_advice(make_pool: MakeP
     replicated(pool, "v", ["node1", "node2"])
     assert "Hostname: node1\n" in second.gluster("peer", "status").out
     assert {peer["name"] for peer in second.peers()} == {"node1", "node2"}
-    first.kill_process(pool.online("v")[f"node1:{first.brick_folder('v')}"])
+    first.kill_process(pool.online("v")[f"node1:{first.brick_directory('v')}"])
     until(lambda: "brick node1:" in second.gd2("events").out, "the event names node1")
 
     notice = findings(second)["TWO_SERVERS"]
@@ -154,7 +154,7 @@ def test_two_servers_have_one_name_each_and_get_recovery_advice(make_pool: MakeP
     for line, words in {
         "volume set v network.ping-timeout 5": "Quorum not met. Volume operation not allowed.",
         "volume start v force": "Quorum not met. Volume operation not allowed.",
-        f"volume remove-brick v replica 1 node1:{first.brick_folder('v')} force": "Quorum not met.",
+        f"volume remove-brick v replica 1 node1:{first.brick_directory('v')} force": "Quorum not met.",
         "peer detach node1 force": "Cluster quorum is not met.",
     }.items():
         refusal, hint = second.gluster(*line.split()).err.splitlines()

@@ -29,7 +29,7 @@ def test_a_volume_changes_to_tls_and_back_while_a_client_writes(make_pool: MakeP
         pool[0].must("POST", "/v1/volumes/v/options", {"options": NO_SPINNING})
         pool[0].must("POST", "/v1/volumes/v/start")
         certify(client, pool[0])
-        target = client.folder / "mount"
+        target = client.directory / "mount"
         target.mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{pool[0].address}:/v", target])
         writer = Writer(client.seen(target), every_s=0.5)
@@ -60,7 +60,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         for words in (("stop", "v"), ("tls", "v", "on"), ("start", "v")):
             peer.gd2_done("volume", *words)
         assert b"vol-servers" not in volfile_answer(peer, "v"), "others give it no certificate"
-        target = client.folder / "mount"
+        target = client.directory / "mount"
         target.mkdir()
         mount = ["mount", "-t", "glusterfs", f"{peer.address}:/v", target]
 
@@ -106,7 +106,7 @@ def test_a_machine_mounts_with_a_certificate_of_the_pool_and_not_without(
         peer.gd2_done("volume", "set", "v", "auth.allow", "10.9.9.9")
         client.run(mount)
         assert not client.seen(target / "file").exists(), "no `*` is left that would let it in"
-    assert (peer.brick_folder("v") / "file").exists()
+    assert (peer.brick_directory("v") / "file").exists()
 
 
 def test_bricks_and_clients_work_with_secure_access_and_custom_certificates(
@@ -127,7 +127,7 @@ def test_bricks_and_clients_work_with_secure_access_and_custom_certificates(
         pool.made("v", peers=(0, 0), replica=2)
         output = peer.gd2_done("volume", "set", "v", "client.ssl", "on", "server.ssl", "on").err
         assert "until it is stopped" in output and "TLS_PENDING" in str(peer.get("/v1/health"))
-        target = client.folder / "mount"
+        target = client.directory / "mount"
         target.mkdir()
         run_well(client, ["mount", "-t", "glusterfs", f"{peer.address}:/v", target])
         run_well(client, ["cp", "/etc/hostname", target / "file"])

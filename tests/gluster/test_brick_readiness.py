@@ -38,7 +38,7 @@ def test_a_job_starts_when_the_last_brick_is_found(ports: dict[str, int]) -> Non
         ports["two"] = 49153
         await until(lambda: begun == ["v"])
         assert made.complete("v", "job", BRICKS) and made.missing("v") == []
-        assert not made.complete("v", "another job", BRICKS), "its bricks are asked for anew"
+        assert not made.complete("v", "another job", BRICKS), "its bricks are queried again"
         await until(lambda: begun == ["v", "v"])
         await made.close()
 

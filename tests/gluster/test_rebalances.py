@@ -169,7 +169,7 @@ def test_an_active_job_wants_a_process_with_all_necessary_arguments(peer: Peer) 
         spec.xlator_options
     )
     assert "*dht.lookup-optimize=off" in spec.xlator_options, (
-        "two peers' processes would give folders different layouts"
+        "two peers' processes would give directories different layouts"
     )
 
 

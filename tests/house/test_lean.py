@@ -40,7 +40,7 @@ print(status, *sorted({name.partition(".")[0] for name in sys.modules} | {name f
 
 def test_a_starting_daemon_loads_no_library_for_unused_features(tmp_path: Path) -> None:
     """A state directory that cannot be created stops the daemon after its imports."""
-    (tmp_path / "state").write_text("a file, no folder")
+    (tmp_path / "state").write_text("a file, not a directory")
     words = [
         "--localstatedir",
         tmp_path / "state",

@@ -27,7 +27,7 @@ def run(*command: str, **options: object) -> subprocess.CompletedProcess[str]:
 
 def label_of(peer: Peer, name: str) -> bytes:
     try:
-        return os.getxattr(peer.brick_folder(name), XATTR)
+        return os.getxattr(peer.brick_directory(name), XATTR)
     except OSError:
         return b""
 

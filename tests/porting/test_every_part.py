@@ -60,7 +60,7 @@ def the_command_replies_in_its_own_shape(pool: Pool) -> None:
         "label": "archive",
     }
     on_bricks = pool[1].get("/v1/volumes/v1/label")[pool[0].id]
-    assert on_bricks == {"by_path": {str(pool[0].brick_folder("v1")): "archive"}, "error": ""}
+    assert on_bricks == {"by_path": {str(pool[0].brick_directory("v1")): "archive"}, "error": ""}
     assert pool[1].gluster("system::", "execute", "labels").out == "v1: archive\n"
     assert pool[1].gluster("system::", "execute", "other").code != 0
 
@@ -74,14 +74,14 @@ def a_client_on_another_machine_mounts_by_label(pool: Pool) -> None:
     assert b"protocol/client" in by_label and b"password" not in by_label
     assert struct.unpack_from(">ii", local_only) == (-1, errno.ENOENT)
 
-    mount = Mount(second, "by-label/archive", second.folder / "by-label")
+    mount = Mount(second, "by-label/archive", second.directory / "by-label")
     pool.mounts.append(mount)
     mount.target.mkdir()
     words = ["glusterfs", "-s", first.address, "--volfile-id", mount.volume, "-l", str(mount.log)]
     words += ["--process-name", "fuse"]
     assert second.machine.run([*words, str(mount.target)]).returncode == 0, mount.log_tail()
     (mount.path / "file").write_text("by label")
-    assert (first.brick_folder("v1") / "file").read_text() == "by label"
+    assert (first.brick_directory("v1") / "file").read_text() == "by label"
     until(
         lambda: kinds_of_clients(first) == {"bitd": True, "scrub": True, "fuse": False},
         "REST distinguishes services from mounts",
@@ -95,7 +95,7 @@ def kinds_of_clients(peer: Peer) -> dict[str, bool]:
 
 
 def an_export_without_secrets_omits_the_passphrase(peer: Peer, other: Peer) -> None:
-    whole, bare, key = peer.folder / "whole", other.folder / "bare", other.folder / "ann"
+    whole, bare, key = peer.directory / "whole", other.directory / "bare", other.directory / "ann"
     key.write_text(peer.gd2_done("--json", "user", "add", "ann", "role", "admin").json["secret"])
     peer.gd2_done("cluster", "export", whole)
     in_clear = "--endpoints", f"http://{peer}", "--user", "ann", "--secret-file", key
@@ -118,15 +118,15 @@ def the_program_is_supervised(peer: Peer) -> None:
     assert "Label Watcher" not in peer.gluster("volume", "status", "v1").out
     peer.restart()
     assert until(lambda: watcher(peer), "the watcher is adopted") == pid
-    os.removexattr(peer.brick_folder("v1"), XATTR)
+    os.removexattr(peer.brick_directory("v1"), XATTR)
     assert peer.machine.run(["sh", "-c", f"kill -9 {pid}"]).returncode == 0
     until(lambda: XATTR in codes(peer).get("SERVICE_OFFLINE", ""), "health shows why it fails")
-    os.setxattr(peer.brick_folder("v1"), XATTR, b"archive")
+    os.setxattr(peer.brick_directory("v1"), XATTR, b"archive")
 
 
 def the_controller_labels_a_new_brick_and_health_reports_the_gap(pool: Pool) -> None:
     first, second = pool.peers
-    old = first.brick_folder("v1")
+    old = first.brick_directory("v1")
     volume_id = os.getxattr(old, "trusted.glusterfs.volume-id")
     first.gd2_done("volume", "stop", "v1")
     until(lambda: not watcher(first), "the watcher stops with its volume")

@@ -123,7 +123,7 @@ def a_peer_without_the_step_is_named(first: Peer, second: Peer) -> None:
 
 
 def a_failure_is_undone(first: Peer, second: Peer) -> None:
-    shutil.rmtree(second.brick_folder("v1"))
+    shutil.rmtree(second.brick_directory("v1"))
     failed = first.call("POST", "/v1/volumes/v1/label", {"label": "two"})
     assert failed.status == 500
     assert "is not a brick of this volume" in failed.message

@@ -60,7 +60,7 @@ def test_without_kernel_notifications_a_script_is_detected_by_directory_timestam
             await until(lambda: len(times_read) > 2)
             looks = len(looked_into)
             await until(lambda: len(times_read) > 8)
-            assert len(looked_into) == looks, "folders were looked into that had not changed"
+            assert len(looked_into) == looks, "unchanged directories were read"
             (post / "S10new").write_text("")
             await until(lambda: changes == [("start/post",)])
             (post / "S10new").unlink()

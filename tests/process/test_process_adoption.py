@@ -82,7 +82,7 @@ def test_an_unknown_process_keeps_running_until_it_is_desired_or_claimed(tmp_pat
         assert r.manager.keep_unknown() == pids
         await r.want()
         await r.want(known)
-        assert sorted(r.processes()) == pids, "one was stopped, or started anew"
+        assert sorted(r.processes()) == pids, "one was stopped or restarted"
         await r.want()
         await until(
             lambda: len(r.processes()) == 1,

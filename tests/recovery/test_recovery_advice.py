@@ -68,7 +68,7 @@ def test_a_damaged_export_is_not_mistaken_for_a_damaged_state_directory(
 
 
 @pytest.mark.parametrize("words", [[], ["--as", "two"]])
-@pytest.mark.parametrize("peer_id", [TWO, POOL], ids=["its old folder", "a fresh daemon's"])
+@pytest.mark.parametrize("peer_id", [TWO, POOL], ids=["its old directory", "a fresh daemon's"])
 def test_a_peer_that_cannot_follow_with_its_state_directory_can_start_without_it(
     state: Path, export: Path, capsys: pytest.CaptureFixture[str], peer_id: str, words: list[str]
 ) -> None:

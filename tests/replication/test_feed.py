@@ -269,7 +269,7 @@ async def test_entries_also_serve_as_a_heartbeat(
     clock = 100.0
     feed._now = lambda: clock  # type: ignore[method-assign]
     (line,) = await live(feed, "a")
-    assert len(line.states) == 1, "it was told when it came"
+    assert len(line.states) == 1, "it was notified when it connected"
     for _ in range(5):
         clock += STATE_AT_REST_S - 0.1
         feed.publish(source.add())
@@ -378,7 +378,7 @@ async def test_a_follower_receives_the_full_online_list_once_and_then_the_differ
     )
     sent = len(line.states)
     feed.tell_all()
-    assert len(line.states) == sent, "nothing changed, and it was told a moment ago"
+    assert len(line.states) == sent, "nothing changed, and it was notified a moment ago"
 
 
 @with_feed

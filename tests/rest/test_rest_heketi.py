@@ -414,7 +414,7 @@ def test_heketis_metrics_for_the_peers_own_devices_are_served_with_ours(rest: Re
         assert float(reported) == 1024 * shown["storage"]["total" if name == "size" else name]
     assert float(lines[f"heketi_device_brick_count{of_device}"]) == len(shown["bricks"]) > 0
     assert sum(line.startswith("heketi_device_size_bytes") for line in lines) == 1, (
-        "the devices of other peers are told by those"
+        "other peers report their own devices"
     )
 
 

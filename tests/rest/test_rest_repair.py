@@ -103,7 +103,7 @@ def test_the_services_of_a_volume_are_listed_per_peer(rest: Rest) -> None:
     )
     silent = [(s["name"], s["online"], s["pid"], s["error"]) for s in found if s["peer-id"] != PEER]
     assert silent == [("Self-heal Daemon", False, 0, "the peer is down")], (
-        "that one should run there, and who didn't answer is told"
+        "that one should run there, and a silent peer is reported"
     )
     assert code_of(rest, "GET", "/v1/volumes/nope/services")[0] == 404
 

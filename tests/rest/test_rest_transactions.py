@@ -90,7 +90,7 @@ def test_leftovers_are_listed_even_after_the_response_is_forgotten(
             kind="brick.prepare",
             arguments={"path": "/secret"},
             error="no answer",
-            meaning="folder /b stays marked",
+            meaning="directory /b stays marked",
         ),
     )
     left = Leftover(transaction=ID, command="volume-create", since=7.0, undo=undo)
@@ -103,7 +103,7 @@ def test_leftovers_are_listed_even_after_the_response_is_forgotten(
             "step": "brick.prepare",
             "error": "no answer",
             "host": "node2",
-            "meaning": "folder /b stays marked",
+            "meaning": "directory /b stays marked",
         }
     ]
     assert rest.get(f"/v1/transactions/{ID}").json == shown

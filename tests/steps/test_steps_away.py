@@ -32,7 +32,7 @@ def its_disk(tmp_path: Path) -> Iterator[Disk]:
         yield found
 
 
-@pytest.mark.parametrize("inside", ["b1", "folder/b1"])
+@pytest.mark.parametrize("inside", ["b1", "dir/b1"])
 def test_an_undo_waits_for_the_disk_and_runs_when_it_is_back(
     place: Place, its_disk: Disk, inside: str
 ) -> None:

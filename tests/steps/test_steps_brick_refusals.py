@@ -92,7 +92,7 @@ def test_a_path_below_a_symbolic_link_is_a_brick_at_its_real_location(place: Pla
 
 def test_the_root_partition_is_refused_without_force(place: Place) -> None:
     if place.bricks.stat().st_dev != os.stat("/").st_dev:
-        pytest.skip("the folder for tests is not on the root partition")
+        pytest.skip("the test directory is not on the root partition")
     for there in (False, True):
         if there:
             place.brick.mkdir()

@@ -29,7 +29,7 @@ ROOT = "00000000-0000-0000-0000-000000000001"
 def brick(tmp_path: Path) -> Path:
     (tmp_path / ".glusterfs" / "00").mkdir(parents=True)
     (tmp_path / ".glusterfs" / "00" / "gfid").write_text("inside")
-    (tmp_path / "folder" / "below").mkdir(parents=True)
+    (tmp_path / "dir" / "below").mkdir(parents=True)
     return tmp_path
 
 
@@ -42,7 +42,7 @@ def test_a_brick_of_empty_directories_is_empty(brick: Path) -> None:
 
 
 def test_a_dht_link_file_does_not_count_as_a_file(brick: Path) -> None:
-    pointer = brick / "folder" / "pointer"
+    pointer = brick / "dir" / "pointer"
     pointer.touch()
     pointer.chmod(0o1000)
     assert look(brick) is None
@@ -52,7 +52,7 @@ def test_a_dht_link_file_does_not_count_as_a_file(brick: Path) -> None:
     "kind", ["file", "empty file", "link", "socket-like", "sticky file with data"]
 )
 def test_remaining_files_are_named(brick: Path, kind: str) -> None:
-    left = brick / "folder" / "below" / "left"
+    left = brick / "dir" / "below" / "left"
     if kind == "link":
         left.symlink_to("nowhere")
     elif kind == "socket-like":
@@ -60,13 +60,13 @@ def test_remaining_files_are_named(brick: Path, kind: str) -> None:
     else:
         left.write_bytes(b"" if kind == "empty file" else b"data")
         left.chmod(0o1000 if kind.startswith("sticky") else 0o644)
-    assert look(brick) == "folder/below/left"
+    assert look(brick) == "dir/below/left"
 
 
 def test_a_directory_with_a_glusterfs_internal_name_counts_below_the_top_level(brick: Path) -> None:
-    (brick / "folder" / ".glusterfs").mkdir()
-    (brick / "folder" / ".glusterfs" / "mine").write_text("x")
-    assert look(brick) == "folder/.glusterfs/mine"
+    (brick / "dir" / ".glusterfs").mkdir()
+    (brick / "dir" / ".glusterfs" / "mine").write_text("x")
+    assert look(brick) == "dir/.glusterfs/mine"
 
 
 def test_the_search_has_a_time_limit(brick: Path) -> None:

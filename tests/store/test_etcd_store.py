@@ -308,7 +308,7 @@ async def test_while_etcd_is_offline_a_store_starts_only_from_its_own_intact_loc
         last = await store.commit(one("k", b"3"), timeout_s=T)
         assert [event.revision for event in await asyncio.wait_for(anext(watch), T)] == [
             last.revision
-        ], "it goes on from the copy"
+        ], "it continues from the copy"
         await store.close()
         etcd.kill(0)
         with pytest.raises(StoreError, match="no usable answer"):
@@ -357,7 +357,9 @@ async def test_a_commit_with_too_many_keys_is_refused_and_names_the_etcd_flag_to
             with pytest.raises(TooLarge, match="--max-txn-ops"):
                 await store.commit(commit, timeout_s=T)
         assert store.list("j") == []
-        assert (await store.commit(one("j"), timeout_s=T)).outcome == "done", "the store goes on"
+        assert (await store.commit(one("j"), timeout_s=T)).outcome == "done", (
+            "the store keeps working"
+        )
 
 
 @awaited

@@ -522,7 +522,7 @@ def test_a_process_killed_while_writing_loses_nothing_that_it_acknowledged(tmp_p
         assert child.stdout is not None
         for _ in range(40):
             line = child.stdout.readline()
-            assert line, "the writer ended by itself"
+            assert line, "the writer exited early"
             revision = int(line)
             assert revision >= acknowledged, "an acknowledged revision was lost"
             acknowledged = revision

@@ -347,7 +347,7 @@ def test_batched_entries_are_as_durable_as_single_entries() -> None:
         log.truncate(3)
         log.append(entry(3, 2))
         log.synced(4)
-        assert log.durable_index == 2, "the first two stayed, the third came anew"
+        assert log.durable_index == 2, "the first two stayed, the third was written again"
         log.synced(log.change_number)
         assert (log.durable_index, log.config.voters) == (3, ("peer",))
 

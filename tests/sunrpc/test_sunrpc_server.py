@@ -407,7 +407,7 @@ def test_refresh_notifies_only_clients_whose_volfile_changed() -> None:
             assert await changed.record() == fetchspec(1)
             assert await same.alive() and await other.alive()
             assert await h.server.refresh(lambda group: group == "v1") == 0, (
-                "one change is told once"
+                "one change is announced once"
             )
             assert await changed.getspec("/v1") == (11, b"one changed")
             h.backend.specs["/v1"] = "one changed again"

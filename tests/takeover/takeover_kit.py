@@ -37,5 +37,5 @@ class ForkedCluster(Cluster):
     def start_gd2raft(self, peer: Host) -> None:
         command = [PROGRAMS / "gd2raft", "--config", config(peer)]
         self._daemons.append(
-            Namespaced(self._rig, peer).start(command, peer.folder / "gd2raft.log")
+            Namespaced(self._rig, peer).start(command, peer.directory / "gd2raft.log")
         )

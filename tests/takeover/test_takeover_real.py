@@ -45,9 +45,9 @@ def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins
         first, second = cluster.peers
         cluster.volume("spread", [], 2)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann")
-        (first.folder / "lib/events").mkdir(exist_ok=True)
-        (first.folder / "lib/events/webhooks.json").write_text('{"http://127.0.0.1:9/": "t"}')
-        code, state = cluster.take_over(first), first.folder / "state"
+        (first.directory / "lib/events").mkdir(exist_ok=True)
+        (first.directory / "lib/events/webhooks.json").write_text('{"http://127.0.0.1:9/": "t"}')
+        code, state = cluster.take_over(first), first.directory / "state"
         cluster.until_adopted(first, "spread")
         assert "http://127.0.0.1:9/" in cluster.gd2(first, "webhook", "list")
         pool = identity.load(state)
@@ -66,7 +66,7 @@ def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins
         assert "user.owner bob (only here)" in cluster.takeover(second, "run", code, check=False)
         cluster.gluster("volume", "set", "spread", "user.owner", "ann", at=1)
         assert "run TOKEN" in cluster.takeover(second, "check")
-        info = second.folder / "lib/vols/spread/info"
+        info = second.directory / "lib/vols/spread/info"
         sound = info.read_text()
         info.write_text(sound.replace("password=", "password=0"))
         assert "differ from those" in cluster.takeover(second, "run", code, check=False)
@@ -79,7 +79,7 @@ def test_during_a_takeover_only_a_peer_with_the_token_and_the_same_volumes_joins
         file = state / takeover_arrival.INVITATION
         file.write_text(json.dumps({**json.loads(file.read_text()), "until": time.time() - 1}))
         assert "token has expired" in cluster.takeover(second, "run", code, check=False)
-        assert not any((second.folder / "state").iterdir())
+        assert not any((second.directory / "state").iterdir())
 
         code = cluster.take_over(first)
         cluster.take_over(second, code)

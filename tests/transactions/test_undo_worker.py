@@ -35,7 +35,7 @@ class Directory(Arguments, frozen=True, kw_only=True):
     path: str
 
 
-KIND = StepKind("folder.make", Directory, undoable=True, timeout_s=5)
+KIND = StepKind("directory.make", Directory, undoable=True, timeout_s=5)
 
 
 class Peer:

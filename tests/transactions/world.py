@@ -118,7 +118,7 @@ class World:
         self.was_stuck = True
         assert record.problems, "stuck without a reason"
         assert not any(problem["kind"] == "unreachable" for problem in record.problems), (
-            "stuck because of a peer that is away"
+            "stuck because of an offline peer"
         )
         assert not self.committed, "stuck after the commit"
         for name in self.plan.locks:

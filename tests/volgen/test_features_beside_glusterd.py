@@ -124,14 +124,14 @@ def test_shared_storage_has_the_same_volfiles_and_none_for_other_machines() -> N
         pool = both_made(host, name)
         assert list(differing(host, pool, name)) == []
         theirs = {
-            file.name: file.read_text() for file in host.folder.glob(f"lib/vols/{name}/*.vol")
+            file.name: file.read_text() for file in host.directory.glob(f"lib/vols/{name}/*.vol")
         }
         assert f"{name}.tcp-fuse.vol" not in theirs
         assert sum("option strict-auth-accept true" in text for text in theirs.values()) == 2
 
 
 def both_made(host: Host, name: str) -> Pool:
-    directory = host.folder / "bricks" / name
+    directory = host.directory / "bricks" / name
     directory.mkdir()
     paths = [f"{directory}/b{number}" for number in (1, 2)]
     assert gluster(
@@ -160,7 +160,7 @@ def accepted(pool: Pool, name: str, same: Same) -> bool:
 def differing(host: Host, pool: Pool, name: str) -> Iterator[str]:
     volume = pool.view().volume(name)
     assert volume is not None
-    library = host.folder / "lib"
+    library = host.directory / "lib"
     theirs = dict(
         re.findall(
             r"^([^=\n]+)=(.*)$", (library / "vols" / name / "info").read_text(), re.MULTILINE

@@ -27,7 +27,7 @@ def back_up(peer: Peer, name: str = "backup") -> Path:
     assert peer.process is not None
     peer.process.send_signal(signal.SIGSTOP)
     try:
-        return Path(shutil.copytree(peer.state, peer.folder / name, symlinks=True))
+        return Path(shutil.copytree(peer.state, peer.directory / name, symlinks=True))
     finally:
         with contextlib.suppress(ProcessLookupError):
             peer.process.send_signal(signal.SIGCONT)

@@ -11,7 +11,7 @@ from kit.pool import Pool
 
 
 def disk_of(peer: Peer) -> Path:
-    return peer.folder / "disk"
+    return peer.directory / "disk"
 
 
 def equip(pool: Pool, size: str) -> Pool:
@@ -57,14 +57,14 @@ def records_match_disks(pool: Pool) -> bool:
     return True
 
 
-def write(folder: Path, name: str) -> dict[str, bytes]:
-    (folder / name).mkdir()
+def write(directory: Path, name: str) -> dict[str, bytes]:
+    (directory / name).mkdir()
     texts = {f"{name}/f{i}": os.urandom(2000) for i in range(8)}
     for path, text in texts.items():
-        (folder / path).write_bytes(text)
+        (directory / path).write_bytes(text)
     return texts
 
 
-def all_there(folder: Path, texts: dict[str, bytes]) -> bool:
-    assert {path: (folder / path).read_bytes() for path in texts} == texts
+def all_there(directory: Path, texts: dict[str, bytes]) -> bool:
+    assert {path: (directory / path).read_bytes() for path in texts} == texts
     return True

@@ -29,7 +29,7 @@ def mount_points(peer: Peer) -> list[str]:
 
 
 def mount_new_disk(peer: Peer, mkfs: str) -> Path:
-    disk = peer.folder / "disk"
+    disk = peer.directory / "disk"
     shell(
         peer,
         f"truncate -s 8G {disk}.img; {mkfs} -q {disk}.img; mkdir {disk}; "
@@ -106,7 +106,7 @@ class LoopDevices(Disks):
         self.peers[0].must("POST", "/v1/volumes", request)
 
     def _listing(self, peer: Peer) -> str:
-        return f"ls {peer.folder}/disk"
+        return f"ls {peer.directory}/disk"
 
 
 class ThinVolumes(Disks):
@@ -122,7 +122,7 @@ class ThinVolumes(Disks):
         shell(peer, f"lvchange -an -S 'vg_name={self.group} && lv_name=~^gd2_'")
 
     def _file_system(self, peer: Peer, name: str) -> Path:
-        device, root = f"/dev/{self.group}/{name}", peer.folder / self.group / name
+        device, root = f"/dev/{self.group}/{name}", peer.directory / self.group / name
         os.makedirs(root)
         shell(
             peer,

@@ -32,7 +32,7 @@ class Machine(Protocol):
     """Its directory has the same path inside and outside. For `forks`, see forked.py."""
 
     address: str
-    folder: Path
+    directory: Path
     forks: bool
 
     def start(self, command: Command, log: Path) -> Running:
@@ -93,14 +93,14 @@ def run_well(machine: Machine, command: Command, timeout_s: float = 20.0) -> Non
 
 
 @contextlib.contextmanager
-def tmpfs(machine: Machine, folder: Path, options: str) -> Iterator[Path]:
+def tmpfs(machine: Machine, directory: Path, options: str) -> Iterator[Path]:
     """Mount a small file system on the machine, and yield its path as the machine sees it."""
-    folder.mkdir(parents=True, exist_ok=True)
-    run_well(machine, ["mount", "-t", "tmpfs", "-o", options, "tmpfs", folder])
+    directory.mkdir(parents=True, exist_ok=True)
+    run_well(machine, ["mount", "-t", "tmpfs", "-o", options, "tmpfs", directory])
     try:
-        yield folder
+        yield directory
     finally:
-        run_well(machine, ["umount", "-l", folder])
+        run_well(machine, ["umount", "-l", directory])
 
 
 def is_gluster(argv: Sequence[str]) -> bool:
@@ -110,11 +110,11 @@ def is_gluster(argv: Sequence[str]) -> bool:
 class Loopback:
     """A machine that is a loopback address. Its directory and address identify it."""
 
-    def __init__(self, address: str, folder: Path) -> None:
+    def __init__(self, address: str, directory: Path) -> None:
         self.address = address
-        self.folder = folder
+        self.directory = directory
         self.forks = BY_DEFAULT
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
 
     def start(self, command: Command, log: Path) -> Running:
         with log.open("ab") as sink:
@@ -155,7 +155,7 @@ class Loopback:
         return found
 
     def _is_ours(self, word: str) -> bool:
-        return word == self.address or f"{self.folder}/" in word
+        return word == self.address or f"{self.directory}/" in word
 
     def unplug(self) -> None:
         raise AssertionError(
@@ -178,7 +178,7 @@ class Namespaced:
         self._rig = rig
         self._host = host
         self.address = host.address
-        self.folder = host.folder
+        self.directory = host.directory
         self.forks = BY_DEFAULT
 
     def start(self, command: Command, log: Path) -> Running:
@@ -228,9 +228,9 @@ class Namespaced:
 
 
 @contextlib.contextmanager
-def loopback_machines(size: int, folder: Path) -> Iterator[list[Machine]]:
+def loopback_machines(size: int, directory: Path) -> Iterator[list[Machine]]:
     with claimed_net() as net:
-        yield [Loopback(f"{NETWORK}.{net}.{i}", folder / f"peer{i}") for i in range(1, size + 1)]
+        yield [Loopback(f"{NETWORK}.{net}.{i}", directory / f"peer{i}") for i in range(1, size + 1)]
 
 
 @contextlib.contextmanager
@@ -248,9 +248,9 @@ def claimed_net() -> Iterator[int]:
 
 
 @contextlib.contextmanager
-def namespaced_machines(size: int, folder: Path) -> Iterator[list[Machine]]:
+def namespaced_machines(size: int, directory: Path) -> Iterator[list[Machine]]:
     try:
-        with Rig(size, folder=folder) as rig:
+        with Rig(size, directory=directory) as rig:
             yield [Namespaced(rig, host) for host in rig.hosts]
     except RigError as error:
         raise AssertionError(str(error)) from error

@@ -26,15 +26,15 @@ def defaults(pool: Pool, **settings: object) -> Pool:
 
 def knows(machine: Machine, *lines: str) -> None:
     """Write the machine's /etc/hosts."""
-    (machine.folder / "hosts").write_text(LOCALHOST + "".join(f"{line}\n" for line in lines))
+    (machine.directory / "hosts").write_text(LOCALHOST + "".join(f"{line}\n" for line in lines))
 
 
 @contextlib.contextmanager
 def mounted(machine: Machine, source: str, *options: str) -> Iterator[Path]:
     """Mount a volume on a machine that is not a peer, and yield the path that the test sees."""
-    target = machine.folder / "mnt"
+    target = machine.directory / "mnt"
     target.mkdir(exist_ok=True)
-    log = machine.folder / "client.log"
+    log = machine.directory / "client.log"
     words = ",".join((f"log-file={log}", *options))
     run_well(machine, ["mount", "-t", "glusterfs", "-o", words, source, target], 40)
     try:
@@ -53,7 +53,7 @@ def reaches_all(path: Path, name: str, bricks: Sequence[Path]) -> None:
 
 
 def brick(peer: Peer, host: str, name: str) -> str:
-    return f"{host}:{peer.brick_folder(name)}"
+    return f"{host}:{peer.brick_directory(name)}"
 
 
 def ip(machine: Machine, *commands: str) -> None:
@@ -73,7 +73,7 @@ def firewall(machine: Machine, rule: str) -> Iterator[None]:
 @contextlib.contextmanager
 def dns(server: Machine, users: Sequence[Machine]) -> Iterator[Callable[..., None]]:
     """Run the only name server of `users`. Yield a function (names, delay_s=0) to set its zone."""
-    zone, resolver, log = (server.folder / name for name in ("zone", "resolv.conf", "dns.log"))
+    zone, resolver, log = (server.directory / name for name in ("zone", "resolv.conf", "dns.log"))
 
     def answers(names: dict[str, str], delay_s: float = 0.0) -> None:
         zone.with_suffix(".new").write_text(json.dumps({"names": names, "delay_s": delay_s}))

@@ -12,9 +12,9 @@ Program = list[Path | str]
 
 
 @functools.cache
-def unpacked(folder: Path, release: Release) -> Program:
+def unpacked(directory: Path, release: Release) -> Program:
     try:
-        found = release.sources(folder / f"release-{release}")
+        found = release.sources(directory / f"release-{release}")
     except NoHistory as error:
         pytest.skip(str(error))
     return ["/usr/bin/env", *(f"{k}={v}" for k, v in found.items())]

@@ -33,7 +33,7 @@ NO_TIME_WAIT = struct.pack("ii", 1, 0)
 """Each poll would leave a socket behind for a minute."""
 
 
-class Answer(NamedTuple):
+class PeerResponse(NamedTuple):
     """A REST response. `body` is the decoded JSON, or None if it is empty."""
 
     status: int
@@ -80,16 +80,16 @@ class Peer:
     def __init__(self, machine: Machine, **settings: object) -> None:
         self.machine = machine
         self.address = machine.address
-        self.folder = machine.folder
-        self.state = self.folder / "state"
-        self.run_folder = self.folder / "run"
-        self.bricks = self.folder / "bricks"
+        self.directory = machine.directory
+        self.state = self.directory / "state"
+        self.run_directory = self.directory / "run"
+        self.bricks = self.directory / "bricks"
         # not this machine's own scripts, unless a test wants them
-        self.hooks = self.folder / "hooks"
-        self.socket = self.folder / "glusterd.socket"
+        self.hooks = self.directory / "hooks"
+        self.socket = self.directory / "glusterd.socket"
         self.bricks.mkdir(exist_ok=True)
-        self.config = self.folder / "gd2raft.toml"
-        self.log = self.folder / "daemon.log"
+        self.config = self.directory / "gd2raft.toml"
+        self.log = self.directory / "daemon.log"
         self.process: Running | None = None
         self.cut_off = False
         self.program: list[Path | str] = [BIN / "gd2raft"]
@@ -97,11 +97,16 @@ class Peer:
 
     # the daemon
 
+    @property
+    def folder(self) -> Path:
+        """Return `directory` under the name that tests/released/make.py uses."""
+        return self.directory
+
     def configure(self, **settings: object) -> None:
         usual = {
             "localstatedir": str(self.state),
-            "rundir": str(self.run_folder),
-            "logdir": str(self.folder / "log"),
+            "rundir": str(self.run_directory),
+            "logdir": str(self.directory / "log"),
             "logfile": "-",
             "peeraddress": f"{self.address}:{PEER_PORT}",
             "clientaddress": f"{self.address}:{REST_PORT}",
@@ -193,7 +198,7 @@ class Peer:
         timeout_s: float = 60.0,
         key: str = "",
         **query: str,
-    ) -> Answer:
+    ) -> PeerResponse:
         """Send one request with a valid token. `key` is its Idempotency-Key.
 
         Raises OSError or http.client.HTTPException when there is no response.
@@ -212,7 +217,7 @@ class Peer:
                 connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_TIME_WAIT)
         finally:
             connection.close()
-        return Answer(reply.status, reply.headers, json.loads(text) if text else None)
+        return PeerResponse(reply.status, reply.headers, json.loads(text) if text else None)
 
     def connection(self, timeout_s: float = 20.0) -> http.client.HTTPConnection:
         """Open a connection to the daemon's REST API, without a token."""
@@ -302,7 +307,7 @@ class Peer:
         """Return `ADDRESS:/path`, as commands expect it."""
         return f"{self.address}:{self.bricks / name}"
 
-    def brick_folder(self, name: str) -> Path:
+    def brick_directory(self, name: str) -> Path:
         return self.bricks / name
 
     def brick_pids(self) -> set[int]:

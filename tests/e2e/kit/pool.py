@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from .machine import SETTINGS, USUAL, Machine
-from .peer import Answer, Peer
+from .peer import Peer, PeerResponse
 from .waiting import until
 
 OPEN: list[Pool] = []
@@ -140,7 +140,7 @@ class Pool:
 
     def create(
         self, name: str, *, peers: Sequence[int] = (), by: int = 0, **words: object
-    ) -> Answer:
+    ) -> PeerResponse:
         """Send POST /v1/volumes to peer `by`, with arguments named as in glusterd.
 
         Each of `peers` (by default all) gets one brick directory called `name`.
@@ -198,7 +198,7 @@ class Pool:
 
     def mount(self, volume: str, peer: int = 0) -> Mount:
         mount = Mount(
-            self[peer], volume, self[peer].folder / "mounts" / f"{volume}-{len(self.mounts)}"
+            self[peer], volume, self[peer].directory / "mounts" / f"{volume}-{len(self.mounts)}"
         )
         self.mounts.append(mount)
         return mount.attach()
@@ -244,7 +244,7 @@ class Pool:
         mounted = [
             line
             for line in Path("/proc/self/mounts").read_text().splitlines()
-            if f" {self[0].folder.parent}/" in line
+            if f" {self[0].directory.parent}/" in line
         ]
         assert not mounted, f"still mounted: {mounted}"
         assert self.tasks_may_fail or not (failed := self._failed_tasks()), failed
@@ -260,10 +260,10 @@ class Pool:
         for peer in self.peers:
             for mount in peer.machine.seen(peer.state / "mounts").glob("*"):
                 peer.machine.run(["umount", str(peer.state / "mounts" / mount.name)])
-            for mount in peer.machine.seen(peer.run_folder / "mounts").glob(
+            for mount in peer.machine.seen(peer.run_directory / "mounts").glob(
                 "*"
             ):  # the daemon's own
-                peer.machine.run(["umount", "-l", str(peer.run_folder / "mounts" / mount.name)])
+                peer.machine.run(["umount", "-l", str(peer.run_directory / "mounts" / mount.name)])
 
     def _nothing_runs(self) -> bool:
         pids = [(peer, pid) for peer in self.peers for pid in peer.machine.gluster_processes()]
@@ -305,18 +305,18 @@ def same_state(members: Sequence[Peer]) -> tuple[dict[str, dict[str, Any]]] | No
     return ({v["name"]: v for v in found[0][1]},)
 
 
-def mark_of(folder: Path) -> bytes | None:
+def mark_of(directory: Path) -> bytes | None:
     """Return the volume-id of a brick directory, or None if the directory or id is missing."""
     try:
-        return os.getxattr(folder, VOLUME_ID)
+        return os.getxattr(directory, VOLUME_ID)
     except OSError:
         return None
 
 
 @contextlib.contextmanager
-def open_pool(size: int, folder: Path, setting: str = USUAL, spare: int = 0) -> Iterator[Pool]:
+def open_pool(size: int, directory: Path, setting: str = USUAL, spare: int = 0) -> Iterator[Pool]:
     """Yield a pool whose daemons are not started yet. Only its files remain afterwards."""
-    with SETTINGS[setting](size + spare, folder) as machines:
+    with SETTINGS[setting](size + spare, directory) as machines:
         pool = Pool(machines[:size], machines[size:])
         OPEN.append(pool)
         try:

@@ -24,11 +24,11 @@ HALF_MADE = re.compile(
 NOT_DATA = {".glusterfs", ".trashcan"}
 
 
-def data_files(folder: Path) -> list[str]:
+def data_files(directory: Path) -> list[str]:
     """List the files on a brick, without DHT's link files."""
     found = []
-    for path in folder.rglob("*"):
-        inside = path.relative_to(folder)
+    for path in directory.rglob("*"):
+        inside = path.relative_to(directory)
         if (
             inside.parts[0] not in NOT_DATA
             and path.is_file()
@@ -75,7 +75,7 @@ def over(
 
 
 def rebalance_errors(peer: Peer, volume: str) -> list[str]:
-    log = peer.folder / "log" / f"{volume}-rebalance.log"
+    log = peer.directory / "log" / f"{volume}-rebalance.log"
     return (
         [line for line in log.read_text(errors="replace").splitlines() if "] E [" in line]
         if log.exists()

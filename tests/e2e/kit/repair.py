@@ -13,8 +13,8 @@ from kit.waiting import until
 HEAL_S = 40.0
 
 
-def fill(root: Path, name: str, folders: int = 2, files: int = 2) -> None:
-    for i in range(folders):
+def fill(root: Path, name: str, directories: int = 2, files: int = 2) -> None:
+    for i in range(directories):
         directory = root / name / f"d{i}"
         directory.mkdir(parents=True)
         for j in range(files):

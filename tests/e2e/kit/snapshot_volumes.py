@@ -21,7 +21,7 @@ def pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
     """Three peers in namespaces. Their mounts end with the namespaces."""
     with open_pool(3, tmp_path_factory.mktemp("p"), "namespaces") as made:
         for peer in made.peers:
-            image = peer.folder / "disk.img"
+            image = peer.directory / "disk.img"
             image.touch()
             os.truncate(image, 2 << 30)
             run_well(peer.machine, ["mkfs.btrfs", "-q", image])

@@ -15,7 +15,7 @@ from gd2raft.devices.pause import is_stopped
 
 from . import traps
 from .disks import NEIGHBOUR, Disks
-from .peer import Answer, Peer
+from .peer import Peer, PeerResponse
 from .pool import Mount
 from .traps import Points
 from .waiting import until
@@ -86,7 +86,7 @@ class Scenario:
 
     @contextlib.contextmanager
     def mounted(self, name: str) -> Iterator[Path]:
-        target = self.peer.folder / "mounts" / f"{self.volume}-{next(self._mounts)}"
+        target = self.peer.directory / "mounts" / f"{self.volume}-{next(self._mounts)}"
         mount = Mount(self.peer, name, target).attach()
         try:
             yield mount.path
@@ -200,7 +200,7 @@ class Scenario:
 
     def _interrupted(
         self, points: Points, method: str, path: str, body: object = None
-    ) -> Iterator[Answer | None]:
+    ) -> Iterator[PeerResponse | None]:
         """Yield the answer to each interrupted attempt once it has been finished or undone.
 
         The answer is None if the first peer's daemon died. The last attempt is not interrupted.
@@ -230,7 +230,7 @@ class Scenario:
 
     def _brick_processes(self) -> list[int]:
         """Return the pids, as the test sees them, of the bricks of all peers."""
-        directory = os.fsencode(self.peer.folder.parent)
+        directory = os.fsencode(self.peer.directory.parent)
         found = []
         for file in Path("/proc").glob("[0-9]*/cmdline"):
             with contextlib.suppress(OSError):

@@ -60,5 +60,5 @@ def restore(backup: Path, brick: Path) -> None:
 def is_healed(pool: Pool, name: str) -> bool:
     pool[0].gd2("volume", "heal", name)
     return not any(
-        is_entry(e.name) for p in pool.peers for e in (p.brick_folder(name) / INDEX).iterdir()
+        is_entry(e.name) for p in pool.peers for e in (p.brick_directory(name) / INDEX).iterdir()
     )

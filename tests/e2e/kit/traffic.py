@@ -15,7 +15,7 @@ from pathlib import Path
 
 from kit.waiting import pause, until
 
-FOLDERS = 4
+DIRECTORIES = 4
 """A directory costs more than a file to create, rebalance and heal."""
 READ_EVERY_S = 0.05
 ROOT_CACHED_S = 2.5
@@ -58,7 +58,7 @@ class Writer(threading.Thread):
         while not self.ending.wait(self._every_s):
             number += 1
             try:
-                self.write(f"live{number % FOLDERS}/file{number}")
+                self.write(f"live{number % DIRECTORIES}/file{number}")
             except OSError as error:
                 self.errors.append(f"file {number}: {error}")
 
@@ -109,7 +109,7 @@ def writing(mount: Path, every_s: float, files: int = 0) -> Iterator[Writer]:
     """Write `files` files, and keep writing during the context. No write may fail."""
     writer = Writer(mount, every_s)
     for number in range(files):
-        writer.write(f"folder{number % FOLDERS}/file{number}")
+        writer.write(f"folder{number % DIRECTORIES}/file{number}")
     writer.start()
     try:
         yield writer
@@ -174,9 +174,9 @@ def reading(mounts: Sequence[Path], names: Sequence[str]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def staying_in(folder: Path) -> Iterator[Callable[[Sequence[str]], list[str]]]:
+def staying_in(directory: Path) -> Iterator[Callable[[Sequence[str]], list[str]]]:
     """Hold a directory open, and yield a function that lists the names not found from there."""
-    held = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    held = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         yield lambda names: [name for name in names if not os.access(name, os.F_OK, dir_fd=held)]
     finally:

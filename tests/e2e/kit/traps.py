@@ -104,12 +104,12 @@ def midway(how: str) -> Points:
 def arm(peer: Peer, points: Points, tried: Collection[str]) -> None:
     """Interrupt the next command at the first of the points that has not been tried."""
     trap = {**points._asdict(), "tried": list(tried), "seen": [], "sprung": ""}
-    (draft := peer.folder / "trap.new").write_text(json.dumps(trap))
-    draft.rename(peer.folder / "trap")
+    (draft := peer.directory / "trap.new").write_text(json.dumps(trap))
+    draft.rename(peer.directory / "trap")
 
 
 def disarm(peer: Peer) -> str:
     """Return the point at which the command was interrupted, or "" if it was not."""
-    trap = json.loads((file := peer.folder / "trap").read_text())
+    trap = json.loads((file := peer.directory / "trap").read_text())
     file.unlink()
     return str(trap["sprung"])

@@ -37,7 +37,7 @@ def client_machine(pool: Pool) -> Iterator[Machine]:
 
 
 def certify(machine: Machine, peer: Peer, name: str = "app1") -> None:
-    made = machine.folder / name
+    made = machine.directory / name
     peer.gd2_done("client", "certificate", name, "folder", made)
     assert (made / "glusterfs.key").stat().st_mode & 0o777 == 0o600
     run_well(machine, ["cp", "-r", f"{made}/.", LOOKED_FOR])

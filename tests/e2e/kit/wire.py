@@ -26,11 +26,11 @@ TCP = 6
 
 
 @contextlib.contextmanager
-def recorded(machine: Machine, folder: Path) -> Iterator[Path]:
+def recorded(machine: Machine, directory: Path) -> Iterator[Path]:
     """Yield the file of the recording. Read it with `streams` after the context has ended."""
-    file = folder / "packets"
+    file = directory / "packets"
     words = [sys.executable, "-c", SNIFFER, file]
-    sniffer = machine.start(words, folder / "sniffer.log")
+    sniffer = machine.start(words, directory / "sniffer.log")
     try:
         until(lambda: file.exists() and file.stat().st_size >= 5, "the recorder runs")
         yield file
