@@ -121,8 +121,10 @@ class Gate:
     def _stale_and_running(self, local: LocalBrick, stamp: Stamp, hearing: Hearing) -> str:
         """Return the name of a running witness that this brick knows to be stale, or ""."""
         for witness in local.witnesses if local.redundant else ():
-            report = hearing.reports.get(witness.id)
-            if report and report.running and not report.stamp.includes(stamp.seen.get(witness.id)):
+            if (report := hearing.reports.get(witness.id)) is None or not report.running:
+                continue
+            rolled_back = not report.stamp.includes(stamp.seen.get(witness.id))
+            if rolled_back or generations.is_left_behind(witness):
                 return brick_name(self._context.view(), witness)
         return ""
 
