@@ -12,6 +12,8 @@ from bench.integrity.volume_types import TYPES
 from bench.rig.sides import NotDone
 
 PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
+GUARANTEES = "operate/guarantees.md"
+"""The page of the manual that also shows the table."""
 
 
 class Result(NamedTuple):
@@ -97,4 +99,6 @@ def table(runs: Sequence[Run]) -> list[list[str]]:
 
 def write_docs(runs: Sequence[Run]) -> None:
     facts = [run.totals() for run in runs]
-    report.write_section("integrity", "Data integrity", facts, report.markdown(table(runs)))
+    outcomes = report.markdown(table(runs))
+    report.write_section("integrity", "Data integrity", facts, outcomes)
+    report.replace_section(report.DOCS / GUARANTEES, "integrity", outcomes)

@@ -10,10 +10,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from bench.common import report
 from bench.integrity import disks, limits, run
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import pools
-from bench.integrity.results import Result, Run
+from bench.integrity.results import GUARANTEES, Result, Run, write_docs
 from bench.integrity.volume_types import TYPES
 
 
@@ -81,6 +82,20 @@ def test_saved_runs_are_rendered_with_the_worst_outcome_of_each_cell(
     assert run.main(["--render", str(tmp_path / "0"), str(tmp_path / "1")]) == 1
     words = " ".join(capsys.readouterr().out.split())
     assert words.startswith("operation arbiter sharded grow FAILED - clone - refused")
+
+
+@pytest.mark.fast
+def test_the_table_is_written_to_the_results_and_to_the_guarantees(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    guarantees = tmp_path / GUARANTEES
+    guarantees.parent.mkdir()
+    guarantees.write_text((report.DOCS / GUARANTEES).read_text())
+    monkeypatch.setattr(report, "DOCS", tmp_path)
+    monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
+    write_docs([Run(7, [Result("grow", "arbiter", "refused")], 9)])
+    assert "| grow | refused |" in report.PAGE.read_text()
+    assert "| grow | refused |" in guarantees.read_text().partition("## What is not covered")[0]
 
 
 @pytest.mark.fast

@@ -23,6 +23,7 @@ from docs_shell import BIN, COMMAND_S, Output, Shell
 from kit.peer import REST_PORT
 from kit.pool import Pool, open_pool
 
+from bench.integrity.operations import OPERATIONS
 from gd2cli import main
 from gd2cli.tree import WordsCommand
 from gd2cli.words import words_of
@@ -108,6 +109,23 @@ def test_every_link_to_a_heading_resolves() -> None:
         if anchor not in anchors(page.parent / target if target else page)
     ]
     assert broken == []
+
+
+@pytest.mark.fast
+def test_the_guarantees_name_every_operation_of_the_integrity_benchmark() -> None:
+    page = (DOCS / "operate" / "guarantees.md").read_text()
+    assert [name for name in OPERATIONS if f"`{name}`" not in page] == []
+
+
+@pytest.mark.fast
+def test_the_manual_stays_short() -> None:
+    """Move corner cases to docs/reference/details before you raise a limit."""
+
+    def words(*pages: Path) -> int:
+        return sum(len(page.read_text().split()) for page in pages)
+
+    assert words(*DOCS.glob("operate/*.md")) <= 25_000
+    assert words(DOCS / "benchmarks.md") <= 2_500
 
 
 # run

@@ -233,9 +233,8 @@ def test_other_types_of_volume_are_served_and_restored(
 
 
 def test_the_backup_script_of_the_manual_archives_a_volume(pool: Pool) -> None:
-    first, page = pool[0], Path(__file__).parents[2] / "docs" / "operate" / "snapshots.md"
-    section = page.read_text().partition("\n## Back up a volume\n")[2]
-    script = section.partition("```sh\n")[2].partition("```")[0]
+    first, page = pool[0], Path(__file__).parents[2] / "docs" / "operate" / "backup-volume.md"
+    script = page.read_text().partition("```sh\n")[2].partition("```")[0]
     assert script.startswith("#!/bin/sh\n# Usage: backup-volume ")
     wanted = fill(volume(pool, "saved", (1,)).path, "early")
     (target := first.directory / "backup").mkdir()
