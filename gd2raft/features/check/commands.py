@@ -14,6 +14,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import heal_blockers, jobs, schedules
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records
@@ -34,7 +35,7 @@ class VolumeCheck(Request, frozen=True, kw_only=True):
 
     volume: str
     deep: bool = False
-    paths: tuple[str, ...] = ()
+    paths: tuple[VolumeText, ...] = ()
     rate_limit: int = DEFAULT_RATE
 
 
@@ -46,9 +47,9 @@ class VolumeRepair(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    paths: tuple[str, ...] = ()
-    source: str = ""
-    check: str = ""
+    paths: tuple[VolumeText, ...] = ()
+    source: VolumeText = ""
+    check: VolumeText = ""
     rate_limit: int = DEFAULT_RATE
 
 
@@ -63,9 +64,9 @@ class CheckSchedule(Request, frozen=True, kw_only=True):
     """
 
     volume: str
-    quick: str = ""
-    deep: str = ""
-    at: str = "00:00"
+    quick: VolumeText = ""
+    deep: VolumeText = ""
+    at: VolumeText = "00:00"
     repair: bool = False
     rate_limit: int = DEFAULT_RATE
 

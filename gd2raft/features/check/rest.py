@@ -90,7 +90,7 @@ def schedule_info(schedule: Schedule) -> CheckScheduleInfo:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     f"GET {commands.PATH}", "volume-check-get", VolumeCheckReport, parameters=(*READ, OFFSET)
 )
 async def get_check(call: Call) -> Reply:
@@ -116,7 +116,7 @@ async def _problems(call: Call, volume: model.Volume, run: Run, offset: int) -> 
     return [each.problem for page in replies.values.values() for each in page.findings] or summary
 
 
-@ROUTES.add(f"GET {commands.PATH}-schedule", "check-schedule-get", CheckScheduleInfo)
+@ROUTES.read(f"GET {commands.PATH}-schedule", "check-schedule-get", CheckScheduleInfo)
 async def get_schedule(call: Call) -> Reply:
     """Show the check schedule of a volume."""
     name = lookup.volume(call.view(), call.fields["volume"]).name

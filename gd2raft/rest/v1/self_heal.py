@@ -254,7 +254,7 @@ async def get_count(call: Call) -> Reply:
     )
 
 
-@ROUTES.add(
+@ROUTES.read(
     "GET /v1/volumes/{volume}/heal-blockers",
     "heal-blockers",
     list[HealBlocker],
