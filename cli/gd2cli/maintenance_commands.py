@@ -142,7 +142,7 @@ def _exit(session: Session, peer: str, words: Parsed) -> Answer:
             )
         if all(item["waiting-helps"] for item in pending):
             hopeful_at = time.monotonic()
-        elif time.monotonic() - hopeful_at > STUCK_S:
+        elif time.monotonic() - hopeful_at > STUCK_S or any(item.get("stale") for item in pending):
             break
     advice = "".join(f"{do} " for do in sorted({item["do"] for item in pending} - {""}))
     raise Problem(

@@ -156,6 +156,7 @@ def until_healed(session: Session, volume: str) -> Answer:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
                 continue
+            _require_no_blocker(session, volume, ("stale-copy",))
             left = sum(brick["entries"] or 0 for brick in counts.data)
             down = [brick["info"]["host"] for brick in counts.data if brick["entries"] is None]
             if left < EXACT_BELOW and not down:
@@ -182,11 +183,13 @@ def until_healed(session: Session, volume: str) -> Answer:
     raise AssertionError
 
 
-def _require_no_blocker(session: Session, volume: str) -> None:
+def _require_no_blocker(session: Session, volume: str, causes: tuple[str, ...] = ()) -> None:
+    """Raise Problem if the heal is blocked, by one of `causes` if they are given."""
     try:
         blockers = session.client.get("volumes", volume, "heal-blockers").data
     except Problem:  # An older daemon does not know the route.
         return
+    blockers = [each for each in blockers if not causes or each["cause"] in causes]
     # One large file can take long to heal while others are in split-brain.
     if blockers := [each for each in blockers if each["cause"] != "split-brain"]:
         raise Problem(

@@ -102,7 +102,7 @@ def test_a_restored_server_does_not_heal_its_partner(make_pool: MakePool, layout
     (obstacle,) = (o for o in json.loads(ran.out)["obstacles"] if o["volume"] == "v")
     assert ran.code == 1 and "stale copy" in obstacle["what"] and not obstacle["waiting-helps"]
     ran = good.gd2("volume", "heal", "v", "--wait")
-    assert ran.code != 0 and brick in ran.out + ran.err
+    assert ran.code != 0 and f"reset-brick v {brick} refill" in ran.err
     others = [peer.brick("v") for peer in pool.peers[1:]]
     for command in (
         ("remove-brick", "v", "replica", "1", *others, "force"),

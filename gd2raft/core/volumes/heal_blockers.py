@@ -9,7 +9,8 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring import conditions, redundancy
+from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.option_values import truth
 
 SELF_HEAL_OPTIONS = {
@@ -23,7 +24,7 @@ NO_ROOM_PERCENT = 99
 class HealBlocker(msgspec.Struct, frozen=True):
     """A reason why self-heal cannot finish. `do` says what an administrator must do."""
 
-    cause: Literal["disabled", "brick-full", "orphan", "split-brain"]
+    cause: Literal["disabled", "brick-full", "orphan", "split-brain", "stale-copy"]
     what: str
     do: str
 
@@ -47,20 +48,23 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
         if condition.volume == volume.name
     }
     for subvol in volume.subvols:
-        found += _of_set(view, volume.name, subvol, reported)
+        found += _of_set(view, volume, subvol, reported)
     return list(dict.fromkeys(found))
 
 
 def _of_set(
     view: model.View,
-    volume: str,
+    volume: model.Volume,
     subvol: model.Subvolume,
     reported: dict[tuple[str, str], conditions.Condition],
 ) -> Iterator[HealBlocker]:
-    repair = f"`gd2 volume repair {volume} --wait`"
+    repair = f"`gd2 volume repair {volume.name} --wait`"
     sources = {brick.id for brick in subvol.bricks if ("HEAL_PENDING", brick.id) in reported}
     for brick in subvol.bricks:
         name, full = brick_name(view, brick), reported.get(("BRICK_FULL", brick.id))
+        if (suspect := suspect_copies.find(view, brick)) and suspect.is_outdated:
+            what = f"brick {name} {suspect_copies.describe(view, volume, suspect)}"
+            yield HealBlocker("stale-copy", what, redundancy.repair(view, volume, brick))
         if sources - {brick.id} and full and full.percent >= NO_ROOM_PERCENT:
             lacking = full.reason or "space"
             do = "Delete files or enlarge the brick's file system, or move the brick with "

@@ -9,7 +9,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import availability, heal_blockers
+from gd2raft.core.volumes import availability, heal_blockers, suspect_copies
 from gd2raft.core.volumes.availability import Copy, Reason, Shortage
 from gd2raft.core.volumes.brick_survey import Fault, copies_of
 from gd2raft.core.wording import counted
@@ -112,7 +112,8 @@ def _prospect(
     }
     remaining = next(availability.shortages(alone, copies_of(lasting), leaving), None)
     if remaining is not None:
-        if remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
+        stale = any(suspect_copies.find(view, brick) for brick in remaining.lacking)
+        if stale or remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
             stuck = blocker and f"Waiting will not help. {blocker}"
             return False, stuck or "Repair the stale brick first. See `gd2 health`."
         return False, "Bring the other bricks and their peers back first. See `gd2 health`."

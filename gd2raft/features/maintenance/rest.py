@@ -50,7 +50,8 @@ REPLICA = Parameter(
 class Pending(Shape, frozen=True, kw_only=True):
     """Something that has yet to happen. `entries` is the number of items that wait for self-heal.
 
-    If `waiting-helps` is false, `do` describes what an administrator must do.
+    If `waiting-helps` is false, `do` describes what an administrator must do. `stale` means that
+    the brick was rolled back.
     """
 
     what: str
@@ -59,6 +60,7 @@ class Pending(Shape, frozen=True, kw_only=True):
     volume: str = ""
     brick: str = ""
     entries: int = 0
+    stale: bool = False
 
 
 class MaintenanceInfo(Shape, frozen=True, kw_only=True):
@@ -217,7 +219,9 @@ def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
 
 def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: Fault) -> Pending:
     name = brick_name(view, brick)
-    if brick.reset:
+    if repair := redundancy.repair(view, volume, brick):
+        do = repair
+    elif brick.reset:
         quoted = shlex.quote(name)
         do = f"Finish the reset with `gd2 volume reset-brick {volume.name} {quoted} {quoted} commit`."
     elif not fault.passing:
@@ -227,6 +231,7 @@ def _pending(view: model.View, volume: model.Volume, brick: model.Brick, fault: 
     return Pending(
         what=f"volume {volume.name}: {obstacles.described(view, brick, fault)}",
         waiting_helps=not do,
+        stale=bool(repair),
         do=do,
         volume=volume.name,
         brick=name,
