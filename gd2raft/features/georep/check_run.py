@@ -41,6 +41,7 @@ class Run:
 
     def __init__(self, monitor: Monitor, known: records.SiteCheck, progress: CheckProgress) -> None:
         self._monitor, self._deletes = monitor, known.deletes
+        self._precedes_failover = bool(known.failover)
         self._ignores_extra = settings.value(monitor.session, "ignore-deletes") == "true"
         self.progress = CheckProgress(
             action=progress.action, deep=progress.deep, started=progress.started
@@ -52,6 +53,8 @@ class Run:
         found: Found = {}
         try:
             await self._catch_up(0)
+            if self._precedes_failover:
+                await resend.send_hidden_changes(self._monitor)
             async with comparison.mounted(self._monitor, GSYNCD_PID) as self._root:
                 found, changing = await self._confirm(await self._compare(None))
                 if self.progress.action == "repair":

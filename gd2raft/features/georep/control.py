@@ -29,6 +29,7 @@ from gd2raft.features.georep.programs.gate import RECEIVE
 from gd2raft.features.georep.records import Secondary
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
+OBSTACLE_CHARS_MAX = 1000
 SYNC_ACCOUNTS = "georep-sync-accounts"
 READ_S, QUERY_S = 10.0, 15.0
 COMMIT_ATTEMPTS = 25
@@ -74,16 +75,22 @@ async def _answer(
     if isinstance(message, link.Release):
         await context.run_command(REVOKE.name, GeorepRevoke(volume=volume.name), QUERY_S)
         return link.Answer()
-    if message.complete_until is not None and secondary.receives:
-        now = time.time()
-        heard = replace(
-            secondary.primary, heard=now, complete_until=min(message.complete_until, now)
-        )
-        with contextlib.suppress(
-            CommandError
-        ):  # Replication does not depend on this pool's quorum.
-            await changes.update(context, secondary, primary=heard)
+    if secondary.receives:
+        heard = _with_news(view, secondary.primary, message)
+        # Replication does not depend on this pool's quorum.
+        with contextlib.suppress(CommandError):
+            if heard != secondary.primary:
+                await changes.update(context, secondary, primary=heard)
     return await _describe(context, volume, secondary)
+
+
+def _with_news(view: model.View, primary: records.Primary, news: link.Describe) -> records.Primary:
+    if news.complete_until is not None:
+        now = time.time()
+        primary = replace(primary, heard=now, complete_until=min(news.complete_until, now))
+    if news.obstacle is not None and feature_levels.enabled(view, "site-check"):
+        primary = replace(primary, obstacle=news.obstacle[:OBSTACLE_CHARS_MAX])
+    return primary
 
 
 async def _describe(

@@ -37,9 +37,12 @@ class Enrol(msgspec.Struct, tag="enrol"):
 
 
 class Describe(msgspec.Struct, tag="describe"):
-    """Asks for the secondary's state. `complete_until` reports the primary's progress."""
+    """Asks for the secondary's state. `complete_until` reports the primary's progress, and
+    `obstacle` why it cannot begin the failback that the secondary has asked for.
+    """
 
     complete_until: float | None = None
+    obstacle: str | None = None
 
 
 class Promote(msgspec.Struct, tag="promote"):

@@ -28,6 +28,7 @@ class Supervision:
         self._context = context
         self._suspected: dict[str, set[str]] = {}
         self._last_heartbeat: dict[str, tuple[float, object]] = {}
+        self._obstacles: dict[str, str] = {}
 
     async def watch(self, session: Session) -> None:
         context = self._context
@@ -63,7 +64,8 @@ class Supervision:
 
     async def heartbeat(self, session: Session) -> None:
         """Report progress to the secondary, and learn of its peers and of its wish to fail back."""
-        context, news = self._context, (session.check, session.state, session.key)
+        context, obstacle = self._context, self._obstacles.get(session.id, "")
+        news = (session.check, session.state, session.key, obstacle)
         due, reported = self._last_heartbeat.get(session.id, (0.0, None))
         if not session.invited or session.switch or (time.monotonic() < due and news == reported):
             return
@@ -73,16 +75,27 @@ class Supervision:
             known = found.lag_s is not None and not any(found.gaps())
             # Earlier releases reported the copy of a sharded volume as complete.
             until = 0 if found.of_shards else found.complete_until if known else None
-            message = link.Describe(until)
+            message = link.Describe(until, obstacle)
             answer = await link.call(context, link.Login.of(session), message)
             await site_check.learn(context, session, answer.secondary)
             if answer.secondary and answer.secondary.hosts:
                 hosts = merged_hosts(session.hosts, answer.secondary.hosts)
                 await changes.update(context, session, hosts=hosts)
-            if answer.returns and session.access and session.check == "passed":
-                request = GeorepFailover(volume=session.volume, secondary=session.secondary_id)
-                prepared = await admission.prepare_failover(context, request)
-                await context.run_command(FAILOVER.name, prepared, COMMAND_S)
+            wanted = answer.returns and session.access
+            self._obstacles[session.id] = await self._fail_back(session) if wanted else ""
+
+    async def _fail_back(self, session: Session) -> str:
+        """Begin the failover that the secondary has asked for, or return what prevents it."""
+        if session.check not in ("passed", "failed"):
+            return ""
+        request = GeorepFailover(volume=session.volume, secondary=session.secondary_id)
+        try:
+            prepared = await admission.prepare_failover(self._context, request)
+            await self._context.run_command(FAILOVER.name, prepared, COMMAND_S)
+        except CommandError as error:
+            advice = f" (at that site, {error.hint})" if error.hint else ""
+            return f"the other site cannot hand over: {error.message}{advice}"
+        return ""
 
 
 def is_needed(stand_in: StandIn, found: SessionStatus) -> bool:

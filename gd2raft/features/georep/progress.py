@@ -42,7 +42,8 @@ class WorkerNotes(msgspec.Struct):
 
     `registered` is when the worker began to read the brick's changelogs. `attempts` is above 1
     from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
-    `unlogged` is the end of the last period with changes that no changelog has recorded.
+    `unlogged` is the end of the last period with changes that no changelog has recorded. The
+    worker has yet to search for such changes from `unsearched` on, unless that is 0.
     """
 
     pid: int = 0
@@ -52,6 +53,7 @@ class WorkerNotes(msgspec.Struct):
     error: str = ""
     cause: str = ""
     unlogged: int = 0
+    unsearched: int = 0
 
 
 class Journal(msgspec.Struct, frozen=True):

@@ -224,7 +224,8 @@ class Primary(Record, frozen=True, kw_only=True, omit_defaults=True):
     """What a secondary knows about its primary.
 
     `heard` is when the primary last reported. It then had sent every change that was made before
-    `complete_until`, which is 0 while the first copy is unfinished.
+    `complete_until`, which is 0 while the first copy is unfinished. `obstacle` is why it has not
+    begun a failback that was requested.
     """
 
     volume: str
@@ -233,6 +234,7 @@ class Primary(Record, frozen=True, kw_only=True, omit_defaults=True):
     public_key: str
     heard: float = 0.0
     complete_until: float = 0.0
+    obstacle: str = ""
 
 
 class Promotion(Record, frozen=True, kw_only=True, omit_defaults=True):

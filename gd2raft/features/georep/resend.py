@@ -24,11 +24,19 @@ BATCH_PATHS_MAX, POLL_S = 500, 1.0
 
 
 class Request(Which, frozen=True):
-    """Without `paths`, it only asks whether the request `id` is done. Paths are in hexadecimal."""
+    """Without any Work, it only asks whether the request `id` is done. Paths are in hexadecimal."""
 
     id: str
     bricks: list[str]
     paths: list[str] = []
+    since: int = 0
+
+
+class Work(msgspec.Struct, frozen=True):
+    """The files to send, and the time since which to send every hidden change, or 0."""
+
+    paths: list[str]
+    since: int
 
 
 class Pending(msgspec.Struct, frozen=True):
@@ -39,11 +47,11 @@ def _hand_to_workers(monitor: Monitor, request: Request) -> Pending:
     paths = [os.fsdecode(bytes.fromhex(each)) for each in request.paths]
     own = (brick.path for brick in monitor.bricks if brick.id in request.bricks)
     files = [Path(monitor.directory, f"resend_{quote_plus(b)}", f"{request.id}.json") for b in own]
-    for file in files if paths else ():
+    for file in files if paths or request.since else ():
         file.parent.mkdir(exist_ok=True)
         for abandoned in file.parent.glob("*.json"):
             abandoned.unlink(missing_ok=True)
-        tools.keep_file(file, json.dumps(paths))
+        tools.keep_file(file, json.dumps(msgspec.structs.asdict(Work(paths, request.since))))
     return Pending(sum(file.exists() for file in files))
 
 
@@ -57,13 +65,27 @@ async def send(monitor: Monitor, paths: Sequence[str]) -> None:
     """Make the secondary's files equal these files of the primary, in order. Raises QueryFailed."""
     for start in range(0, len(paths), BATCH_PATHS_MAX):
         batch = [os.fsencode(path).hex() for path in paths[start : start + BATCH_PATHS_MAX]]
-        bricks = await _active_bricks(monitor)
-        request = Request(monitor.session.secondary_id, str(uuid.uuid4()), [b.id for b in bricks])
-        await _pending(monitor, bricks, msgspec.structs.replace(request, paths=batch))
-        while await _pending(monitor, bricks, request):
-            await asyncio.sleep(POLL_S)
-            if await _active_bricks(monitor) != bricks:
-                raise QueryFailed("another brick has become active during the repair")
+        await _perform(monitor, paths=batch)
+
+
+async def send_hidden_changes(monitor: Monitor) -> None:
+    """Send the changes that a quick check cannot find (programs/unlogged.py). Raises QueryFailed.
+
+    The search goes back to the last deep check that found the sites equal, or to the last failover.
+    """
+    position = monitor.session.position
+    since = max(int(monitor.verified_at), position.time if position else 0, 1)
+    await _perform(monitor, since=since)
+
+
+async def _perform(monitor: Monitor, **work: object) -> None:
+    bricks = await _active_bricks(monitor)
+    request = Request(monitor.session.secondary_id, str(uuid.uuid4()), [b.id for b in bricks])
+    await _pending(monitor, bricks, msgspec.structs.replace(request, **work))
+    while await _pending(monitor, bricks, request):
+        await asyncio.sleep(POLL_S)
+        if await _active_bricks(monitor) != bricks:
+            raise QueryFailed("another brick has become active while files were being sent again")
 
 
 async def _active_bricks(monitor: Monitor) -> list[model.Brick]:
@@ -75,13 +97,13 @@ async def _active_bricks(monitor: Monitor) -> list[model.Brick]:
 
 
 async def _pending(monitor: Monitor, bricks: list[model.Brick], request: Request) -> int:
-    peers, arguments = sorted({brick.peer_id for brick in bricks}), msgspec.to_builtins(request)
-    answers = await monitor.context.query_peers(
-        monitor.volume, QUERY.name, arguments, peers=peers, timeout_s=status.QUERY_S
+    context, peers = monitor.context, sorted({brick.peer_id for brick in bricks})
+    replies = await QUERY.send(
+        context, monitor.volume, request, peers=peers, timeout_s=status.QUERY_S
     )
-    if failed := next((answer.error for answer in answers.values() if answer.error), ""):
+    if failed := next(iter(replies.errors.values()), ""):
         raise QueryFailed(failed)
-    return sum(answer.read(Pending).count for answer in answers.values())
+    return sum(each.count for each in replies.values.values())
 
 
 QUERY = Query("georep-resend", _answer, arguments=Request, members_only=True)

@@ -206,7 +206,9 @@ def _role(sessions: list[Session], own: records.Secondary | None) -> tuple[Role,
         return "primary" if sessions else "none", ""
     if own.promotion:
         return "promoted" if own.promotion.writable else "promoting", own.promotion.waiting
-    return "secondary" if own.primary else "invited", ""
+    if own.primary is None:
+        return "invited", ""
+    return "secondary", own.primary.obstacle if own.returns else ""
 
 
 def role_info(view: model.View, volume: str) -> GeorepRole:

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import monitors, progress, records, status, tools
+from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.status import Outage, Report
 
@@ -128,6 +129,8 @@ class Turns:
         online = {name: each for name, each in copies.items() if each.online and name not in new}
         lacks_copy = len(online) < len(copies.keys() - new)
         turn = self._with_role(monitor, own.id, turn, choose(online), lacks_copy)
+        if turn.active is None and _follows_local_brick(monitor, own.id, list(online)):
+            turn = replace(turn, active=False)
         if turn.crossed and not turn.active and report.synced <= turn.crossed[-1].began:
             turn = replace(turn, crossed=turn.crossed[:-1])  # Another brick has returned in time.
         others = [o for name, each in copies.items() if name != own.id for o in each.crossed]
@@ -147,6 +150,19 @@ class Turns:
                 return replace(turn, active=False, until=0)
             turn = replace(turn, crossed=(*turn.crossed, gap)[-REMEMBERED_MAX:])
         return replace(turn, active=True, until=choice.until)
+
+
+def _follows_local_brick(monitor: Monitor, brick: str, online: list[str]) -> bool:
+    """Return whether an earlier online brick of the set is on the same peer.
+
+    gsyncd chooses a peer and not a brick. Two workers would then replay the same renames and
+    deletions at different times.
+    """
+    session = monitor.session
+    if session.stand_ins or settings.value(session, "use-meta-volume") == "true":
+        return False
+    local = {each.id for each in monitor.bricks}
+    return next((each for each in online if each in local), brick) != brick
 
 
 def _has_crossed(turn: Turn, gap: Outage) -> bool:

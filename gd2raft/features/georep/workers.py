@@ -83,6 +83,8 @@ def observe(monitor: Monitor, launch: monitors.Launch, brick: str) -> Observatio
 
 def measured(seen: Observation, session: records.Session, rollover_s: int, now: float) -> Report:
     """Return the progress of a brick, without the state of its worker."""
+    # An active worker also looks for unlogged changes, so the changelogs alone prove nothing.
+    searches = session.state == "Started" and seen.worker.worker_status == "Active"
     if not seen.synced:
         lag_s, until = (int(now - session.started) if session.started else None), 0
     elif seen.oldest:
@@ -91,9 +93,9 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
             max(seen.synced, seen.oldest - rollover_s - 1),
         )
     else:
-        # An active worker moves its mark only after it has looked for unlogged changes.
-        searches = session.state == "Started" and seen.worker.worker_status == "Active"
         lag_s, until = 0, max(seen.synced, 0 if searches else seen.journal.latest)
+    if searches and seen.notes.unsearched:
+        until = min(until, seen.notes.unsearched)
     counts = {name: getattr(seen.worker, name) for name in ("entry", "data", "meta", "failures")}
     known: dict[str, Any] = {name: n for name, n in counts.items() if isinstance(n, int)}
     return Report(

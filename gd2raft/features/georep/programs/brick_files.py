@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import stat
+import struct
 from pathlib import Path
 
 ROOT = "00000000-0000-0000-0000-000000000001"
@@ -16,6 +17,8 @@ INTERNAL_NAMES = (".trashcan", ".glusterfs", ".shard", ".gfid")
 """The beginnings of the names in a volume's root that belong to GlusterFS."""
 GFID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 BY_GFID = ".gfid/"
+TIMES, TIMES_OFFSET = "trusted.glusterfs.mdata", 25
+"""The attribute in which a brick keeps a file's times. The mtime and the atime follow the ctime."""
 
 
 def gfid_of(path: str) -> str:
@@ -65,6 +68,15 @@ class Brick:
             return os.getxattr(self.place(gfid), name, follow_symlinks=False)
         except OSError:
             return b""
+
+    def client_times(self, gfid: str) -> tuple[float, float] | None:
+        """Return the atime and mtime that clients see, or None if they see those of the disk."""
+        try:
+            seconds = struct.unpack_from("!4q", self.attribute(gfid, TIMES), TIMES_OFFSET)
+        except struct.error:
+            return None
+        mtime, atime = (seconds[at] + seconds[at + 1] // 1000 / 1e6 for at in (0, 2))
+        return atime, mtime
 
     def gfid_at(self, path: str) -> str:
         """Return the gfid of a path below the brick's directory, or ""."""

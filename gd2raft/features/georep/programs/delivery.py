@@ -186,27 +186,31 @@ class Delivery:
     def _finish_batch(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
         """Send the remaining attributes after the data, because a write removes some of them."""
         done = wait(crawler)
-        gfids = sorted(name.removeprefix(BY_GFID) for name in crawler.datas_in_batch)
+        names = crawler.datas_in_batch if self.has_receiver else ()
+        gfids = sorted(name.removeprefix(BY_GFID) for name in names)
         gfids = [
             gfid for gfid in gfids if not self._path_for_rsync(gfid).startswith(f"{DIRECTORY}/")
         ]
         for start in range(0, len(gfids), BATCH_MAX):
             self._send_times(gfids[start : start + BATCH_MAX])
-            if self.has_receiver:
-                self._send_attributes(gfids[start : start + BATCH_MAX])
+            self._send_attributes(gfids[start : start + BATCH_MAX])
         if done:
             self.written.clear()
         return done
 
     def _send_times(self, gfids: Iterable[str]) -> None:
-        """Set the times again, because a file that rsync has rewritten can keep the time of the copy."""
+        """Correct the time of a sharded file, which never moves back in a client's cache."""
         operations = []
-        for path in (BY_GFID + gfid for gfid in gfids):
+        for gfid in gfids:
+            if not self._brick.attribute(gfid, attributes.SHARD_SIZE):
+                continue
             with contextlib.suppress(OSError):
-                if stat.S_ISREG((found := os.lstat(path)).st_mode):
-                    fields = ("uid", "gid", "mode", "atime", "mtime")
-                    values = {name: getattr(found, f"st_{name}") for name in fields}
-                    operations.append({"op": "META", "go": path, "stat": values})
+                cached, stored = os.lstat(BY_GFID + gfid), os.lstat(self._brick.place(gfid))
+                atime, mtime = self._brick.client_times(gfid) or (stored.st_atime, stored.st_mtime)
+                if int(mtime) < int(cached.st_mtime):
+                    values = {n: getattr(cached, f"st_{n}") for n in ("uid", "gid", "mode")}
+                    values |= {"atime": atime, "mtime": mtime}
+                    operations.append({"op": "META", "go": BY_GFID + gfid, "stat": values})
         self._call("meta_ops", operations)
 
     def _send_attributes(self, gfids: Iterable[str]) -> None:

@@ -1,13 +1,14 @@
 """Sends files again for a repair. The worker does this itself, between two batches of changes.
 
 A second process could overwrite a newer version that the worker has just sent. The daemon puts each
-request in resend_BRICK/ as a JSON list of paths, and the worker deletes it when it is done. Every
-active worker receives every path, and sends the files and shards that are on its own brick.
+request in resend_BRICK/ as a JSON file (resend.Work), and the worker deletes it when it is done.
+Every active worker receives every path, and sends the files and shards that are on its own brick.
 """
 
 from __future__ import annotations
 
 import errno
+import itertools
 import json
 import os
 import stat
@@ -16,9 +17,10 @@ from typing import Any
 
 from . import attributes, hints
 from .brick_files import ROOT, Brick, gfid_of
-from .delivery import OF_VOLUME, Delivery
+from .delivery import BATCH_MAX, OF_VOLUME, Delivery
 from .session_files import session_file
 from .shards import last_shard, shard_path
+from .unlogged import hidden_changes
 
 RECORDS_FILE = "RESEND.0"
 
@@ -34,11 +36,19 @@ class Resend:
             self._has_sent_root = True
         for request in sorted(session_file("resend", self._brick.path).glob("*.json"))[:1]:
             try:
-                paths = json.loads(request.read_text())
+                work = json.loads(request.read_text())
             except FileNotFoundError:
                 return
-            self._send(crawler, paths)
+            if work["paths"]:
+                self._send(crawler, work["paths"])
+            if work["since"]:
+                self._send_hidden_changes(crawler, work["since"])
             request.unlink(missing_ok=True)
+
+    def _send_hidden_changes(self, crawler: Any, since: int) -> None:
+        found = hidden_changes(self._brick, since)
+        while records := [f"D {gfid}" for gfid in itertools.islice(found, BATCH_MAX)]:
+            self._replay(crawler, records)
 
     def _send(self, crawler: Any, paths: list[str]) -> None:
         records: list[str] = []

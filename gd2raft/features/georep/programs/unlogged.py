@@ -1,12 +1,14 @@
 """Finds the files whose contents changed without a record, as after `fallocate` or a punched hole.
 
 The marker xlator notes the time of every change on the file and on all directories above it, so
-only the directories that have changed need to be listed.
+only the directories that have changed need to be listed. It follows only one name of a file, and
+that name may be deleted before the search. A planned failover therefore searches the whole brick.
 """
 
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import stat
 import time
@@ -16,6 +18,8 @@ from .brick_files import Brick
 
 PAUSE_FACTOR = 20
 """A search is followed by a pause that is this many times as long, which limits its cost."""
+WRITE_DELAY_S = 1.0
+"""How long after a client has stamped a write with its time the brick usually performs it."""
 
 
 class Unlogged:
@@ -24,6 +28,7 @@ class Unlogged:
         self._xtime = f"{xattr_prefix.rpartition('.')[0]}.xtime"
         self._searched = self._read_until = 0
         self._not_before = 0.0
+        self._noted_pause: int | None = None
         self._compared: dict[str, float] = {}
         """When the data records of each file were last read. Its earlier changes are being sent."""
 
@@ -34,31 +39,54 @@ class Unlogged:
         self._read_until = end
         self._compared.update(dict.fromkeys(written, time.time()))
         if end <= self._searched or (began := time.monotonic()) < self._not_before:
+            self._note_pause(self._searched if end > self._searched else 0)
             return []
-        changed = self._changed(self._brick.path, self._searched, end)
+        changed = _changed(self._brick, self._searched, end, self._is_marked)
         found = [gfid for gfid, moment in changed if moment >= self._compared.get(gfid, 0)]
         self._compared = {gfid: at for gfid, at in self._compared.items() if at >= end}
         self._searched = end
         self._not_before = began + (time.monotonic() - began) * PAUSE_FACTOR
         if found:
             self._note(unlogged=end)
+        self._note_pause(0)
         return found
 
-    def _changed(self, top: str, since: int, until: int) -> Iterator[tuple[str, float]]:
-        pending = [top]
-        while pending:
-            with contextlib.suppress(OSError):
-                directory = pending.pop()
-                if int.from_bytes(os.getxattr(directory, self._xtime)[:4], "big") < since:
-                    continue
-                for path, status in _listing(directory):
-                    name = path.removeprefix(top)
-                    if stat.S_ISDIR(status.st_mode) and not name.startswith("/.glusterfs"):
-                        pending.append(path)
-                    elif stat.S_ISREG(status.st_mode) and since <= status.st_mtime < until:
-                        gfid = self._brick.gfid_at(name)
-                        if gfid and status.st_size and self._brick.status(gfid):
-                            yield gfid, status.st_mtime
+    def _note_pause(self, since: int) -> None:
+        """Report the period that waits for a search, because the progress mark moves past it."""
+        if since != self._noted_pause:
+            self._noted_pause = since
+            self._note(unsearched=since)
+
+    def _is_marked(self, directory: str) -> bool:
+        return int.from_bytes(os.getxattr(directory, self._xtime)[:4], "big") >= self._searched
+
+
+def hidden_changes(brick: Brick, since: int) -> Iterator[str]:
+    """Yield every file of the brick whose contents changed later than the time that clients see.
+
+    A punched hole is such a change. No comparison of sizes and times can find it.
+    """
+    for gfid, moment in _changed(brick, since, math.inf, lambda _: True):
+        if (times := brick.client_times(gfid)) and moment > times[1] + WRITE_DELAY_S:
+            yield gfid
+
+
+def _changed(
+    brick: Brick, since: int, until: float, is_searched: Callable[[str], bool]
+) -> Iterator[tuple[str, float]]:
+    """Yield the gfid and the time of each file that was last changed on the disk in a period."""
+    pending = [brick.path]
+    while pending:
+        with contextlib.suppress(OSError):
+            directory = pending.pop()
+            for path, status in _listing(directory) if is_searched(directory) else ():
+                name = path.removeprefix(brick.path)
+                if stat.S_ISDIR(status.st_mode) and not name.startswith("/.glusterfs"):
+                    pending.append(path)
+                elif stat.S_ISREG(status.st_mode) and since <= status.st_mtime < until:
+                    gfid = brick.gfid_at(name)
+                    if gfid and status.st_size and brick.status(gfid):
+                        yield gfid, status.st_mtime
 
 
 def _listing(directory: str) -> Iterator[tuple[str, os.stat_result]]:
