@@ -12,7 +12,7 @@ import pytest
 from bench.georep import machine
 from bench.georep.sites import GD2RAFT, sites
 from bench.rig.sides import wait_for
-from gd2raft.features.georep.programs.changelog_reader import CHANGELOGS, Index, decode, index_paths
+from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, decode, index_paths
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
 

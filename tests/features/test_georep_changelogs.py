@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from gd2raft.features.georep import turns
-from gd2raft.features.georep.programs.changelog_reader import CHANGELOGS, Index, Reader, decode
+from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, decode
+from gd2raft.features.georep.programs.changelog_reader import Reader
 from gd2raft.features.georep.status import Outage, Report
 from gd2raft.features.georep.turns import Choice
 

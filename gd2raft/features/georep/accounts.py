@@ -177,7 +177,7 @@ async def sync_now(context: FeatureContext, volume: model.Volume, _: object) -> 
     return {}
 
 
-SYNC = Query(control.SYNC_ACCOUNTS, sync_now, members_only=True)
+SYNC = Query.of(control.SYNC_ACCOUNTS, sync_now, members_only=True)
 CONTROLLER = Controller(
     name="geo-replication accounts",
     reconcile=reconcile,

@@ -87,8 +87,8 @@ async def _sync_accounts(
 
 async def _check_primary(context: FeatureContext, volume: model.Volume) -> None:
     peers = _online_peers(context, volume)
-    answers = await context.query_peers(volume, READY.name, {}, peers=peers, timeout_s=QUERY_S)
-    if failed := next((answer for answer in answers.values() if answer.error), None):
+    replies = await READY.send(context, volume, {}, peers=peers, timeout_s=QUERY_S)
+    if failed := next(iter(replies.failures.values()), None):
         raise Refused(failed.error, hint=failed.hint(volume.name), code="peer-not-ready")
 
 
@@ -128,14 +128,12 @@ async def _settle(
     """Answer only after the online peers have written the files and stopped what must stop."""
     view = _view(context)
     session = common.session_of(view, request.volume, request.secondary)
-    volume, arguments = lookup.volume(view, session.volume), {"secondary_id": session.secondary_id}
+    volume, which = lookup.volume(view, session.volume), status.Which(session.secondary_id)
     peers = _online_peers(context, volume)
-    answers = await context.query_peers(
-        volume, SETTLE.name, arguments, peers=peers, timeout_s=QUERY_S
-    )
+    replies = await SETTLE.send(context, volume, which, peers=peers, timeout_s=QUERY_S)
     offline = [view.host(peer) for peer in volume.peer_ids() if peer not in peers]
     return [
-        *(f"peer {view.host(peer)}: {one.error}" for peer, one in answers.items() if one.error),
+        *(f"peer {view.host(peer)}: {error}" for peer, error in replies.errors.items()),
         *(f"peer {name} is offline, and applies the change when it returns" for name in offline),
     ]
 
@@ -182,7 +180,7 @@ async def prepare_failover(context: FeatureContext, request: GeorepFailover) -> 
     answer = await link.call(context, link.Login.of(session), link.Describe())
     if answer.fault:
         raise Conflict(answer.fault, hint=answer.hint, code="secondary-refused")
-    found = await status.gather(context.query_peers, context.view(), session)
+    found = await status.gather(context, context.view(), session)
     if gap := next(found.gaps(), None):
         raise Conflict(
             f"a failover would lose data, because {gap.what}",
@@ -216,7 +214,7 @@ async def prepare_failback(context: FeatureContext, request: GeorepFailback) -> 
             code="still-primary",
         )
     volume = lookup.volume(view, session.volume)
-    left = await unsent.gather(context.query_peers, view, volume, session)
+    left = await unsent.gather(context, view, volume, session)
     if (left.changes or left.incomplete) and not request.force:
         shown = [f"{each.path!r} was {each.change}" for each in left.changes[:SHOWN_MAX]]
         more = ["and more"] if left.changes[SHOWN_MAX:] else []
@@ -241,7 +239,7 @@ async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> 
         b.id for b in shrink.chosen(view, lookup.volume(view, request.volume), request.bricks)
     }
     for session in sessions:
-        for each in (await status.gather(context.query_peers, view, session)).leading:
+        for each in (await status.gather(context, view, session)).leading:
             lag_s = each.report.lag_s
             if each.brick.id in leaving and (lag_s is None or lag_s > REMOVAL_LAG_MAX_S):
                 raise Conflict(

@@ -128,7 +128,7 @@ class Run:
         context, session = self._monitor.context, self._monitor.session
         deadline = time.monotonic() + IDLE_MAX_S
         while True:
-            found = await status.gather(context.query_peers, context.view(), session)
+            found = await status.gather(context, context.view(), session)
             if not (idle := found.not_sending()):
                 deadline = time.monotonic() + IDLE_MAX_S
                 if found.complete_until > moment:

@@ -86,7 +86,7 @@ async def _verdict(monitor: Monitor, sites: comparison.Sites, name: str) -> str:
     while fault := await _fault(sites, name):
         if sent > 1:  # The second look is past the secondary's cache.
             return f"a test file {fault}, although gsyncd reported success"
-        progress = await status.gather(context.query_peers, context.view(), monitor.session)
+        progress = await status.gather(context, context.view(), monitor.session)
         sent += progress.complete_until > due
         await asyncio.sleep(max(pause_s, sent))
         pause_s = min(1.2 * pause_s, RETRY_MAX_S)

@@ -27,10 +27,11 @@ from gd2raft.features.georep.commands.failover import PROMOTE, GeorepPromote
 from gd2raft.features.georep.commands.invite import REVOKE, GeorepRevoke
 from gd2raft.features.georep.programs.gate import RECEIVE
 from gd2raft.features.georep.records import Secondary
-from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
+from gd2raft.queries.kind import QueryKind
 
 OBSTACLE_CHARS_MAX = 1000
-SYNC_ACCOUNTS = "georep-sync-accounts"
+SYNC_ACCOUNTS = QueryKind("georep-sync-accounts", Answer, Answer)
 READ_S, QUERY_S = 10.0, 15.0
 COMMIT_ATTEMPTS = 25
 
@@ -49,16 +50,16 @@ async def serve(
             answer = await _answer(context, home.name, role == b"session", message)
         except msgspec.MsgspecError:
             error = "the secondary's daemon does not understand the request"
-            answer = link.Answer(error=error, hint="upgrade gd2raft on the secondary")
+            answer = link.Response(error=error, hint="upgrade gd2raft on the secondary")
         except CommandError as error:
-            answer = link.Answer(error=f"on the secondary, {error.message}", hint=error.hint)
+            answer = link.Response(error=f"on the secondary, {error.message}", hint=error.hint)
         writer.write(msgspec.json.encode(answer) + b"\n")
         await writer.drain()
 
 
 async def _answer(
     context: FeatureContext, user: str, has_session_key: bool, message: link.Message
-) -> link.Answer:
+) -> link.Response:
     view = context.view()
     secondary = next((each for each in records.secondaries(view) if each.user == user), None)
     if secondary is None or (volume := view.volume(secondary.volume)) is None:
@@ -71,10 +72,10 @@ async def _answer(
         keys.parse_token(message.token)
         request = GeorepPromote(volume=volume.name, token=message.token)
         await context.run_command(PROMOTE.name, request, QUERY_S)
-        return link.Answer(promoted=True)
+        return link.Response(promoted=True)
     if isinstance(message, link.Release):
         await context.run_command(REVOKE.name, GeorepRevoke(volume=volume.name), QUERY_S)
-        return link.Answer()
+        return link.Response()
     if secondary.receives:
         heard = _with_news(view, secondary.primary, message)
         # Replication does not depend on this pool's quorum.
@@ -95,7 +96,7 @@ def _with_news(view: model.View, primary: records.Primary, news: link.Describe) 
 
 async def _describe(
     context: FeatureContext, volume: model.Volume, secondary: Secondary
-) -> link.Answer:
+) -> link.Response:
     hosts = await host_keys.collect(context, volume, secondary.access, strict=False)
     by_id = {host.peer_id: host for host in hosts}
     peers = [secondary.access.peer_id] if secondary.access.address else volume.peer_ids()
@@ -111,7 +112,7 @@ async def _describe(
         has_unsent=secondary.has_unsent,
     )
     fault, hint = _fault(context, volume, secondary)
-    return link.Answer(
+    return link.Response(
         secondary=described,
         fault=fault,
         hint=hint,
@@ -172,7 +173,7 @@ def check_enrolment(
 
 async def _enrol(
     context: FeatureContext, volume: model.Volume, secondary: Secondary, message: link.Enrol
-) -> link.Answer:
+) -> link.Response:
     def decide(view: View) -> Iterator[Change]:
         found = records.secondary(view, volume.name)
         yield plan.put(
@@ -194,5 +195,5 @@ async def _enrol(
 async def sync_accounts(context: FeatureContext, volume: model.Volume) -> list[str]:
     """Wait until the volume's online peers have installed the current keys. Return their errors."""
     peers = [peer for peer in volume.peer_ids() if peer in context.online()]
-    answers = await context.query_peers(volume, SYNC_ACCOUNTS, {}, peers=peers, timeout_s=QUERY_S)
-    return [f"{one.error} ({one.hint(volume.name)})" for one in answers.values() if one.error]
+    replies = await SYNC_ACCOUNTS.send(context, volume, {}, peers=peers, timeout_s=QUERY_S)
+    return [f"{each.error} ({each.hint(volume.name)})" for each in replies.failures.values()]

@@ -79,7 +79,7 @@ async def _compare_sites(context: FeatureContext, session: Session, switch: Swit
 async def _drain(
     context: FeatureContext, volume: model.Volume, session: Session, switch: Switch, own: Secondary
 ) -> str:
-    found = await status.gather(context.query_peers, context.view(), session)
+    found = await status.gather(context, context.view(), session)
     if (
         (known := found.known)
         and known.failover == switch.began
@@ -94,7 +94,7 @@ async def _drain(
     if not switch.superseded and (waiting := await _compare_sites(context, session, switch)):
         return waiting
     if switch.superseded:
-        left = await unsent.gather(context.query_peers, context.view(), volume, session)
+        left = await unsent.gather(context, context.view(), volume, session)
         own = replace(own, has_unsent=bool(left.changes or left.incomplete))
     await changes.update(
         context,

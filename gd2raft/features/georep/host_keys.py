@@ -70,15 +70,13 @@ async def collect(
     """
     peers = [access.peer_id] if access.address else volume.peer_ids()
     online = [peer for peer in peers if peer in context.online()]
-    arguments = {"port": access.port, "fresh": strict}
-    answers = await context.query_peers(
-        volume, OWN_HOST.name, arguments, peers=online, timeout_s=QUERY_S
-    )
-    if strict and (failed := next((each for each in answers.values() if each.error), None)):
+    scan = Scan(access.port, fresh=strict)
+    replies = await OWN_HOST.send(context, volume, scan, peers=online, timeout_s=QUERY_S)
+    if strict and (failed := next(iter(replies.failures.values()), None)):
         raise Refused(failed.error, hint=failed.hint(volume.name), code="peer-not-ready")
     if strict and not online:
         raise Refused(f"all peers of volume {volume.name} are offline", hint="start one of them")
-    hosts = [answers[peer].read(Host) for peer in online if not answers[peer].error]
+    hosts = [replies.values[peer] for peer in online if peer in replies.values]
     return [msgspec.structs.replace(host, name=access.address or host.name) for host in hosts]
 
 

@@ -58,7 +58,7 @@ class Release(msgspec.Struct, tag="release"):
 Message = Enrol | Describe | Promote | Release
 
 
-class Answer(msgspec.Struct, kw_only=True, omit_defaults=True):
+class Response(msgspec.Struct, kw_only=True, omit_defaults=True):
     """`error` means that the request failed. `fault` means that replication cannot work now."""
 
     error: str = ""
@@ -142,7 +142,9 @@ def explain(host: str, port: int, user: str, ran: tools.Ran) -> LinkError:
     )
 
 
-async def call_host(context: FeatureContext, login: Login, host: Host, message: Message) -> Answer:
+async def call_host(
+    context: FeatureContext, login: Login, host: Host, message: Message
+) -> Response:
     """Send a request to one host. Raises LinkError, or Refused if the secondary refuses."""
     with tempfile.TemporaryDirectory(prefix="ssh-", dir=context.mounts.rundir) as name:
         await asyncio.to_thread(login.write, Path(name))
@@ -150,7 +152,7 @@ async def call_host(context: FeatureContext, login: Login, host: Host, message: 
         feed = msgspec.json.encode(message) + b"\n"
         ran = await tools.run(*ssh, "--", host.name, CONTROL, feed=feed, timeout_s=CALL_S)
     try:
-        answer = msgspec.json.decode(ran.output, type=Answer)
+        answer = msgspec.json.decode(ran.output, type=Response)
     except msgspec.MsgspecError:
         raise explain(host.name, login.port, login.user, ran) from None
     if answer.error:
@@ -160,7 +162,7 @@ async def call_host(context: FeatureContext, login: Login, host: Host, message: 
     return answer
 
 
-async def call(context: FeatureContext, login: Login, message: Message) -> Answer:
+async def call(context: FeatureContext, login: Login, message: Message) -> Response:
     """Send a request to the first host that answers. Raises the first host's error if none does."""
     errors = []
     for host in login.hosts:
@@ -185,7 +187,7 @@ async def redeem(context: FeatureContext, volume: model.Volume, text: str, key: 
     try:
         answer = await call(context, login, message)
     except LinkError as error:
-        answer = Answer()
+        answer = Response()
         if error.code == "key-rejected":  # The answer to an earlier attempt may have been lost.
             with contextlib.suppress(Refused):
                 answer = await call(context, login._replace(secret=key), Describe())

@@ -33,7 +33,7 @@ class Supervision:
     async def watch(self, session: Session) -> None:
         context = self._context
         with contextlib.suppress(plan.NotFound):
-            found = await status.gather(context.query_peers, context.view(), session)
+            found = await status.gather(context, context.view(), session)
             await self._store_problems(session, found.problems())
             await self._release_stand_ins(found)
 
@@ -71,7 +71,7 @@ class Supervision:
             return
         self._last_heartbeat[session.id] = (time.monotonic() + HEARTBEAT_S, news)
         with contextlib.suppress(CommandError):  # The workers report an unreachable secondary.
-            found = await status.gather(context.query_peers, context.view(), session)
+            found = await status.gather(context, context.view(), session)
             known = found.lag_s is not None and not any(found.gaps())
             # Earlier releases reported the copy of a sharded volume as complete.
             until = 0 if found.of_shards else found.complete_until if known else None

@@ -14,8 +14,9 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import content_check, monitors, progress, records, tools
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
-from gd2raft.features.georep.programs.changelog_reader import read_mark
-from gd2raft.features.georep.workers import Which, Workers, monitor_of
+from gd2raft.features.georep.programs.changelog_files import read_mark
+from gd2raft.features.georep.status import Which
+from gd2raft.features.georep.workers import Workers, monitor_of
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.hooks import MARKER, VOLS
 from gd2raft.tasks import cancel_tasks

@@ -19,7 +19,7 @@ from urllib.parse import quote_plus
 
 import msgspec
 
-from gd2raft.features.georep.programs.changelog_reader import CHANGELOGS, Index, index_paths
+from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, index_paths
 
 PATHS_MAX = 3
 

@@ -49,8 +49,8 @@ def common_start(journals: list[Journal], after: float) -> int:
 
 async def _find_start(context: FeatureContext, volume: model.Volume, promotion: Promotion) -> int:
     peers = [peer for peer in volume.peer_ids() if peer in context.online()]
-    answers = await context.query_peers(volume, JOURNALS.name, {}, peers=peers, timeout_s=QUERY_S)
-    found = [j for a in answers.values() if not a.error for j in a.read(Journals).of_running_bricks]
+    replies = await JOURNALS.send(context, volume, {}, peers=peers, timeout_s=QUERY_S)
+    found = [journal for each in replies.values.values() for journal in each.of_running_bricks]
     # The former primary's last writes must lie in an earlier changelog, or they would be sent back.
     return common_start(found, promotion.began + records.rollover_s(volume) + 1)
 

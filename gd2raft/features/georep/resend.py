@@ -17,7 +17,8 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import status, tools
 from gd2raft.features.georep.commands.common import UUID
 from gd2raft.features.georep.monitors import Monitor
-from gd2raft.features.georep.workers import Which, monitor_of
+from gd2raft.features.georep.status import Which
+from gd2raft.features.georep.workers import monitor_of
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 
 BATCH_PATHS_MAX, POLL_S = 500, 1.0
@@ -90,7 +91,7 @@ async def _perform(monitor: Monitor, **work: object) -> None:
 
 async def _active_bricks(monitor: Monitor) -> list[model.Brick]:
     context = monitor.context
-    found = await status.gather(context.query_peers, context.view(), monitor.session)
+    found = await status.gather(context, context.view(), monitor.session)
     if waiting := found.not_sending():
         raise QueryFailed(waiting)
     return [each.brick for each in found.leading]

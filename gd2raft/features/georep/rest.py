@@ -34,7 +34,7 @@ def _session(call: Call) -> records.Session:
 
 
 async def _with_status(call: Call, session: records.Session) -> GeorepSession:
-    found = await status.gather(call.api.ask, call.view(), session)
+    found = await status.gather(call, call.view(), session)
     return schemas.session_info(call.view(), session, found)
 
 
@@ -61,7 +61,7 @@ async def get_unsent(call: Call) -> Reply:
     """List the changes that have not reached the secondary."""
     session = _session(call)
     volume = lookup.volume(_view(call), session.volume)
-    return Reply(body=await unsent.gather(call.api.ask, call.view(), volume, session))
+    return Reply(body=await unsent.gather(call, call.view(), volume, session))
 
 
 @ROUTES.read(f"GET {SESSION_PATH}/config", "georep-config-get", list[GeorepOption])

@@ -6,8 +6,7 @@ They run GlusterFS's own helpers, as `gsec_create` and `push-pem` do, so the ses
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -20,18 +19,20 @@ from gd2raft.features.georep import tools
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.monitors import DIRECTORY, GLUSTERD_SESSIONS
 from gd2raft.features.georep.stock.create import ROOT_GATE
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
-from gd2raft.rest.backend import Answered
+from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.queries.kind import QueryKind, Sendable
 from gd2raft.rest.body import decode_as
 from gd2raft.rest.call import Call
-from gd2raft.rest.peer_queries import query_peers
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Routes
 
-RUN_HELPER, STORE_FILE = "helper-run", "helper-store-file"
+RUN_HELPER = QueryKind("helper-run", Answer, Answer)
+STORE_FILE = QueryKind("helper-store-file", Answer, Answer)
 """The queries behind `gluster system:: execute` and `copy file`."""
 HELPER_S = 60.0
 ROUTES = Routes(errors=(400, 404, 500), role="admin", scope="pool")
+
+R = TypeVar("R")
 
 
 class GeorepSshKey(msgspec.Struct, frozen=True):
@@ -61,21 +62,18 @@ def _volume(call: Call) -> model.Volume:
     return lookup.volume(View(call.view().reader), call.fields["volume"])
 
 
-async def _on_peers(call: Call, query: str, **arguments: Any) -> Mapping[str, Answered]:
-    answers = await query_peers(call, _volume(call), query, arguments, HELPER_S)
-    for peer, answer in answers.items():
-        if answer.error:
-            what = f"peer {call.view().host(peer)}: {answer.error}"
-            raise Failed(what, hint="fix the cause, and repeat the request")
-    return answers
+async def _on_peers(call: Call, query: Sendable[Any, R], **arguments: object) -> list[R]:
+    replies = await query.send(call, _volume(call), arguments, timeout_s=HELPER_S)
+    for peer, error in replies.errors.items():
+        what = f"peer {call.view().host(peer)}: {error}"
+        raise Failed(what, hint="fix the cause, and repeat the request")
+    return list(replies.values.values())
 
 
 @ROUTES.read("GET /v1/ssh-key/{volume}", "georep-ssh-key-get", list[GeorepSshKey])
 async def get_keys(call: Call) -> Reply:
     """List the public ssh keys of a volume's peers, for a session without a token."""
-    keys = [
-        answer.read(GeorepSshKey) for answer in (await _on_peers(call, READ_KEYS.name)).values()
-    ]
+    keys = await _on_peers(call, READ_KEYS)
     if not all(key.gsyncd for key in keys):
         hint = f"send POST /v1/ssh-key/{_volume(call).name}/generate"
         raise NotFound("not all peers of the volume have ssh keys yet", hint=hint)

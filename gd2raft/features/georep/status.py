@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Literal
 
 import msgspec
@@ -13,13 +13,11 @@ from gd2raft.core.plan import NotFound
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import settings, sharding
 from gd2raft.features.georep.records import Problem, Session, SiteCheck
-from gd2raft.rest.backend import Answered
+from gd2raft.queries.kind import QueryKind, Sender
 
-QUERY, QUERY_S = "georep-status", 8.0
+QUERY_S = 8.0
 FAULTY, LAGGING, INCOMPLETE = "GEOREP_FAULTY", "GEOREP_LAG", sharding.INCOMPLETE
 
-Ask = Callable[..., Awaitable[Mapping[str, Answered]]]
-"""`FeatureContext.query_peers`, or `Api.ask`."""
 WorkerState = Literal[
     "Created", "Stopped", "Paused", "Initializing", "Active", "Passive", "Faulty", "Stalled", "Unknown"
 ]  # fmt: skip
@@ -66,6 +64,14 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     missed: bool = False
     cause: str = ""
     remedy: str = ""
+
+
+class Which(msgspec.Struct, frozen=True):
+    secondary_id: str
+
+
+QUERY = QueryKind("georep-status", Which, dict[str, Report])
+"""Each peer replies with the reports of its bricks, by brick id."""
 
 
 class BrickStatus(msgspec.Struct, frozen=True):
@@ -182,17 +188,15 @@ def _leading(copies: list[BrickStatus]) -> BrickStatus:
 
 
 def combine(
-    view: model.View, volume: model.Volume, session: Session, answers: Mapping[str, Answered]
+    view: model.View, volume: model.Volume, session: Session, reports: Mapping[str, Report]
 ) -> SessionStatus:
     def of(brick: model.Brick) -> BrickStatus:
-        answer, host = answers[brick.peer_id], view.brick_host(brick)
+        host = view.brick_host(brick)
         unknown = Report(
             cause=f"peer {host} does not report its status",
             remedy="check that the peer and its daemon are running",
         )
-        known = None if answer.error else answer.value.get(brick.id)
-        report = unknown if known is None else msgspec.convert(known, Report)
-        return BrickStatus(brick, f"{host}:{brick.path}", report)
+        return BrickStatus(brick, f"{host}:{brick.path}", reports.get(brick.id, unknown))
 
     bricks, size = list(map(of, volume.bricks())), volume.set_size
     sets = [bricks[start : start + size] for start in range(0, len(bricks), size)]
@@ -213,26 +217,22 @@ def _with_lag_of_set(copies: list[BrickStatus]) -> list[BrickStatus]:
     ]
 
 
-async def gather(ask: Ask, view: model.View, session: Session) -> SessionStatus:
+async def gather(sender: Sender, view: model.View, session: Session) -> SessionStatus:
     """Query the peers of the session's volume. A peer that does not answer is Unknown."""
     if (volume := view.volume(session.volume)) is None:
         raise NotFound(f"volume {session.volume} has just been deleted")
-    arguments = {"secondary_id": session.secondary_id}
-    answers = await ask(volume, QUERY, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S)
-    return combine(view, volume, session, answers)
+    replies = await QUERY.send(sender, volume, Which(session.secondary_id), timeout_s=QUERY_S)
+    return combine(view, volume, session, replies.merged())
 
 
 async def of_set(
-    ask: Ask, volume: model.Volume, session: Session, brick: model.Brick
+    sender: Sender, volume: model.Volume, session: Session, brick: model.Brick
 ) -> dict[str, Report]:
     """Return the reports of a brick's set by brick id, in the volume's order."""
     bricks, size = list(volume.bricks()), volume.set_size
     start = [each.id for each in bricks].index(brick.id) // size * size
     copies = bricks[start : start + size]
     peers = sorted({each.peer_id for each in copies if each != brick})
-    arguments = {"secondary_id": session.secondary_id}
-    answers = await ask(volume, QUERY, arguments, peers=peers, timeout_s=QUERY_S)
-    known = {
-        k: v for answer in answers.values() if not answer.error for k, v in answer.value.items()
-    }
-    return {each.id: msgspec.convert(known.get(each.id, {}), Report) for each in copies}
+    which = Which(session.secondary_id)
+    known = (await QUERY.send(sender, volume, which, peers=peers, timeout_s=QUERY_S)).merged()
+    return {each.id: known.get(each.id, Report()) for each in copies}

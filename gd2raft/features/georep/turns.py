@@ -121,9 +121,7 @@ class Turns:
 
     async def assign(self, monitor: Monitor, own: model.Brick, report: Report, turn: Turn) -> None:
         """Decide on the role of one of this peer's bricks, and store it for the worker."""
-        copies = await status.of_set(
-            self._context.query_peers, monitor.volume, monitor.session, own
-        )
+        copies = await status.of_set(self._context, monitor.volume, monitor.session, own)
         copies[own.id] = report
         new = {each.new for each in monitor.session.stand_ins}
         online = {name: each for name, each in copies.items() if each.online and name not in new}

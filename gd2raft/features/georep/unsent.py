@@ -13,14 +13,16 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import progress, status
+from gd2raft.features.georep import progress
 from gd2raft.features.georep.commands.common import UUID
 from gd2raft.features.georep.differences import TEST_FILE
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.programs.brick_files import ROOT, Brick
 from gd2raft.features.georep.records import Session
-from gd2raft.features.georep.workers import Which, monitor_of, observe
+from gd2raft.features.georep.status import Which
+from gd2raft.features.georep.workers import monitor_of, observe
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.queries.kind import Sender
 
 LISTED_MAX, QUERY_S = 1000, 20.0
 RECORD = re.compile(rf"([DME])({UUID.pattern})")
@@ -89,17 +91,14 @@ async def _answer(context: FeatureContext, volume: model.Volume, which: Which) -
 
 
 async def gather(
-    ask: status.Ask, view: model.View, volume: model.Volume, session: Session
+    sender: Sender, view: model.View, volume: model.Volume, session: Session
 ) -> Unsent:
-    arguments = {"secondary_id": session.secondary_id}
-    answers = await ask(volume, QUERY.name, arguments, peers=volume.peer_ids(), timeout_s=QUERY_S)
-    found = [answer.read(Unsent) for answer in answers.values() if not answer.error]
+    replies = await QUERY.send(sender, volume, Which(session.secondary_id), timeout_s=QUERY_S)
+    found = replies.values.values()
     changes = {change for each in found for change in each.changes}
     named = {each.path for each in changes if each.change != "changed"}
     listed = sorted(c for c in changes if c.change != "changed" or c.path not in named)
-    incomplete = [
-        f"peer {view.host(peer)} did not answer" for peer, a in answers.items() if a.error
-    ]
+    incomplete = [f"peer {view.host(peer)} did not answer" for peer in replies.failures]
     incomplete += [reason for each in found for reason in each.incomplete]
     if len(changes) > LISTED_MAX:
         incomplete.append(f"at most {LISTED_MAX} changes are listed")

@@ -20,10 +20,10 @@ from gd2raft.features.georep import diagnosis, monitors, progress, records, stat
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.diagnosis import Fault
 from gd2raft.features.georep.monitors import Monitor
-from gd2raft.features.georep.programs.changelog_reader import read_mark
+from gd2raft.features.georep.programs.changelog_files import read_mark
 from gd2raft.features.georep.progress import WorkerNotes, WorkerStatus
-from gd2raft.features.georep.status import Report
-from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
+from gd2raft.features.georep.status import Report, Which
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 
 STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
 FULL_CRAWL = "Hybrid Crawl"
@@ -270,10 +270,6 @@ def _patience_s(monitor: Monitor) -> float:
     return STALL_S + 2 * (records.rollover_s(monitor.volume) + interval_s)
 
 
-class Which(msgspec.Struct, frozen=True):
-    secondary_id: str
-
-
 def monitor_of(context: FeatureContext, volume: model.Volume, which: Which) -> Monitor:
     if (session := records.session(context.view(), volume.name, which.secondary_id)) is None:
         raise QueryFailed(
@@ -282,9 +278,10 @@ def monitor_of(context: FeatureContext, volume: model.Volume, which: Which) -> M
     return Monitor(context, volume, session)
 
 
-async def answer_status(context: FeatureContext, volume: model.Volume, which: Which) -> Answer:
-    reports = await context.instance(Workers).reports(monitor_of(context, volume, which))
-    return {brick: msgspec.to_builtins(report) for brick, report in reports.items()}
+async def answer_status(
+    context: FeatureContext, volume: model.Volume, which: Which
+) -> dict[str, Report]:
+    return await context.instance(Workers).reports(monitor_of(context, volume, which))
 
 
-STATUS = Query(status.QUERY, answer_status, arguments=Which)
+STATUS = Query.of(status.QUERY, answer_status)

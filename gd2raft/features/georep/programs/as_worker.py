@@ -14,7 +14,8 @@ from typing import Any
 
 from . import hints, patches
 from .brick_files import Brick
-from .changelog_reader import Reader, read_mark
+from .changelog_files import read_mark
+from .changelog_reader import Reader
 from .delivery import Delivery
 from .mount_options import FRESH
 from .patches import POLL_S

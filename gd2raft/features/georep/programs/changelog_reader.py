@@ -7,170 +7,22 @@ the same files on the brick instead.
 
 from __future__ import annotations
 
-import bisect
 import contextlib
-import ctypes
 import logging
 import os
 import select
 import shutil
 import socket
 import struct
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
-from typing import BinaryIO
 
-CHANGELOGS = ".glusterfs/changelogs"
-INDEX_ENTRY_BYTES_MAX, BATCH_FILES_MAX = 4200, 1000
-CONNECT_S, POLL_S, HOLD_S, CLOCK_TICK_S = 10.0, 0.05, 1.0, 0.01
-RECENT_FILES, OVERWRITTEN_MAX = 3, 100
-IN_CREATE = 0x100
-ENTRY_OPERATIONS = {
-    b"3": (b"MKNOD", 4),
-    b"4": (b"MKDIR", 4),
-    b"5": (b"UNLINK", 1),
-    b"6": (b"RMDIR", 1),
-    b"7": (b"SYMLINK", 1),
-    b"8": (b"RENAME", 2),
-    b"9": (b"LINK", 1),
-    b"23": (b"CREATE", 4),
-}
-"""The name of each operation on a directory entry, and the number of its arguments."""
-METADATA_OPERATIONS = {b"17": b"SETXATTR", b"33": b"XATTROP", b"34": b"FXATTROP", b"38": b"SETATTR"}
-"""The changes of metadata that gsyncd acts on."""
+from .changelog_files import CHANGELOGS, Index, decode, index_paths, read_mark
+from .changelog_rescue import Rescue
 
-
-def decode(changelog: bytes) -> Iterator[bytes]:
-    """Yield each record as a line for gsyncd. A record that a crash has cut off is dropped."""
-    header, _, body = changelog.partition(b"\n")
-    if body and not header.endswith(b"encoding : 2"):
-        raise ValueError("its encoding is not ascii")
-    fields = iter(body.split(b"\0")[:-1])
-    with contextlib.suppress(StopIteration):
-        for record in filter(None, fields):
-            words = [record[:1], record[1:], *_details(record[:1], fields, b"v1.1" not in header)]
-            yield b" ".join(map(_escaped, words)) + b"\n"
-
-
-def _details(kind: bytes, fields: Iterator[bytes], has_deleted_paths: bool) -> list[bytes]:
-    if kind == b"D":
-        return []
-    number = next(fields)
-    if kind == b"M":
-        return [METADATA_OPERATIONS.get(number, b"NULL")]
-    if kind != b"E" or number not in ENTRY_OPERATIONS:
-        raise ValueError("it contains an unknown record")
-    name, count = ENTRY_OPERATIONS[number]
-    words = [name, *[next(fields) for _ in range(count)]]
-    if has_deleted_paths and name in (b"UNLINK", b"RMDIR"):
-        next(fields)
-    return words
-
-
-def _escaped(word: bytes) -> bytes:
-    return word.replace(b"%", b"%25").replace(b" ", b"%20").replace(b"\n", b"%0A")
-
-
-class Index:
-    """A brick's list of its rollovers, which are sorted paths that all have the same length.
-
-    The brick starts a new index whenever changelogs are enabled. An empty changelog is lowercase.
-    """
-
-    def __init__(self, path: Path) -> None:
-        self.path, self.created = path, int(path.suffix[1:])
-        with path.open("rb") as file:
-            self._width = file.read(INDEX_ENTRY_BYTES_MAX).find(b"\0") + 1
-            self._count = os.fstat(file.fileno()).st_size // self._width if self._width else 0
-
-    def _name(self, number: int) -> str:
-        with self.path.open("rb", buffering=0) as file:
-            entry = os.pread(file.fileno(), self._width - 1, number * self._width)
-        return os.fsdecode(entry.rpartition(b"/")[2])
-
-    def _time(self, number: int) -> int:
-        """Return the time of a rollover. After a power cut, an entry may contain only zeros."""
-        for earlier in range(number, -1, -1):
-            if (text := self._name(earlier).rpartition(".")[2]).isdigit():
-                return int(text)
-        return 0
-
-    def _count_before(self, moment: int) -> int:
-        return bisect.bisect_left(range(self._count), moment, key=self._time)
-
-    def first(self) -> int:
-        return self._time(0) if self._count else 0
-
-    def latest(self) -> int:
-        return self._time(self._count - 1)
-
-    def latest_before(self, moment: int) -> int:
-        return self._time(self._count_before(moment) - 1)
-
-    def names_at(self, moment: int) -> list[str]:
-        numbers = range(self._count_before(moment), self._count_before(moment + 1))
-        return list(map(self._name, numbers))
-
-
-def index_paths(brick: str) -> list[Path]:
-    """Return the brick's indexes, oldest first."""
-    return sorted(Path(brick, CHANGELOGS, "htime").glob("HTIME.*"))
-
-
-def read_mark(brick: str, xattr_prefix: str) -> int:
-    """Return the time up to which the brick was sent, or 0 before its first copy is complete."""
-    try:
-        return int(struct.unpack("!II", os.getxattr(brick, f"{xattr_prefix}.stime"))[0])
-    except (OSError, struct.error):
-        return 0
-
-
-class Rescue:
-    """Keeps the brick's latest changelogs open, so that they can be read after an overwrite.
-
-    A brick closes its changelog whenever an option changes. If it has already closed one in that
-    second, the new file replaces the old one.
-    """
-
-    def __init__(self, brick: str) -> None:
-        self._path = f"{brick}/{CHANGELOGS}/CHANGELOG"
-        self._lock = threading.Lock()
-        self._recent: list[BinaryIO] = []
-        self._overwritten: list[tuple[os.stat_result, bytes]] = []
-
-    def run(self) -> None:
-        """Hold each changelog as soon as it is created. Without inotify, short ones are missed."""
-        libc = ctypes.CDLL(None)
-        events = libc.inotify_init1(os.O_CLOEXEC)
-        libc.inotify_add_watch(events, os.fsencode(os.path.dirname(self._path)), IN_CREATE)
-        while True:
-            self.hold()
-            if select.select([events] if events >= 0 else [], [], [], HOLD_S)[0]:
-                os.read(events, 4096)
-
-    def hold(self) -> None:
-        """Open the changelog that the brick is writing, and save those that have lost their name."""
-        with self._lock, contextlib.suppress(FileNotFoundError):
-            for file in list(self._recent):
-                if not (status := os.fstat(file.fileno())).st_nlink:
-                    self._recent.remove(file)
-                    with file:
-                        if (content := file.read()).partition(b"\n")[2]:
-                            self._overwritten.append((status, content))
-            del self._overwritten[:-OVERWRITTEN_MAX]
-            current = os.stat(self._path)
-            if not any(os.path.samestat(current, os.fstat(f.fileno())) for f in self._recent):
-                self._recent.append(open(self._path, "rb"))  # noqa: SIM115
-            if len(self._recent) > RECENT_FILES:
-                self._recent.pop(0).close()
-
-    def overwritten(self, since: float, until: float) -> list[tuple[os.stat_result, bytes]]:
-        """Return the changelogs that were overwritten between two times, oldest first."""
-        self.hold()
-        with self._lock:
-            return [old for old in self._overwritten if since <= old[0].st_ctime <= until]
+BATCH_FILES_MAX = 1000
+CONNECT_S, POLL_S, CLOCK_TICK_S = 10.0, 0.05, 0.01
 
 
 class Reader:

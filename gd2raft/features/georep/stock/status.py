@@ -27,7 +27,7 @@ async def status(call: Call) -> Values:
     if text := call.values.get("secondary"):
         url = names.parse(text)
         sessions = [s for s in sessions if (s.host, s.secondary_volume) == (url.host, url.volume)]
-    found = await asyncio.gather(*(gather(call.context.query_peers, view, s) for s in sessions))
+    found = await asyncio.gather(*(gather(call.context, view, s) for s in sessions))
     rows = [
         _packed(_row(each.session, number, brick))
         for number, each in enumerate(found, 1)
