@@ -125,7 +125,10 @@ def test_a_check_can_be_scheduled_and_stopped(sharded: Pair) -> None:
 def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded: Pair) -> None:
     primary, secondary, here, there = sharded
     sharded.shell("mkdir -p 'd/a [b]'; echo 1 > d/lost; echo 2 > d/mode; echo 3 > 'd/a [b]/c\n*'")
-    sharded.shell("head -c 6M /dev/urandom > d/image")
+    sharded.shell("head -c 6M /dev/urandom > d/image; echo 4 > d/dated")
+    sharded.shell("mkdir quiet; head -c 64K /dev/urandom > quiet/linked; ln quiet/linked d/linked")
+    sharded.catch_up()
+    sharded.shell("touch -d 2003-02-05 d/dated")  # The worker's mount remembers the later time.
     sharded.catch_up()
     code, report = sharded.run("check", "v", "--deep")
     assert (code, report["problems"]) == (0, [])
@@ -161,6 +164,8 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
     assert sharded.run("repair", "v")[0] == 0
     assert sharded.differences() == []
     (here / "d/lost").rename(here / "d/found")  # This arrives only if the repair kept the gfid.
+    # This hole has no record, changes no time, and marks no directory that still has the file.
+    sharded.shell("fallocate -p -o 0 -l 8K d/linked; touch d/other; mv d/other d/linked")
     primary.gd2("georep", "failover", "v")
     assert trees.differences(here, there) == []
     assert stat.S_ISREG((there / "d/found").stat().st_mode)

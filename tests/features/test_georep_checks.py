@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import struct
 import subprocess
+import uuid
 from pathlib import Path
 
 import pytest
@@ -19,7 +21,7 @@ from gd2raft.features.georep import (
     tools,
     workers,
 )
-from gd2raft.features.georep.programs import attributes
+from gd2raft.features.georep.programs import attributes, brick_files, unlogged
 
 NAMES = (
     "plain",
@@ -103,6 +105,41 @@ def test_a_restarted_worker_is_faulty_until_it_makes_progress() -> None:
         return workers.worker_state(seen)
 
     assert [state(1), state(2), state(0)] == ["Active", "Faulty", "Active"]
+
+
+def brick_file(brick: Path, name: str, *, on_disk: int, for_clients: int) -> str:
+    """Create a file as a brick stores it, with its two modification times. Return its gfid."""
+    gfid, path = uuid.uuid4(), brick / name
+    handle = Path(brick_files.Brick(str(brick)).place(str(gfid)))
+    handle.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("contents")
+    os.link(path, handle)
+    os.setxattr(path, "trusted.gfid", gfid.bytes)
+    os.setxattr(path, brick_files.TIMES, struct.pack("!BQ6q", 1, 0, 1, 0, for_clients, 0, 2, 0))
+    os.utime(path, (on_disk, on_disk))
+    return str(gfid)
+
+
+@pytest.mark.real
+def test_a_failover_finds_a_hole_in_a_directory_that_is_not_marked(tmp_path: Path) -> None:
+    (tmp_path / "d").mkdir()
+    punched = brick_file(tmp_path, "d/punched", on_disk=300, for_clients=100)
+    brick_file(tmp_path, "d/written", on_disk=300, for_clients=300)
+    brick_file(tmp_path, "d/verified", on_disk=150, for_clients=100)
+    assert list(unlogged.hidden_changes(brick_files.Brick(str(tmp_path)), 200)) == [punched]
+
+
+@pytest.mark.real
+def test_a_paused_search_reports_the_period_that_it_has_not_covered(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(unlogged, "PAUSE_FACTOR", 1e12)
+    notes: dict[str, int] = {}
+    search = unlogged.Unlogged(brick_files.Brick(str(tmp_path)), "trusted.a.b", notes.update)
+    search.records(100, 103, set())
+    assert notes == {"unsearched": 0}
+    search.records(103, 106, set())
+    assert notes == {"unsearched": 103}
 
 
 def test_the_receiver_sets_no_attribute_that_glusterfs_takes_for_a_command() -> None:
