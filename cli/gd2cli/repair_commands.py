@@ -115,7 +115,7 @@ def reset_brick(session: Session, words: Parsed) -> None:
 def _trust(session: Session, name: str, brick: str) -> None:
     peer, path = brick_of(brick)
     session.confirm(
-        f"Give up the writes that brick {brick} lacks? Any newer replicas of it go offline, and "
+        f"Give up the writes that brick {brick} lacks? Newer bricks of its set go offline, and "
         "keep their files until you refill them."
     )
     body = {"peerid": peer, "path": path}

@@ -1,8 +1,7 @@
 """volume reset-brick trust: continue with a brick that was rolled back, and give up its later writes.
 
-Self-heal knows nothing of the difference between that brick and newer replicas. Those replicas are
-therefore taken out of service, as by `reset-brick start`, until they are refilled. Fragments have
-versions, so the other bricks of a disperse set stay as they are.
+Self-heal knows nothing of the difference between that brick and the newer bricks of its set. Those
+are therefore taken out of service, as by `reset-brick start`, until they are refilled.
 """
 
 from __future__ import annotations
@@ -38,8 +37,7 @@ def plan_trust(view: View, request: VolumeResetBrickTrust, ids: Ids) -> Plan:
     new = {brick.id: generations.rewritten(brick)}
     if suspect_copies.is_held(view, volume, suspect):
         _check_has_data(view, volume, brick, suspect)
-        for other in position.others if volume.kind == "replicate" else ():
-            new[other.id] = generations.left_behind(other)
+        new |= _rest_of_set(view, volume, position)
     changed = volume.with_bricks(lambda each: new.get(each.id, each))
     return Plan(
         locks=(f"volume/{volume.name}",),
@@ -47,6 +45,24 @@ def plan_trust(view: View, request: VolumeResetBrickTrust, ids: Ids) -> Plan:
         after=(follow_on_peers(changed),),
         result={"volume": volume.name},
     )
+
+
+def _rest_of_set(
+    view: View, volume: model.Volume, position: brick_change.Position
+) -> dict[str, model.Brick]:
+    """Return the other bricks of the set that change, by id.
+
+    The rolled-back bricks of a disperse set are trusted together. If they are too few to hold the
+    files, the newer bricks are needed too, and only the files that have not changed can be read.
+    """
+    dispersed = volume.kind == "disperse"
+    old = [b for b in position.others if dispersed and suspect_copies.find(view, b)]
+    if 1 + len(old) < position.subvol.data_count:
+        return {}
+    return {
+        b.id: generations.rewritten(b) if b in old else generations.left_behind(b)
+        for b in position.others
+    }
 
 
 def _suspect(view: View, volume: model.Volume, brick: model.Brick) -> Suspect:

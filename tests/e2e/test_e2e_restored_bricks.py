@@ -232,6 +232,35 @@ def test_a_power_cut_needs_no_help_and_a_restored_or_emptied_disk_is_refilled(
     assert copies.files(pool.mount("v", pool.peers.index(good)).path) == copies.NEW
 
 
+@long_only
+def test_the_restored_bricks_of_a_disperse_set_are_trusted_together(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    newer = pool[2]
+    copies.filled(pool, "v", disperse=3)
+    pool[0].gd2_done("-y", "volume", "stop", "v")
+    backups = {peer: copies.backup_of(peer.brick_directory("v")) for peer in pool.peers[:2]}
+    pool[0].gd2_done("volume", "start", "v")
+    pool.mounts[0].detach()
+    change_until_noted(pool.mount("v").path, pool[0])
+    pool.mounts[1].detach()
+    pool[0].gd2_done("-y", "volume", "stop", "v")
+    for peer, backup in backups.items():
+        copies.restore(backup, peer.brick_directory("v"))
+    pool[0].gd2_done("volume", "start", "v")
+    until(
+        lambda: sum(f["code"] == "BRICK_STALE" for f in newer.get("/v1/health")["findings"]) == 2,
+        "both restored bricks are reported",
+    )
+
+    newer.gd2_done("-y", "volume", "reset-brick", "v", pool[0].brick("v"), "trust")
+    assert not is_online(newer)
+    assert copies.files(pool.mount("v").path) == copies.OLD
+    refill(pool, pool[0], newer)
+    wait_until_healthy(newer)
+    power_off(pool[1])
+    assert copies.files(pool.mount("v").path) == copies.OLD
+
+
 def test_a_restored_brick_without_another_copy_runs_and_is_reported(make_pool: MakePool) -> None:
     pool = make_pool(2).start().form()
     other, restored = pool[0], pool[1]
