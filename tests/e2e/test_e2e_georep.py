@@ -129,6 +129,13 @@ def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -
         assert (there / "unsent").read_text() == "only at the first site"
         assert (there / "before/private/e").read_text() == "changed at the first site"
 
+        primary.gd2("georep", "pause", "v")
+        secondary.gd2("georep", "failback", "w", "no-wait")
+        until(
+            "the failback says why it waits",
+            lambda: "georep resume v" in secondary.gd2("georep", "status").stdout,
+        )
+
 
 @long
 def test_status_and_health_name_each_fault_and_replication_recovers() -> None:

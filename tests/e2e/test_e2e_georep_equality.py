@@ -131,7 +131,7 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
     sharded.shell("touch -d 2003-02-05 d/dated")  # The worker's mount remembers the later time.
     sharded.catch_up()
     code, report = sharded.run("check", "v", "--deep")
-    assert (code, report["problems"]) == (0, [])
+    assert (code, report["problems"]) == (0, []), json.dumps(report["problems"])
 
     writable = secondary.client.directory / "writable"
     writable.mkdir()

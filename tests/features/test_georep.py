@@ -146,11 +146,12 @@ def test_an_offline_brick_is_a_problem_only_if_no_other_brick_replicates_its_set
 def test_a_planned_failover_waits_for_two_more_rollovers_and_for_no_lag() -> None:
     frozen, switch = Frozen.__new__(Frozen), records.Switch(phase="draining", began=1.0)
 
-    def waits(latest: int, lag_s: int, skipped: int = 0) -> bool:
+    def waits(latest: int, lag_s: int, skipped: int = 0, searched: int = 105) -> bool:
         report = {"status": "Active", "journal_latest": latest, "lag_s": lag_s, "skipped": skipped}
-        return bool(obstacle(one_set(report), switch, frozen, 3))
+        return bool(obstacle(one_set(report | {"complete_until": searched}), switch, frozen, 3))
 
     assert [waits(100, 0), waits(103, 0), waits(106, 2), waits(106, 0, 1)] == [True] * 4
+    assert waits(106, 0, searched=99)
     assert not waits(106, 0)
 
 

@@ -55,7 +55,9 @@ def obstacle(found: SessionStatus, switch: Switch, frozen: Frozen, rollover_s: i
             return f"{each.name} is {report.status.lower()}: {report.cause}".removesuffix(": ")
         # Two more rollovers cover the writes that were in flight.
         end = frozen.setdefault(key, report.journal_latest) + 2 * rollover_s
-        if report.journal_latest < end or (report.lag_s != 0 and not switch.superseded):
+        # Without lag, the worker may still have to search for changes that have no record.
+        is_sent = report.lag_s == 0 and report.complete_until >= end - rollover_s
+        if report.journal_latest < end or not (is_sent or switch.superseded):
             waiting = "the last changes are being " + ("listed" if switch.superseded else "sent")
     return waiting
 

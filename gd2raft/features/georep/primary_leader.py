@@ -86,12 +86,11 @@ class Supervision:
 
     async def _fail_back(self, session: Session) -> str:
         """Begin the failover that the secondary has asked for, or return what prevents it."""
-        if session.check not in ("passed", "failed"):
-            return ""
         request = GeorepFailover(volume=session.volume, secondary=session.secondary_id)
         try:
             prepared = await admission.prepare_failover(self._context, request)
-            await self._context.run_command(FAILOVER.name, prepared, COMMAND_S)
+            if session.check == "passed" or session.state != "Started":
+                await self._context.run_command(FAILOVER.name, prepared, COMMAND_S)
         except CommandError as error:
             advice = f" (at that site, {error.hint})" if error.hint else ""
             return f"the other site cannot hand over: {error.message}{advice}"

@@ -199,18 +199,17 @@ class Delivery:
         return done
 
     def _send_times(self, gfids: Iterable[str]) -> None:
-        """Correct the time of a sharded file, which never moves back in a client's cache."""
+        """Send the brick's times of sharded files, because a mount may report a later, cached time."""
         operations = []
         for gfid in gfids:
             if not self._brick.attribute(gfid, attributes.SHARD_SIZE):
                 continue
             with contextlib.suppress(OSError):
-                cached, stored = os.lstat(BY_GFID + gfid), os.lstat(self._brick.place(gfid))
-                atime, mtime = self._brick.client_times(gfid) or (stored.st_atime, stored.st_mtime)
-                if int(mtime) < int(cached.st_mtime):
-                    values = {n: getattr(cached, f"st_{n}") for n in ("uid", "gid", "mode")}
-                    values |= {"atime": atime, "mtime": mtime}
-                    operations.append({"op": "META", "go": BY_GFID + gfid, "stat": values})
+                seen, stored = os.lstat(BY_GFID + gfid), os.lstat(self._brick.place(gfid))
+                times = self._brick.client_times(gfid) or (stored.st_atime, stored.st_mtime)
+                rights = {"uid": seen.st_uid, "gid": seen.st_gid, "mode": seen.st_mode}
+                values = {**rights, "atime": times[0], "mtime": times[1]}
+                operations.append({"op": "META", "go": BY_GFID + gfid, "stat": values})
         self._call("meta_ops", operations)
 
     def _send_attributes(self, gfids: Iterable[str]) -> None:
