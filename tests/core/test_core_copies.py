@@ -10,8 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from gd2raft.core.copies import distribution
+from gd2raft.core.copies.contents import Contents
 from gd2raft.core.copies.entries import Entry, Look, SetShape
-from gd2raft.core.copies.verdicts import Contents, judge
+from gd2raft.core.copies.verdicts import judge
 from gd2raft.gluster.scan import tree
 
 pytestmark = pytest.mark.fast

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
+import random
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from kit import damage
 from kit.checks import LAYOUTS, listed, make, run, through_fresh_mount
 from kit.damage import Vandal
 from kit.pool import Pool
+from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -80,3 +83,82 @@ def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> 
         for file in (b / ".glusterfs/gd2-kept").rglob("foreign")
     ]
     assert [file.read_bytes() for file in kept] == [b"written to the brick"] * (vandal.copies > 1)
+
+
+def damaged(
+    bricks: list[damage.Brick], name: str, sizes: dict[int, int], flipped: int = -1
+) -> None:
+    for at, size in sizes.items():
+        os.truncate(bricks[at] / name, size)
+    if flipped >= 0:
+        damage.flip(bricks[flipped] / name, 10)
+
+
+def filled(pool: Pool, layout: str, *names: str) -> tuple[Vandal, dict[str, Any]]:
+    vandal, mount = make(pool, layout), pool.mount(layout)
+    (mount.path / "lost").mkdir()
+    for name in (*names, "lost/file"):
+        (mount.path / name).write_bytes(random.Random(name).randbytes(200_000))
+    original = damage.contents_of(mount.path)
+    mount.detach()
+
+    def is_settled() -> bool:
+        pool[0].gd2("volume", "heal", layout)
+        lists = (brick / ".glusterfs/indices/xattrop" for brick in vandal.sets[0])
+        return all(name.startswith("xattrop-") for each in lists for name in os.listdir(each))
+
+    # Unmounting can leave files on self-heal's list, and it would rebuild them without any proof.
+    until(is_settled, "self-heal's list is empty", every=0.5)
+    return vandal, original
+
+
+def test_fragments_are_rebuilt_only_from_verified_data(pool: Pool) -> None:
+    vandal, original = filled(pool, "disperse42", "emptied", "heads", "tails", "proven", "long")
+    (bricks,), volume = vandal.sets, vandal.volume
+    damaged(bricks, "emptied", {0: 0, 1: 0}, flipped=2)
+    damaged(bricks, "heads", {0: 40960, 1: 40960}, flipped=2)
+    damaged(bricks, "tails", {0: 40960, 1: 40960})
+    damaged(bricks, "proven", {0: 40960}, flipped=2)
+    damaged(bricks, "long", {0: 60000})
+    damaged(bricks, "lost/file", {}, flipped=2)
+    vandal.remove(bricks[0], "lost")
+    before = [damage.contents_of(brick.root) for brick in bricks]
+
+    plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
+    assert plans.keys() == {"/emptied", "/heads", "/tails", "/lost"}
+    assert "could not be verified" in plans["/emptied"]
+    assert "--source" not in plans["/heads"]
+    assert f"--source {bricks[2].name}" in plans["/tails"]
+    for brick, old in zip(bricks, before, strict=True):
+        now = damage.contents_of(brick.root)
+        for name in ("emptied", "heads", "tails", "lost/file"):
+            assert now.get(name) == old.get(name), (brick.name, name)
+
+    run(pool, "repair", volume, "/tails", "--source", bricks[2].name)
+    left = {path for _, path, _, _ in listed(run(pool, "check", volume, "--deep"))}
+    assert left == {"/emptied", "/heads", "/lost", "/lost/file"}
+    mount = pool.mount(volume, 2)
+    for name in ("tails", "proven", "long"):
+        assert (mount.path / name).read_bytes() == original[name][1]
+    mount.detach()
+
+
+def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(pool: Pool) -> None:
+    vandal, original = filled(pool, "replica3", "emptied", "zeroed", "short")
+    (bricks,), volume = vandal.sets, vandal.volume
+    damaged(bricks, "emptied", {0: 0, 1: 0})
+    damaged(bricks, "zeroed", {0: 8192, 1: 8192})
+    damaged(bricks, "zeroed", {0: 200_000, 1: 200_000})
+    damaged(bricks, "short", {0: 1000})
+    damaged(bricks, "lost/file", {}, flipped=1)
+    vandal.remove(bricks[0], "lost")
+
+    plans = {p["path"]: p["plan"] for p in run(pool, "check", volume, "--deep")["problems"]}
+    assert f"1000 on {bricks[0].name}, 200000 on {bricks[1].name}" in plans["/short"]
+    plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
+    assert plans.keys() == {"/emptied", "/zeroed", "/lost", "/lost/file"}
+    assert all("power cut" in plans[path] for path in ("/emptied", "/zeroed"))
+    assert damage.contents_of(bricks[2].root) == original
+    assert listed(run(pool, "repair", volume, *plans, "--source", bricks[2].name)) == []
+    damage.assert_bricks_agree(vandal.sets, dispersed=False)
+    assert through_fresh_mount(pool, volume) == original

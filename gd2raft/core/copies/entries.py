@@ -15,6 +15,8 @@ from gd2raft.core import model
 
 RANGE_BYTES = 1 << 20
 """Contents are compared in ranges of this size."""
+CHUNK_BYTES = 512
+"""The unit in which fragments are encoded, and in which zeros are counted."""
 UNREADABLE = "!"
 """The digest of a range that the disk cannot read."""
 DATA, METADATA, NAMES = range(3)
@@ -71,6 +73,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     marks, parent_marks: The pending marks that are not zero, by client name or DIRTY.
     indexed: Whether self-heal has the file on its list.
     served: Whether the file shows traces of GlusterFS, even if it has no gfid.
+    signed: Whether the copy has a bitrot signature, which may be outdated.
     shards: How many further pieces a sharded file can have.
     """
 
@@ -81,6 +84,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     parent_marks: Marks = {}
     indexed: bool = False
     served: bool = False
+    signed: bool = False
     owner: str = ""
     inode: int = 0
     modified: float = 0.0

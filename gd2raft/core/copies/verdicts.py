@@ -15,7 +15,8 @@ from typing import Literal
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies.contents import outvoted, wrong_ranges
+from gd2raft.core.copies import sources
+from gd2raft.core.copies.contents import Contents, agree, outvoted
 from gd2raft.core.copies.entries import (
     DATA,
     DIRTY,
@@ -33,10 +34,14 @@ Remedy = Literal["", "link", "rebuild", "remove", "data", "metadata", "index"]
 set it aside. data, metadata: mark it for self-heal. index: put existing marks on self-heal's list.
 """
 CHOSEN = "you chose it"
+UNSIGNED = "the contents do not match their bitrot signature"
 
 
 class Verdict(msgspec.Struct, frozen=True):
-    """One kind of damage. Without a `remedy`, `bad` holds all copies that disagree."""
+    """One kind of damage. Without a `remedy`, `bad` holds all copies that disagree.
+
+    `doubt` says what the proof lacks, whether or not that prevents the repair.
+    """
 
     kind: str
     detail: str
@@ -44,21 +49,7 @@ class Verdict(msgspec.Struct, frozen=True):
     remedy: Remedy = ""
     good: tuple[int, ...] = ()
     proof: str = ""
-
-
-class Contents(msgspec.Struct, frozen=True, kw_only=True):
-    """The outcome of comparing all ranges of a file.
-
-    `undecided` means that some range has no proven copy. `signed` means that bitrot signatures
-    decided. `offset` is the start of the first range that differs, and `digests` are that range's.
-    """
-
-    wrong: frozenset[int] = frozenset()
-    unreadable: frozenset[int] = frozenset()
-    undecided: bool = False
-    signed: bool = False
-    offset: int = 0
-    digests: dict[int, str] = {}
+    doubt: str = ""
 
 
 class Judgement(msgspec.Struct, kw_only=True):
@@ -85,7 +76,7 @@ def look_alike(shape: SetShape, entries: Mapping[int, Entry], bricks: int) -> bo
             if not has_own or replace(entry, size=size, digest=first.digest) != first:
                 return False
     if shape.fragments > 1 and first.digest and stat.S_ISREG(first.mode):
-        return wrong_ranges(shape, {b: e.digest for b, e in entries.items()}) == frozenset()
+        return agree(shape, {b: e.digest for b, e in entries.items()})
     return True
 
 
@@ -113,6 +104,7 @@ class _Judge:
         self.shape, self.looks, self.contents, self.source = shape, looks, contents, source
         self.entries = {brick: look.entry for brick, look in looks.items() if look.entry}
         self.result = Judgement()
+        self.witnesses = 0
 
     def judgement(self) -> Judgement:
         if self.entries and self._names():
@@ -157,7 +149,7 @@ class _Judge:
         """Add a verdict with the outcome of a vote, unless all copies agree."""
         good = tuple(sorted(set(voters) - set(wrong or ())))
         if wrong is None or not set(good) - {self.shape.arbiter}:
-            self._add(verdict.kind, verdict.detail, voters)
+            self.result.verdicts.append(replace(verdict, bad=tuple(sorted(voters)), remedy=""))
         elif wrong:
             bad = tuple(sorted(wrong))
             self.result.verdicts.append(replace(verdict, bad=bad, good=good, proof=proof))
@@ -253,6 +245,8 @@ class _Judge:
             self._data(current)
         elif marked:
             self._leave_to_self_heal(set(sound) - set(current) or sound)
+            if self.result.verdicts and self.shape.kind == "disperse":
+                self._data(current)  # Self-heal would compute the stale fragments from these.
         return marked
 
     def _leave_to_self_heal(self, stale: Iterable[int]) -> None:
@@ -300,47 +294,104 @@ class _Judge:
 
     def _data(self, sound: list[int]) -> None:
         entries = {b: self.entries[b] for b in sound}
+        self.witnesses = len(entries)
         if all(stat.S_ISLNK(entry.mode) for entry in entries.values()):
             if len({(e.size, e.digest) for e in entries.values()}) > 1:
                 verdict = Verdict("contents", "the link has different targets", (), "rebuild")
                 targets = {b: (e.size, e.digest) for b, e in entries.items()}
                 self._proven(verdict, entries, *self._vote(targets))
             return
-        sizes = {b: entry.size for b, entry in entries.items() if b != self.shape.arbiter}
-        if not all(stat.S_ISREG(entry.mode) for entry in entries.values()) or not sizes:
-            return
-        self.result.comparable = list(sizes)
+        copies = {b: entry for b, entry in entries.items() if b != self.shape.arbiter}
+        if copies and all(stat.S_ISREG(entry.mode) for entry in entries.values()):
+            self._regular_file(copies)
+
+    def _regular_file(self, copies: dict[int, Entry]) -> None:
+        self.result.comparable = [*copies, *self._detached(copies)]
+        sizes = {brick: entry.size for brick, entry in copies.items()}
+        by_size = sources.vote_on_sizes(self.shape, copies)
+        self.witnesses = len(self.result.comparable) - len(by_size.wrong or ())
         verdict = Verdict("size", "the copies have different sizes", (), "data")
-        if (contents := self.contents) is None or not contents.digests:
-            if len(set(sizes.values())) > 1:
-                self._proven(verdict, sizes, *self._vote(sizes, data=True))
-            return
-        if len(set(sizes.values())) == 1:
-            kind = "fragment" if self.shape.kind == "disperse" else "contents"
-            detail = f"the contents differ, first in the MiB at offset {contents.offset}"
-            verdict = Verdict(kind, detail, (), "data")
-        proof = self._majority(len(sizes.keys() - contents.wrong), data=True)
-        if contents.signed:
+        wrong, doubt, contents = by_size.wrong, by_size.doubt, self.contents
+        chosen = self.source if self.shape.kind == "replicate" and self.source in sizes else None
+        if chosen is not None:
+            wrong, doubt = frozenset(b for b in sizes if sizes[b] != sizes[chosen]), ""
+        if contents is not None and (contents.digests or contents.undecided):
+            self.witnesses = len(self.result.comparable)  # The votes on the ranges know better.
+            wrong = None if contents.undecided else contents.wrong.intersection(sizes)
+            doubt = contents.doubt
+            if len(set(sizes.values())) == 1:
+                kind = "fragment" if self.shape.kind == "disperse" else "contents"
+                detail = f"the contents differ, first in the MiB at offset {contents.offset}"
+                verdict = Verdict(kind, detail if contents.digests else UNSIGNED, (), "data")
+            elif wrong and by_size.wrong and wrong - by_size.wrong:
+                verdict = replace(
+                    verdict, detail=f"{verdict.detail}, and their contents differ too"
+                )
+        proof = self._majority(len(sizes) - len(wrong or ()), data=True)
+        if contents is not None and contents.signed:
             proof = "only the trusted data matches its bitrot signature"
-        elif self.source in sizes and self.shape.kind == "replicate":
+        elif chosen is not None:
             proof = CHOSEN
-        self._proven(verdict, sizes, None if contents.undecided else contents.wrong, proof)
+        self._proven(replace(verdict, doubt=doubt), sizes, wrong, proof)
+
+    def _detached(self, copies: Mapping[int, Entry]) -> list[int]:
+        """Return the copies that must be replaced for their link, but whose data is evidence."""
+        version, stale = next(iter(copies.values())).version, self._stale()
+        return [
+            brick
+            for brick, entry in self.entries.items()
+            if (entry.fault, entry.version) == ("other-handle", version)
+            and brick not in (*stale, self.shape.arbiter)
+        ]
+
+    def _stale(self) -> set[int]:
+        if self.shape.kind == "disperse":
+            versions = {brick: entry.version for brick, entry in self.entries.items()}
+            return set(
+                versions if (old := outvoted(versions, self.shape.fragments)) is None else old
+            )
+        return self._accused((self.looks[brick].marks for brick in self.entries), DATA)
 
     def _require_source(self) -> None:
-        """Withdraw the remedies unless enough current copies remain to heal from."""
-        verdicts = self.result.verdicts
-        losing = {b for v in verdicts if v.remedy in ("rebuild", "data") for b in v.bad}
+        """Withdraw the remedies unless enough current and proven copies remain to heal from."""
+        verdicts, dispersed = self.result.verdicts, self.shape.kind == "disperse"
+        # A fragment with wrong attributes may have to be created again.
+        replacing = ("rebuild", "data", "metadata", "index") if dispersed else ("rebuild", "data")
+        losing = {b for v in verdicts if v.remedy in replacing for b in v.bad}
         if not losing:
             return
-        left = set(self.entries) - losing - {self.shape.arbiter}
-        if not any(verdict.kind == "split-brain" for verdict in verdicts):
-            left -= self._accused((self.looks[brick].marks for brick in self.entries), DATA)
-        if self.shape.kind == "disperse":
+        stale = set() if any(v.kind == "split-brain" for v in verdicts) else self._stale()
+        left = self.entries.keys() - losing - stale - {self.shape.arbiter}
+        only_marks = all(verdict.remedy in ("index", "link") for verdict in verdicts)
+        if dispersed and not only_marks:
             newest = max(entry.version for entry in self.entries.values())
             left = {b for b in left if self.entries[b].version == newest}
+        kept = {brick: self.entries[brick] for brick in sorted(left)}
+        replaced = {b: entry for b in losing - stale if (entry := self.looks[b].entry)}
+        enough = len(kept) >= self.shape.fragments
+        doubt = ""
+        if enough:
+            doubt = sources.doubt_about(self.shape, kept, replaced, self.witnesses, self.contents)
+        proven = only_marks or (enough and self._accepts(doubt, kept))
+        if dispersed and not doubt and self.contents is None and any(e.size for e in kept.values()):
+            doubt = sources.NOT_READ
         for number, verdict in enumerate(verdicts):
-            if len(left) < self.shape.fragments and verdict.remedy != "link":
-                verdicts[number] = replace(verdict, remedy="")
-            elif verdict.remedy == "rebuild" and not verdict.good:
-                proof = "no fault is known there"
-                verdicts[number] = replace(verdict, good=tuple(sorted(left)), proof=proof)
+            if verdict.remedy in ("", "link"):
+                continue
+            if verdict.remedy == "rebuild" and not verdict.good:
+                verdict = replace(verdict, good=tuple(kept), proof="no fault is known there")
+            if dispersed and enough:
+                verdict = replace(verdict, good=tuple(kept))
+            if doubt == sources.UNVERIFIED:
+                verdict = replace(verdict, proof="no other fragments are intact")
+            verdicts[number] = replace(
+                verdict, remedy=verdict.remedy if proven else "", doubt=doubt
+            )
+
+    def _accepts(self, doubt: str, kept: Collection[int]) -> bool:
+        """Return whether a repair may proceed.
+
+        With redundancy 1, no lost fragment could ever be rebuilt from verified data.
+        """
+        unavoidable = len(self.shape.clients) == self.shape.fragments + 1
+        return not doubt or self.source in kept or (doubt == sources.UNVERIFIED and unavoidable)

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from gd2raft.core.copies.contents import SHORTER, ZEROS
 from gd2raft.core.copies.entries import Look
+from gd2raft.core.copies.sources import UNVERIFIED
 from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
 from gd2raft.features.check.bricks import Bricks, BrickSet
@@ -29,6 +31,10 @@ PLANS = {
 }
 CHOOSE = (
     "No copy is provably good. Choose one with `gd2 volume repair {volume} {path} --source BRICK`."
+)
+ACCEPT = (
+    "Restore it from a backup, or accept the remaining fragments with "
+    "`gd2 volume repair {volume} {path} --source {brick}`."
 )
 RESTORE = "The bricks do not hold enough to tell which data is right. Restore it from a backup."
 ADOPT = "Run `stat` on it through a mount to add it to the volume, or delete it from the brick."
@@ -91,7 +97,21 @@ def _names(bricks: Bricks, case: Case, numbers: Iterable[int]) -> tuple[str, ...
 
 def _plan(bricks: Bricks, case: Case, verdict: Verdict) -> str:
     text = PLANS.get(verdict.kind) or PLANS[verdict.remedy]
-    return text.format(good=" and ".join(_names(bricks, case, verdict.good)), proof=verdict.proof)
+    text = text.format(good=" and ".join(_names(bricks, case, verdict.good)), proof=verdict.proof)
+    return " ".join(filter(None, (text, verdict.doubt, _sizes(bricks, case))))
+
+
+def _sizes(bricks: Bricks, case: Case) -> str:
+    """List the sizes of the copies if they differ."""
+    if case.subvol is None or case.exam is None:
+        return ""
+    sizes = {
+        bricks.name(case.subvol.bricks[at]): look.entry.size
+        for at, look in case.exam.looks.items()
+        if look.entry and at != case.subvol.shape.arbiter
+    }
+    listed = ", ".join(f"{size} on {name}" for name, size in sizes.items())
+    return f"The sizes in bytes are {listed}." if len(set(sizes.values())) > 1 else ""
 
 
 def _advice(bricks: Bricks, case: Case, verdict: Verdict, path: str) -> str:
@@ -99,11 +119,31 @@ def _advice(bricks: Bricks, case: Case, verdict: Verdict, path: str) -> str:
         return OFFLINE
     if verdict.kind == "foreign":
         return ADOPT
-    choosable = bricks.volume.kind == "replicate" and verdict.kind in CHOOSABLE
+    doubt = next((v.doubt for v in case.verdicts if v.doubt in (SHORTER, ZEROS, UNVERIFIED)), "")
+    choosable = bricks.volume.kind == "replicate" and (verdict.kind in CHOOSABLE or bool(doubt))
     entries = [look.entry for looks in case.looks.values() for look in looks.values() if look.entry]
+    text, brick = RESTORE, "BRICK"
     if choosable or (verdict.kind == "duplicate" and not any(e.is_directory for e in entries)):
-        return CHOOSE.format(volume=bricks.volume.name, path=shlex.quote(path))
-    return RESTORE
+        text = CHOOSE
+    elif doubt == ZEROS:
+        text = ACCEPT
+    elif doubt == UNVERIFIED and all(v.good or v.remedy for v in case.verdicts):
+        text, brick = ACCEPT, shlex.quote(_names(bricks, case, verdict.good)[0])
+    text = text.format(volume=bricks.volume.name, path=_quoted(path), brick=brick)
+    return f"{doubt} {text}".lstrip()
+
+
+def _quoted(path: str) -> str:
+    r"""Quote a path for a shell, so that it survives the removal of control characters.
+
+    >>> print(_quoted("/a b"), _quoted("/it's\n"))
+    '/a b' $'/it\x27s\x0a'
+    """
+    if path.isprintable():
+        return shlex.quote(path)
+    plain = (0x20 <= byte < 0x7F and byte not in b"'\\" for byte in path.encode())
+    pairs = zip(path.encode(), plain, strict=True)
+    return "$'" + "".join(chr(byte) if ok else f"\\x{byte:02x}" for byte, ok in pairs) + "'"
 
 
 def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:

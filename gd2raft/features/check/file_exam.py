@@ -11,10 +11,10 @@ from collections.abc import Callable, Mapping
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import verdicts
-from gd2raft.core.copies.contents import wrong_ranges
+from gd2raft.core.copies import sources, verdicts
+from gd2raft.core.copies.contents import Contents, Piece, Vote, agree, piece_ends, vote
 from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE, Look
-from gd2raft.core.copies.verdicts import Contents, Judgement
+from gd2raft.core.copies.verdicts import Judgement
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.merge import all_of
@@ -66,7 +66,7 @@ class FileExam:
         )
         if entries and (deep or (self._needs_choice() and size <= QUICK_SUM_BYTES_MAX)):
             await self._compare(size)
-            if self._needs_choice():
+            if self._needs_choice() or self._has_signatures_to_verify():
                 await self._consult_signatures(size)
         return self
 
@@ -80,7 +80,8 @@ class FileExam:
         if (contents := self.contents) is None or not contents.digests:
             return True
         (digests,) = await self._digests(contents.offset, locked=True)
-        wrong = self._vote(digests, contents.wrong if contents.signed else frozenset())
+        signed = contents.wrong if contents.signed else frozenset()
+        wrong = (await self._vote(contents.offset, digests, signed, locked=True)).wrong
         return bool(wrong and wrong <= contents.wrong)
 
     def _is_accused(self) -> bool:
@@ -90,6 +91,15 @@ class FileExam:
     def _needs_choice(self) -> bool:
         return any(not verdict.remedy for verdict in self.judgement.verdicts)
 
+    def _has_signatures_to_verify(self) -> bool:
+        replaces = any(verdict.remedy != "link" for verdict in self.judgement.verdicts)
+        return replaces and any(self.looks[at].signed for at in self._copies)
+
+    @property
+    def is_chosen(self) -> bool:
+        """Whether an administrator has declared one of the replicas to be good."""
+        return self.source is not None and self.subvol.shape.kind == "replicate"
+
     async def _compare(self, size: int, signed: frozenset[int] = frozenset()) -> None:
         """Compare all ranges. `signed` names the copies that contradict their signatures."""
         self.contents = Contents(signed=bool(signed))
@@ -98,7 +108,7 @@ class FileExam:
         while offset < size and not self.contents.undecided and not self.judgement.healing:
             wanted = min(count, -((offset - size) // RANGE_BYTES))
             for digests in await self._digests(offset, wanted):
-                if self._vote(digests, signed) != frozenset() or UNREADABLE in digests.values():
+                if not self._agree(digests):
                     await self._settle(offset, digests, signed)
                 offset += RANGE_BYTES
                 if self.contents.undecided or self.judgement.healing:
@@ -125,47 +135,64 @@ class FileExam:
             )
         return [{at: answer.values[n] for at, answer in answers.items()} for n in range(count)]
 
-    def _vote(self, digests: Mapping[int, str], signed: frozenset[int]) -> frozenset[int] | None:
+    def _agree(self, digests: Mapping[int, str]) -> bool:
+        return UNREADABLE not in digests.values() and agree(self.subvol.shape, digests)
+
+    async def _vote(
+        self, offset: int, digests: Mapping[int, str], signed: frozenset[int], *, locked: bool
+    ) -> Vote:
+        shape = self.subvol.shape
         read = {at: digest for at, digest in digests.items() if digest != UNREADABLE}
-        if (
-            self.source is not None
-            and self.source in read
-            and self.subvol.shape.kind == "replicate"
-        ):
-            return frozenset(at for at in read if read[at] != read[self.source])
-        wrong = wrong_ranges(self.subvol.shape, read)
-        return signed if signed and wrong != frozenset() else wrong
+        if agree(shape, read):
+            return Vote(unverified=shape.kind == "disperse" and len(read) <= shape.fragments)
+        if self.is_chosen and self.source in read:
+            return Vote(frozenset(at for at in read if read[at] != read[self.source]))
+        if signed:
+            trusted = {at: digest for at, digest in read.items() if at not in signed}
+            return Vote(signed if agree(shape, trusted) else None)
+        request = requests.Cut(
+            gfid=self._gfid,
+            path=self.path,
+            offset=offset,
+            ends=piece_ends(shape, read),
+            locked=locked and self.subvol.has_locks,
+        )
+        pieces = await self._bricks.ask_set(self.subvol, request, list[Piece], list(read))
+        entries = {at: entry for at in self._copies if (entry := self.looks[at].entry)}
+        size_proven = shape.kind == "disperse" and bool(sources.vote_on_sizes(shape, entries).wrong)
+        return vote(shape, read, pieces, size_proven=size_proven, chosen=self.source)
 
     async def _settle(self, offset: int, digests: dict[int, str], signed: frozenset[int]) -> None:
         """Find out whether a range really differs, and record which copies are wrong."""
-        assert self.contents is not None
-        wrong = self._vote(digests, signed)
+        known = self.contents
+        assert known is not None
+        found = await self._vote(offset, digests, signed, locked=False)
         unreadable = {at for at, digest in digests.items() if digest == UNREADABLE}
-        if wrong is None or wrong - self.contents.wrong or unreadable - self.contents.unreadable:
-            if (
-                not unreadable
-                and self._vote((await self._digests(offset))[0], signed) == frozenset()
-            ):
+        # Without a wrong copy, either a client has written meanwhile or the disk has failed.
+        if not found.wrong or found.wrong - known.wrong or unreadable - known.unreadable:
+            if not unreadable and self._agree((await self._digests(offset))[0]):
                 return
             async with self._bricks.locked_path(self.subvol, self.path, deep=False) as looks:
+                fresh = verdicts.judge(self.subvol.shape, looks, None, self.source)
+                if not fresh.healing and fresh.comparable != self._copies:
+                    raise Busy(CHANGED)
+                self.looks = looks
                 (digests,) = await self._digests(offset, locked=True)
-            fresh = verdicts.judge(self.subvol.shape, looks, None, self.source)
-            if not fresh.healing and fresh.comparable != self._copies:
-                raise Busy(CHANGED)
-            wrong = self._vote(digests, signed)
+                found = await self._vote(offset, digests, signed, locked=True)
             unreadable = {at for at, digest in digests.items() if digest == UNREADABLE}
-            first = not self.contents.digests and wrong != frozenset()
-            self.contents = replace(
-                self.contents,
-                wrong=self.contents.wrong | (wrong or frozenset()),
-                unreadable=self.contents.unreadable | unreadable,
-                undecided=wrong is None,
-                offset=offset if first else self.contents.offset,
-                digests=digests if first else self.contents.digests,
-            )
-            self.judge(looks)
-        if self._options.kept and wrong:
-            await all_of(self._keep(at, offset) for at in wrong)
+            if not known.digests and found.wrong != frozenset():
+                known = replace(known, offset=offset, digests=digests)
+        self.contents = replace(
+            known,
+            wrong=known.wrong | (found.wrong or frozenset()),
+            unreadable=known.unreadable | unreadable,
+            undecided=found.wrong is None,
+            unverified=known.unverified or found.unverified,
+            doubt=found.doubt,
+        )
+        self.judge(self.looks)
+        if self._options.kept and found.wrong:
+            await all_of(self._keep(at, offset) for at in found.wrong)
 
     async def _keep(self, at: int, offset: int) -> None:
         change = requests.Change(
@@ -181,16 +208,22 @@ class FileExam:
     async def _consult_signatures(self, size: int) -> None:
         """Read the whole copies for their digests, and let valid bitrot signatures decide."""
         before = {at: self.looks[at].changed_ns for at in self._copies}
-        self.sums = dict(zip(self._copies, await all_of(map(self._sum, self._copies)), strict=True))
+        copies = [at for at in self._copies if at not in (self.contents or Contents()).unreadable]
+        self.sums = dict(zip(copies, await all_of(map(self._sum, copies)), strict=True))
         wrong = frozenset(at for at, summed in self.sums.items() if summed.matches is False)
         right = {at: summed.digest for at, summed in self.sums.items() if summed.matches}
-        decided = wrong and len(wrong) + len(right) == len(self._copies)
+        decided = wrong and len(wrong) + len(right) == len(copies)
         if self.subvol.shape.kind == "replicate" and len(set(right.values())) != 1:
             decided = False
-        if decided and self.contents is not None and self.contents.undecided:
+        if self.contents is None or self.is_chosen:
+            return
+        if decided and (self.contents.undecided or wrong - self.contents.wrong):
             await self._compare(size, wrong)
             if before != {at: self.looks[at].changed_ns for at in self._copies}:
                 raise Busy("a client changed the file while its signatures were being verified")
+        undecided = self.contents.undecided or bool(wrong - self.contents.wrong)
+        self.contents = replace(self.contents, matching=frozenset(right), undecided=undecided)
+        self.judge(self.looks)
 
     async def _sum(self, at: int) -> Summed:
         brick, restart = self.subvol.bricks[at], True

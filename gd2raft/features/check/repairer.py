@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from gd2raft.core.copies.entries import DATA, DIRTY, METADATA, Look
+from gd2raft.core.copies.entries import DATA, DIRTY, METADATA, Look, readable
 from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import lookups
 from gd2raft.features.check.bricks import BrickSet
@@ -29,6 +29,7 @@ ROUNDS = 6
 BUSY_PAUSE_S = 0.5
 HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20
 """Self-heal gets this long for a file, plus the time that its size takes at this rate."""
+DATA_KINDS = ("size", "contents", "fragment", "bad-file", "unreadable", "missing", "gfid")
 POLL_S = (0.05, 5.0)
 EC_VERSION, EC_DIRTY = "trusted.ec.version", "trusted.ec.dirty"
 
@@ -73,6 +74,8 @@ class Repairer:
 
     async def _within(self, case: Case, exam: FileExam) -> bool:
         """Repair the copies in one set, and return whether self-heal finished in time."""
+        if not case.healing:
+            await self._require_sound_contents(exam)
         names = [] if case.healing else await self._prepare(exam)
         if names:
             await self._look_up(exam.subvol.xlator, names)
@@ -82,6 +85,29 @@ class Repairer:
         if healed and names and any(k.entry and k.entry.is_directory for k in exam.looks.values()):
             await self._until_filled(exam)
         return healed
+
+    async def _require_sound_contents(self, exam: FileExam) -> None:
+        """Raise Impossible if a directory would be filled from copies that disagree.
+
+        Self-heal copies from any of them, which would give a wrong one the majority.
+        """
+        good = [v.good[0] for v in exam.judgement.verdicts if v.remedy == "rebuild"]
+        entry = exam.looks[good[0]].entry if good else None
+        if entry is None or not entry.is_directory or exam.is_chosen:
+            return
+        unread: list[str] = []
+        walk = Walk(self._examiner, deep=True, offsets={}, unreadable=unread.append)
+        async with contextlib.aclosing(walk.files(exam.path)) as stretches:
+            async for stretch in stretches:
+                for case in stretch.cases:
+                    inside = case.subvol is exam.subvol and case.place != exam.path
+                    if inside and any(verdict.kind in DATA_KINDS for verdict in case.verdicts):
+                        raise Impossible(
+                            f"the remaining copies of {readable(case.place)} disagree; repair or "
+                            "restore that file first"
+                        )
+        if unread:
+            raise Impossible(unread[0])
 
     async def _prepare(self, exam: FileExam) -> list[str]:
         """Apply the remedies under the lock, and return the paths that must be created again."""

@@ -6,6 +6,7 @@ import contextlib
 import errno
 import functools
 import hashlib
+import itertools
 import os
 import stat
 import struct
@@ -14,12 +15,12 @@ from collections.abc import Iterator
 
 import xxhash
 
-from gd2raft.core.copies.contents import PLANE_BITS, PLANES
-from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE
+from gd2raft.core.copies.contents import PLANE_BITS, PLANES, Piece
+from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE
 from gd2raft.gluster.scan.requests import Summed
 from gd2raft.gluster.scan.tree import GONE, attribute
 
-CHUNK_BYTES = 512
+ZERO_RUN = bytes(4)
 PLANE_BYTES = CHUNK_BYTES // PLANES
 CHUNKS_AT_ONCE = 128
 SUM_RANGES = 8
@@ -61,6 +62,17 @@ def of_range(file: int, offset: int, *, fragment: bool) -> str:
             raise
         return UNREADABLE
     return _of_data(data, fragment)
+
+
+def pieces(file: int, offset: int, ends: list[int], *, fragment: bool) -> list[Piece]:
+    data = os.pread(file, RANGE_BYTES, offset)
+    parts = (data[start:end] for start, end in itertools.pairwise([0, *ends]) if end <= len(data))
+    return [Piece(_of_data(memoryview(part), fragment), _zeros(part)) for part in parts]
+
+
+def _zeros(data: bytes) -> list[int]:
+    chunks = (data[at : at + CHUNK_BYTES] for at in range(0, len(data), CHUNK_BYTES))
+    return [len(ZERO_RUN) * chunk.count(ZERO_RUN) if any(chunk) else len(chunk) for chunk in chunks]
 
 
 def is_hole(file: int, offset: int) -> bool:

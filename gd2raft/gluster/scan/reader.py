@@ -219,6 +219,7 @@ class Reader:
             "marks": marks_of(name),
             "indexed": bool(entry.gfid) and handles.is_indexed(self._tree, entry.gfid),
             "served": any(key.startswith(TRACES) for key in keys),
+            "signed": "trusted.bit-rot.signature" in keys,
             "owner": f"{stat.S_IMODE(status.st_mode):04o} {status.st_uid}:{status.st_gid}",
             "inode": status.st_ino,
             "modified": status.st_mtime,

@@ -66,6 +66,15 @@ class Digests(msgspec.Struct, frozen=True):
     bytes_read: int
 
 
+class Cut(Request, frozen=True, kw_only=True):
+    """Cuts a range at `ends`, and returns a Piece for each part that the file has whole."""
+
+    gfid: str
+    path: str
+    offset: int
+    ends: list[int]
+
+
 class Sum(Request, frozen=True, kw_only=True):
     """Continues the SHA-256 of a whole file, and returns a Summed. Repeat it until that is done."""
 
@@ -139,7 +148,17 @@ class Change(Request, frozen=True, kw_only=True):
 
 
 AnyRequest = (
-    ListPage | LookAt | Digest | Sum | Resolve | ListNameless | Acquire | Release | Mark | Change
+    ListPage
+    | LookAt
+    | Digest
+    | Cut
+    | Sum
+    | Resolve
+    | ListNameless
+    | Acquire
+    | Release
+    | Mark
+    | Change
 )
 
 

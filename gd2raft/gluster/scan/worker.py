@@ -111,6 +111,10 @@ class Worker:
                 return [self._reader.look(path, deep=request.deep) for path in request.paths]
             case requests.Digest():
                 return self._digests(request)
+            case requests.Cut():
+                with self._reader.file(request.path, request.gfid) as file:
+                    fragment = self._setup.dispersed
+                    return digests.pieces(file, request.offset, request.ends, fragment=fragment)
             case requests.Sum():
                 return self._sum(request)
             case requests.Resolve():

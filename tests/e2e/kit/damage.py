@@ -162,7 +162,7 @@ class Vandal:
         named = [victim] if kind == "missing" else voters
         return Expected(kind, path, frozenset(brick.name for brick in named), good)
 
-    def _remove(self, brick: Brick, path: str) -> None:
+    def remove(self, brick: Brick, path: str) -> None:
         for directory, subdirectories, files in os.walk(brick / path):
             for name in (*subdirectories, *files):
                 brick.handle(gfid_of(Path(directory, name))).unlink()
@@ -170,7 +170,7 @@ class Vandal:
         shutil.rmtree(brick / path) if (brick / path).is_dir() else (brick / path).unlink()
 
     def missing(self, path: str = "/d/missing") -> Expected:
-        self._remove(victim := self._victim(path), path)
+        self.remove(victim := self._victim(path), path)
         return self._outvoted("missing", path, victim)
 
     def lost_directory(self) -> Expected:
@@ -247,7 +247,7 @@ class Vandal:
         bricks, victim = self._set_of("/d/orphan"), self._victim("/d/orphan")
         gfid = gfid_of(victim / "/d/orphan")
         for brick in bricks:
-            (brick / "/d/orphan").unlink() if brick == victim else self._remove(brick, "/d/orphan")
+            (brick / "/d/orphan").unlink() if brick == victim else self.remove(brick, "/d/orphan")
         if self.fragments > 1:
             os.setxattr(victim.handle(gfid), "trusted.ec.dirty", struct.pack(">QQ", 2, 2))
         elif self.copies > 1:
@@ -266,7 +266,7 @@ class Vandal:
 
     def lacking(self) -> Expected:
         for brick in (bricks := self.random.choice(self.sets)):
-            self._remove(brick, "/lacking")
+            self.remove(brick, "/lacking")
         return Expected("directory", "/lacking", frozenset(brick.name for brick in bricks))
 
     def holed(self) -> Expected:
