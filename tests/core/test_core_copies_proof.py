@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 import random
 import stat
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,10 +17,11 @@ from msgspec.structs import replace
 
 from gd2raft.core.copies import contents
 from gd2raft.core.copies.contents import SHORTER, ZEROS, Contents, Vote
-from gd2raft.core.copies.entries import Entry, Look, SetShape
+from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, SetShape
 from gd2raft.core.copies.sources import NOT_READ, UNVERIFIED
 from gd2raft.core.copies.verdicts import Verdict, judge
-from gd2raft.gluster.scan import digests
+from gd2raft.features.check.file_exam import FileExam, Options
+from gd2raft.gluster.scan import digests, requests
 
 pytestmark = pytest.mark.fast
 
@@ -200,3 +205,81 @@ def test_zero_filled_replicas_do_not_outvote_one_with_data(start: int, end: int)
 def test_zeros_that_all_replicas_have_do_not_prevent_a_repair() -> None:
     sparse = zeroed(DATA, 1024, 2048)
     assert voted(REPLICA, [flipped(sparse), sparse, sparse]) == Vote(frozenset({0}))
+
+
+class IdleBricks:
+    """Answers an examination from ordinary files. `signed` has the data that was signed."""
+
+    is_limited = False
+
+    def __init__(self, shape: SetShape, files: list[Path], signed: Sequence[bytes]) -> None:
+        self.shape, self.files, self.signed = shape, files, signed
+
+    async def look(self, *_: Any, **__: Any) -> dict[int, Look]:
+        looks = (copy(self.shape, file.stat().st_size) for file in self.files)
+        return {n: replace(look, signed=bool(self.signed)) for n, look in enumerate(looks)}
+
+    @contextlib.asynccontextmanager
+    async def locked_path(self, *_: Any, **__: Any) -> AsyncIterator[dict[int, Look]]:
+        yield await self.look()
+
+    async def pace(self, *_: Any, **__: Any) -> None:
+        pass
+
+    async def ask_set(self, _: Any, request: Any, __: Any, positions: list[int]) -> dict[int, Any]:
+        return {at: self._read(self.files[at], request) for at in positions}
+
+    def _read(self, path: Path, request: Any) -> Any:
+        fragment = self.shape.kind == "disperse"
+        with path.open("rb") as file:
+            if isinstance(request, requests.Cut):
+                return digests.pieces(
+                    file.fileno(), request.offset, request.ends, fragment=fragment
+                )
+            offsets = (request.offset + n * RANGE_BYTES for n in range(request.count))
+            values = [digests.of_range(file.fileno(), at, fragment=fragment) for at in offsets]
+            return requests.Digests(values, 0)
+
+    async def ask(self, brick: Any, *_: Any) -> requests.Summed:
+        data = self.files[brick.id].read_bytes()
+        return requests.Summed(
+            data.hex() or "-", data == self.signed[brick.id] if self.signed else None
+        )
+
+
+def examined(
+    directory: Path, shape: SetShape, copies: Sequence[bytes], signed: Sequence[bytes] = ()
+) -> list[tuple[tuple[int, ...], str, str]]:
+    files = [directory / str(number) for number in range(len(copies))]
+    for file, data in zip(files, copies, strict=True):
+        file.write_bytes(data)
+    members = [SimpleNamespace(id=number) for number in range(len(files))]
+    subvol: Any = SimpleNamespace(shape=shape, bricks=members, has_locks=True)
+    bricks: Any = IdleBricks(shape, files, signed)
+    exam = asyncio.run(FileExam(bricks, subvol, "/f", Options(deep=True)).run())
+    return [(verdict.bad, verdict.remedy, verdict.doubt) for verdict in exam.judgement.verdicts]
+
+
+def test_an_examination_rebuilds_fragments_only_from_verified_data(tmp_path: Path) -> None:
+    a, b, c, *rest = fragments(EC42)
+    for copies, expected in (
+        ([b"", b"", flipped(c)], ((0, 1), "", UNVERIFIED)),
+        ([a[:2048], b[:2048], c], ((0, 1), "", UNVERIFIED)),
+        ([a[:2048], b[:2048], flipped(c)], ((0, 1, 2), "", "")),
+        ([a[:2048], b, flipped(c)], ((0, 2), "data", "")),
+        ([a + DATA, b, c], ((0,), "data", "")),
+    ):
+        assert examined(tmp_path, EC42, [*copies, *rest]) == [expected]
+
+
+def test_signatures_verify_what_too_few_fragments_cannot(tmp_path: Path) -> None:
+    _, _, c, *rest = signed = fragments(EC42)
+    assert examined(tmp_path, EC42, [b"", b"", c, *rest], signed) == [((0, 1), "data", "")]
+    ((_, remedy, _),) = examined(tmp_path, EC42, [b"", b"", flipped(c), *rest], signed)
+    assert remedy == ""
+
+
+@pytest.mark.parametrize("wrong", [b"", flipped(DATA)], ids=["empty", "changed"])
+def test_a_signature_outweighs_a_majority_of_replicas(tmp_path: Path, wrong: bytes) -> None:
+    found = examined(tmp_path, REPLICA, [wrong, wrong, DATA], [DATA] * 3)
+    assert found == [((0, 1), "data", "")]

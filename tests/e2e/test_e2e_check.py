@@ -112,37 +112,6 @@ def filled(pool: Pool, layout: str, *names: str) -> tuple[Vandal, dict[str, Any]
     return vandal, original
 
 
-def test_fragments_are_rebuilt_only_from_verified_data(pool: Pool) -> None:
-    vandal, original = filled(pool, "disperse42", "emptied", "heads", "tails", "proven", "long")
-    (bricks,), volume = vandal.sets, vandal.volume
-    damaged(bricks, "emptied", {0: 0, 1: 0}, flipped=2)
-    damaged(bricks, "heads", {0: 40960, 1: 40960}, flipped=2)
-    damaged(bricks, "tails", {0: 40960, 1: 40960})
-    damaged(bricks, "proven", {0: 40960}, flipped=2)
-    damaged(bricks, "long", {0: 60000})
-    damaged(bricks, "lost/file", {}, flipped=2)
-    vandal.remove(bricks[0], "lost")
-    before = [damage.contents_of(brick.root) for brick in bricks]
-
-    plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
-    assert plans.keys() == {"/emptied", "/heads", "/tails", "/lost"}
-    assert "could not be verified" in plans["/emptied"]
-    assert "--source" not in plans["/heads"]
-    assert f"--source {bricks[2].name}" in plans["/tails"]
-    for brick, old in zip(bricks, before, strict=True):
-        now = damage.contents_of(brick.root)
-        for name in ("emptied", "heads", "tails", "lost/file"):
-            assert now.get(name) == old.get(name), (brick.name, name)
-
-    run(pool, "repair", volume, "/tails", "--source", bricks[2].name)
-    left = {path for _, path, _, _ in listed(run(pool, "check", volume, "--deep"))}
-    assert left == {"/emptied", "/heads", "/lost", "/lost/file"}
-    mount = pool.mount(volume, 2)
-    for name in ("tails", "proven", "long"):
-        assert (mount.path / name).read_bytes() == original[name][1]
-    mount.detach()
-
-
 def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(pool: Pool) -> None:
     vandal, original = filled(pool, "replica3", "emptied", "zeroed", "short")
     (bricks,), volume = vandal.sets, vandal.volume
