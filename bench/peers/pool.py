@@ -30,6 +30,7 @@ OWN_RHYTHM = (
     "raft.message",
     "follow.frames",
     "follow.lease",
+    "brick.generations",
     "follow.state",
     "follow.open",
     "follow.snapshot",

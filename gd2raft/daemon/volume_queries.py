@@ -102,6 +102,15 @@ class VolumeQueries:
             return await self.answer(volume, ask, arguments)
         return await self._peers.ask(peer_id, volume, ask, arguments, timeout_s)
 
+    async def ask_about_generations(
+        self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
+    ) -> Answered:
+        """Like `ask_peer`, but counted apart, because these messages follow the clients' I/O."""
+        if peer_id == self._pool.peer_id:
+            return await self.answer(volume, ask, arguments)
+        method = methods.BRICK_GENERATIONS
+        return await self._peers.ask(peer_id, volume, ask, arguments, timeout_s, method)
+
     async def brick_facts(
         self, volume: model.Volume, *, own_only: bool = False
     ) -> Mapping[str, BrickFacts]:
@@ -145,6 +154,7 @@ class VolumeQueries:
         return {
             methods.BRICKS_STATUS: self.on_bricks,
             methods.VOLUME_ASK: self.on_ask,
+            methods.BRICK_GENERATIONS: self.on_ask,
             methods.JOB_PROGRESS: self.on_job,
         }
 

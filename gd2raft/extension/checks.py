@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import UnionType
-from typing import get_args, get_origin
+from typing import Union, get_args, get_origin
 
 import msgspec
 
@@ -54,7 +54,8 @@ def _check_types(what: str, feature: Feature) -> None:
     """Find the common slips, such as a missing comma in a tuple, that only mypy would notice."""
     for field in msgspec.structs.fields(Feature)[1:]:
         value, item = getattr(feature, field.name), get_args(field.type)[-1]
-        expected = get_args(item) if isinstance(item, UnionType) else (get_origin(item) or item,)
+        choices = get_args(item) if get_origin(item) in (Union, UnionType) else (item,)
+        expected = tuple(get_origin(choice) or choice for choice in choices)
         parts = value.values() if isinstance(value, Mapping) else value
         if not isinstance(value, get_origin(field.type)) or not all(
             isinstance(part, expected) for part in parts

@@ -87,6 +87,9 @@ def command_error(error: RemoteError) -> CommandError:
     return made
 
 
+AskMethod = Method[methods.VolumeAsk, methods.VolumeAnswer]
+
+
 class PeerClient:
     """Calls other peers.
 
@@ -208,12 +211,18 @@ class PeerClient:
         return msgspec.json.decode(reply.payload, type=dict[str, Any]) if reply else {}
 
     async def ask(
-        self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
+        self,
+        peer_id: str,
+        volume: str,
+        ask: str,
+        arguments: Mapping[str, Any],
+        timeout_s: float,
+        method: AskMethod = methods.VOLUME_ASK,
     ) -> Answered:
         """Run a volume query on the peer. RPC errors are returned in the result."""
         request = methods.VolumeAsk(volume, ask, msgspec.json.encode(arguments))
         try:
-            reply = await self._call(peer_id, methods.VOLUME_ASK, request, timeout_s)
+            reply = await self._call(peer_id, method, request, timeout_s)
         except RpcError as error:
             disconnected = isinstance(error, DialFailed | RpcClosed)
             return Answered(error=f"the peer cannot be queried: {error}", disconnected=disconnected)

@@ -477,6 +477,7 @@ JOIN_TAKEOVER = Method(29, "join.takeover", TakeoverShown, Invitation, join=True
 BRICKS_STATUS = Method(40, "bricks.status", VolumeQuery, Answer, guest=True)
 VOLUME_ASK = Method(41, "volume.ask", VolumeAsk, VolumeAnswer, guest=True)
 VOLUME_VOLFILE = Method(42, "volume.volfile", VolfileQuery, Volfile, guest=True)
+BRICK_GENERATIONS = Method(43, "brick.generations", VolumeAsk, VolumeAnswer)
 JOB_PROGRESS = Method(50, "job.progress", JobQuery, Answer, guest=True)
 PEER_REACH = Method(60, "peer.reach", ReachQuery, ReachAnswer)
 VOLUME_CLIENTS = Method(61, "volume.clients", VolumeQuery, Answer)

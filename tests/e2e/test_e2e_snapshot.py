@@ -118,7 +118,7 @@ def test_the_gluster_command_takes_serves_restores_and_clones_snapshots(pool: Po
         lambda: "/snaps/" in findings(first).get("SERVICE_OFFLINE", ""), "health reports the brick"
     )
     assert findings(first)["SERVICE_OFFLINE"].startswith("snapshot mon: brick /run/")
-    assert "`gd2 snapshot activate mon force` starts" in str(first.get("/v1/health"))
+    assert "gd2 snapshot activate mon force" in str(first.get("/v1/health"))
     gluster(first, "snapshot", "activate", "mon", "force")
     assert online(first, "mon") == [True] * 3
     assert len(snapshot_mounts(first)) == 1

@@ -155,6 +155,12 @@ enum gd2_status gd2_call_volume_volfile(struct gd2_conn *conn, struct gd2_volfil
 	return gd2_call(conn, GD2_M_VOLUME_VOLFILE, deadline_ms, gd2_messages[GD2_N_VOLFILE_QUERY].write, request, gd2_messages[GD2_N_VOLFILE].read, reply, error);
 }
 
+enum gd2_status gd2_call_brick_generations(struct gd2_conn *conn, struct gd2_volume_ask *request, struct gd2_volume_answer *reply,
+                                   int deadline_ms, struct gd2_error *error)
+{
+	return gd2_call(conn, GD2_M_BRICK_GENERATIONS, deadline_ms, gd2_messages[GD2_N_VOLUME_ASK].write, request, gd2_messages[GD2_N_VOLUME_ANSWER].read, reply, error);
+}
+
 enum gd2_status gd2_call_job_progress(struct gd2_conn *conn, struct gd2_job_query *request, struct gd2_answer *reply,
                                    int deadline_ms, struct gd2_error *error)
 {
@@ -677,6 +683,26 @@ static enum gd2_status serve_volume_volfile(struct gd2_conn *conn, const struct 
 	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_VOLFILE].write, reply, &said, error);
 }
 
+static enum gd2_status serve_brick_generations(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
+                                       struct gd2_error *error)
+{
+	struct gd2_volume_ask *request = &conn->asked->volume_ask_message;
+	struct gd2_volume_answer *reply = &conn->answered->volume_answer_message;
+	struct gd2_error said = {0};
+	int64_t deadline = gd2_now_ms() + frame->deadline_ms;
+	int no;
+
+	if (!handlers->brick_generations)
+		return unknown(conn, frame, error);
+	if (conn->mode == GD2_MODE_JOIN)
+		return refuse(conn, frame, GD2_E_JOIN_ONLY, "brick.generations can't be used before the peer is a member of the pool", error);
+	if (!gd2_read_volume_ask(frame->body.value, frame->body.len, request))
+		return refuse(conn, frame, GD2_E_BAD_REQUEST, "brick.generations: the body is not a valid request", error);
+	memset(reply, 0, sizeof(*reply));
+	no = handlers->brick_generations(user, deadline, request, reply, &said);
+	return answer(conn, frame, no, deadline, gd2_messages[GD2_N_VOLUME_ANSWER].write, reply, &said, error);
+}
+
 static enum gd2_status serve_job_progress(struct gd2_conn *conn, const struct gd2_frame *frame, const struct gd2_handlers *handlers, void *user,
                                        struct gd2_error *error)
 {
@@ -917,6 +943,10 @@ enum gd2_status gd2_dispatch(struct gd2_conn *conn, const struct gd2_frame *fram
 		case GD2_M_VOLUME_VOLFILE:
 			if (frame->kind == GD2_CALL)
 				return serve_volume_volfile(conn, frame, handlers, user, error);
+			break;
+		case GD2_M_BRICK_GENERATIONS:
+			if (frame->kind == GD2_CALL)
+				return serve_brick_generations(conn, frame, handlers, user, error);
 			break;
 		case GD2_M_JOB_PROGRESS:
 			if (frame->kind == GD2_CALL)

@@ -35,6 +35,7 @@ enum gd2_method {
 	GD2_M_BRICKS_STATUS = 40,
 	GD2_M_VOLUME_ASK = 41,
 	GD2_M_VOLUME_VOLFILE = 42,
+	GD2_M_BRICK_GENERATIONS = 43,
 	GD2_M_JOB_PROGRESS = 50,
 	GD2_M_PEER_REACH = 60,
 	GD2_M_VOLUME_CLIENTS = 61,
@@ -89,6 +90,8 @@ enum gd2_status gd2_call_bricks_status(struct gd2_conn *conn, struct gd2_volume_
 enum gd2_status gd2_call_volume_ask(struct gd2_conn *conn, struct gd2_volume_ask *request, struct gd2_volume_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_volume_volfile(struct gd2_conn *conn, struct gd2_volfile_query *request, struct gd2_volfile *reply,
+                                   int deadline_ms, struct gd2_error *error);
+enum gd2_status gd2_call_brick_generations(struct gd2_conn *conn, struct gd2_volume_ask *request, struct gd2_volume_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
 enum gd2_status gd2_call_job_progress(struct gd2_conn *conn, struct gd2_job_query *request, struct gd2_answer *reply,
                                    int deadline_ms, struct gd2_error *error);
@@ -155,6 +158,8 @@ struct gd2_handlers {
 	int (*volume_ask)(void *user, int64_t deadline, const struct gd2_volume_ask *request, struct gd2_volume_answer *reply,
 	                 struct gd2_error *error);
 	int (*volume_volfile)(void *user, int64_t deadline, const struct gd2_volfile_query *request, struct gd2_volfile *reply,
+	                 struct gd2_error *error);
+	int (*brick_generations)(void *user, int64_t deadline, const struct gd2_volume_ask *request, struct gd2_volume_answer *reply,
 	                 struct gd2_error *error);
 	int (*job_progress)(void *user, int64_t deadline, const struct gd2_job_query *request, struct gd2_answer *reply,
 	                 struct gd2_error *error);

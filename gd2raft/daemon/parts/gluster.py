@@ -106,7 +106,7 @@ class GlusterParts:
     def _make_generations(self) -> None:
         """Create the parts that keep a rolled-back brick offline."""
         gate = self.context.instance(Gate)
-        gate.exchange = Exchange(gate.bricks, self.queries.ask_peer)
+        gate.exchange = Exchange(gate.bricks, self.queries.ask_about_generations)
         gate.bricks.on_verdict = lambda: self._wake_controller(rolled_back_bricks.NAME)
         self.generations = Counter(self.context, gate.bricks, gate.exchange)
         self.queries.add(gate.exchange.query)

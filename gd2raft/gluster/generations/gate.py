@@ -26,7 +26,7 @@ from gd2raft.process.specs import Refusal
 from gd2raft.tasks import loop_time
 
 BOOT_S = 6.0
-"""How long a daemon that has just started waits for the first witness, which may be booting too."""
+"""How long a brick that could serve clients alone waits for a witness, which may be booting too."""
 STOP_S = 15.0
 """How long a brick waits for a stale witness to stop, before its start counts as failed."""
 AGAIN_S, CONNECT_S = 0.3, 1.0
@@ -105,7 +105,7 @@ class Gate:
                     )
             elif not patient or hearing.reports or not hearing.silent:
                 return stamp
-            elif loop_time() > self._patient_until:
+            elif loop_time() > self._patient_until or not _can_serve(local, [local.brick]):
                 await self._check_not_served(local, stamp, hearing.silent)
                 return stamp
             await asyncio.sleep(AGAIN_S)
@@ -139,14 +139,19 @@ class Gate:
         ports = {b: stamp.seen[b.id].port for b in silent if b.id in stamp.seen}
         found = await asyncio.gather(*(_listens(view.host(b.peer_id), ports[b]) for b in ports))
         serving = [brick for brick, listens in zip(ports, found, strict=True) if listens]
-        subvols = tuple(s for s in local.volume.subvols if local.brick in s.bricks)
-        own_set = msgspec.structs.replace(local.volume, subvols=subvols)
-        if availability.usable(own_set, {b.id for b in own_set.bricks() if b not in serving}):
+        if _can_serve(local, serving):
             raise Refusal(
                 f"brick {brick_name(view, serving[0])} is running without its daemon, so it "
                 "cannot confirm that this brick is current",
                 f"start gd2raft on peer {view.host(serving[0].peer_id)}",
             )
+
+
+def _can_serve(local: LocalBrick, bricks: list[model.Brick]) -> bool:
+    """Return whether clients can use the local brick's set with only these bricks."""
+    subvols = tuple(s for s in local.volume.subvols if local.brick in s.bricks)
+    own_set = msgspec.structs.replace(local.volume, subvols=subvols)
+    return availability.usable(own_set, {b.id for b in own_set.bricks() if b not in bricks})
 
 
 async def _listens(host: str, port: int) -> bool:
