@@ -53,10 +53,11 @@ class CopyWatch(Worker):
     async def _run(self) -> None:
         await asyncio.sleep(SETTLE_S)
         await self._learn_disks_of_bricks()
+        self._wake.clear()
         while True:
-            self._wake.clear()
             await self.check()
             if await wait_event(self._wake, LOOK_S if self._copies() or self.problems else None):
+                self._wake.clear()  # A change during the delay gets a later check of its own.
                 await asyncio.sleep(SETTLE_S)
 
     async def check(self) -> None:
