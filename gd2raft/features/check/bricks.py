@@ -152,7 +152,7 @@ class Bricks:
                     await self.ask(bricks.bricks[at], requests.Acquire(lock=lock), type(None))
             yield
         finally:
-            with contextlib.suppress(Unavailable):  # Its worker gives the locks up by itself.
+            with contextlib.suppress(Unavailable):  # Its worker releases the locks anyway.
                 await self.ask_set(bricks, requests.Release(), type(None))
 
     async def resolve(self, gfids: list[str]) -> dict[str, dict[str, requests.Resolved]]:

@@ -19,7 +19,7 @@ PLANS = {
     "link": "Restore the link to the file.",
     "rebuild": "Move the bad copy aside and let self-heal copy the file from {good}, because {proof}.",
     "missing": "Let self-heal copy it from {good}, because {proof}.",
-    "data": "Keep the ranges that differ and let self-heal rewrite them from {good}, because {proof}.",
+    "data": "Back up the differing ranges and let self-heal copy them from {good}, because {proof}.",
     "metadata": "Record the attributes and let self-heal copy them from {good}, because {proof}.",
     "index": "Put it on self-heal's list, which then follows the existing marks.",
     "remove": "Move it aside, because no client can reach it.",

@@ -205,7 +205,7 @@ def _source(view: View, volume: model.Volume, request: VolumeRepair) -> str:
         return ""
     if not request.paths:
         raise Refused(
-            "a source brick can be chosen only for certain files",
+            "choosing a source brick requires the paths of the files to repair",
             hint=f"name them, as in `gd2 volume repair {volume.name} PATH --source BRICK`",
             code="bad-path",
         )

@@ -32,7 +32,7 @@ Probe = Callable[[], Awaitable[Case | None]]
 
 
 class Examiner:
-    """`skipped` is told about each place that cannot be examined, with the reason."""
+    """`skipped` is called with each place that cannot be examined, and the reason."""
 
     def __init__(self, bricks: Bricks, source: str, skipped: Callable[[str, str], None]) -> None:
         self.bricks, self._source, self._skipped = bricks, source, skipped

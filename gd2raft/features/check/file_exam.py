@@ -28,7 +28,7 @@ QUICK_SUM_BYTES_MAX = 1 << 30
 class Options(msgspec.Struct, frozen=True, kw_only=True):
     """`source` is the id of the chosen brick. With `kept`, wrong ranges are saved under that name.
 
-    `offset` is where to continue, and `advance` is told how far the file has been found equal.
+    `offset` is where to continue, and `advance` receives the end of the verified range.
     """
 
     deep: bool

@@ -45,7 +45,7 @@ class Triage(msgspec.Struct):
 
 
 class Walk:
-    """`offsets` records how far large files are done, and `unreadable` is told of read errors."""
+    """`offsets` records how far large files are done, and `unreadable` receives read errors."""
 
     def __init__(
         self,

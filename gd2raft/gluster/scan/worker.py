@@ -1,6 +1,6 @@
 """The process that reads and repairs one brick. It answers one line of JSON with another.
 
-It exits when the daemon closes its input or stops asking. It also gives up its locks by itself, so
+It exits when the daemon closes its input or stops asking. It also releases its locks on its own, so
 that a daemon that hangs cannot keep clients waiting.
 """
 

@@ -55,6 +55,6 @@ def problem(session: Session, known: SiteCheck | None) -> Problem | None:
         return Problem(
             code=INCOMPLETE,
             what="has not yet repaired the sharded files that it copied earlier",
-            do=f"the repair runs by itself. Follow it with `gd2 georep check {session.volume} status`",
+            do=f"the repair is automatic. Follow it with `gd2 georep check {session.volume} status`",
         )
     return None
