@@ -61,6 +61,8 @@ class Site(NamedTuple):
         """Describe what the bricks hold, without GlusterFS's own bookkeeping."""
         root = self.peer.machine.seen(self.disk / name)
         paths = (p for p in root.glob("**/brick/**/*") if ".glusterfs" not in p.parts)
+        # Self-heal creates this directory in the background, some time after the volume starts.
+        paths = (p for p in paths if not p.name.startswith(".glusterfs-anonymous-inode-"))
         return {p: (p.lstat().st_mode, p.is_file() and p.read_bytes()) for p in paths}
 
 
