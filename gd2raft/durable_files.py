@@ -22,7 +22,7 @@ def write_durably(path: Path, data: bytes, mode: int = 0o600) -> None:
     except OSError:
         draft.unlink(missing_ok=True)
         raise
-    sync_folder(path.parent)
+    sync_directory(path.parent)
 
 
 def write_atomically(path: Path, data: bytes, mode: int | None = None) -> None:
@@ -43,11 +43,11 @@ def create_durably(path: Path, data: bytes) -> None:
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     _write_synced(path, data, 0o600)
-    sync_folder(path.parent)
+    sync_directory(path.parent)
 
 
 def _write_synced(path: Path, data: bytes, mode: int) -> None:
-    """Write and fsync the content. The name is durable only after `sync_folder`."""
+    """Write and fsync the content. The name is durable only after `sync_directory`."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     with os.fdopen(descriptor, "wb") as file:
         file.write(data)
@@ -55,7 +55,7 @@ def _write_synced(path: Path, data: bytes, mode: int) -> None:
         os.fsync(file.fileno())
 
 
-def sync_folder(directory: Path) -> None:
+def sync_directory(directory: Path) -> None:
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)

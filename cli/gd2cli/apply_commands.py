@@ -17,7 +17,7 @@ from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
-    from gd2cli.client import Answer
+    from gd2cli.client import Response
     from gd2cli.pool_file import PoolFile
     from gd2cli.session import Session
     from gd2cli.tables import Paint
@@ -168,7 +168,7 @@ def _run(session: Session, source: PoolFile, actions: list[Json], results: list[
             say(f"    secret, shown only once: {clean(secret)}")
 
 
-def _send(session: Session, action: Json, attempts: int = ATTEMPTS) -> Answer:
+def _send(session: Session, action: Json, attempts: int = ATTEMPTS) -> Response:
     """Send a request, and repeat it if it was undone only because the leader changed."""
     try:
         return session.write(

@@ -16,7 +16,7 @@ from gd2cli.waiting import WAIT, check_completed, check_waitable, until_job_ends
 from gd2cli.words import Grammar, Parsed, Word, WordError, flags
 
 if TYPE_CHECKING:
-    from gd2cli.client import Answer
+    from gd2cli.client import Response
     from gd2cli.session import Session
 
 STYLES = {
@@ -134,7 +134,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
 
 
-def removal_of(session: Session, name: str, bricks: list[str]) -> Answer:
+def removal_of(session: Session, name: str, bricks: list[str]) -> Response:
     """Return the job of a removal. As in gluster, the bricks must be those being removed."""
     answer = session.get("volumes", name, "remove-brick")
     known = {path_of(b) for b in answer.data["bricks"]} if isinstance(answer.data, dict) else set()
@@ -206,7 +206,9 @@ def show_by_id(session: Session, words: Parsed) -> None:
     show_job(session, words, session.get("jobs", words.name(0)))
 
 
-def show_job(session: Session, words: Parsed, job: Answer, head: str = "", tail: str = "") -> None:
+def show_job(
+    session: Session, words: Parsed, job: Response, head: str = "", tail: str = ""
+) -> None:
     """Show a job. With --wait, show it once it has ended, and fail unless it has completed."""
     if words.flag("wait"):
         job = until_job_ends(session, job.data["id"])

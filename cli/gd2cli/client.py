@@ -49,7 +49,7 @@ none is and a write was already sent, because giving up would leave its outcome 
 """
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     """A successful response. `data` is `text` parsed as JSON, or None if there is no body.
 
     `stale` means that the responding peer has no quorum or has only just started.
@@ -65,8 +65,11 @@ class Answer(NamedTuple):
 class Previewed(BaseException):
     """Ends a command under --dry-run with the answer to its first write. Commands never catch it."""
 
-    def __init__(self, answer: Answer) -> None:
+    def __init__(self, answer: Response) -> None:
         self.answer = answer
+
+
+Answer = Response  # Extensions of earlier releases import this name.
 
 
 class Client:
@@ -83,7 +86,7 @@ class Client:
         first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
         return sorted(first, key=lambda endpoint: endpoint in self.silent)
 
-    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Answer:
+    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
         """Send a GET request, or raise Problem. `path` holds unencoded path segments."""
         return _Attempt(self, "GET", path, None, query).run()
 
@@ -95,7 +98,7 @@ class Client:
         endpoint, raw = attempt.heard()
         return raw.body, attempt.warnings(endpoint, raw)
 
-    def inquire(self, *path: str, body: Any) -> Answer:
+    def inquire(self, *path: str, body: Any) -> Response:
         """Send a POST request that changes nothing, even under --dry-run."""
         return _Attempt(self, "POST", path, body).run()
 
@@ -106,7 +109,7 @@ class Client:
         body: Any = None,
         query: Mapping[str, str] | None = None,
         if_match: str = "",
-    ) -> Answer:
+    ) -> Response:
         if self.settings.dry_run:
             query = {**(query or {}), "dry-run": "true"}
             raise Previewed(_Attempt(self, method, path, body, query).run())
@@ -260,7 +263,7 @@ class _Attempt:
             query["timeout"] = f"{max(1, min(SERVER_LIMIT_S, int(self.settings.timeout_s - 0.5)))}s"
         return f"?{urlencode(query)}" if query else ""
 
-    def run(self) -> Answer:
+    def run(self) -> Response:
         endpoint, raw = self.heard()
         warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
         if stale:
@@ -271,7 +274,7 @@ class _Attempt:
                 "peer has no quorum or has only just started",
             )
         if not raw.body.strip():
-            return Answer(raw.status, "", None, warnings, stale)
+            return Response(raw.status, "", None, warnings, stale)
         text, data, problem = read_json(raw.body)
         if problem:
             raise Problem(
@@ -279,7 +282,7 @@ class _Attempt:
                 hint="check that the endpoint is a gd2raft daemon",
                 trail=[("request id", self.client.request_id)],
             )
-        return Answer(raw.status, text, data, warnings, stale)
+        return Response(raw.status, text, data, warnings, stale)
 
     def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
         """Return the daemon's warnings and any warnings about the connection's security."""

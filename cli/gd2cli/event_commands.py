@@ -22,7 +22,7 @@ STYLES = {"error": "bad", "warning": "warn"}
 
 
 def events(session: Session, words: Parsed) -> None:
-    from gd2cli.client import Answer  # Imported late, because --help does not need HTTP.
+    from gd2cli.client import Response  # Imported late, because --help does not need HTTP.
 
     last = words.count("last") or 0
     query = {"limit": str(PAGE)}
@@ -43,7 +43,7 @@ def events(session: Session, words: Parsed) -> None:
     if not words.flag("follow"):
         as_sent = json.dumps(found, ensure_ascii=False, separators=(",", ":"))
         session.show(
-            Answer(200, as_sent, found, ()),
+            Response(200, as_sent, found, ()),
             lambda _: "\n".join(line(e, session.paint) for e in found),
         )
         return

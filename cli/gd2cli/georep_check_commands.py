@@ -11,7 +11,7 @@ from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
-    from gd2cli.client import Answer
+    from gd2cli.client import Response
     from gd2cli.session import Session
 
 
@@ -23,7 +23,7 @@ OPTIONS = {"": {"deep", "wait"}, "status": {"wait"}, "stop": set(), "schedule": 
 PERIODS = ("hourly", "daily", "weekly", "monthly")
 
 
-def _show(session: Session, words: Parsed, path: tuple[str, ...], answer: Answer) -> None:
+def _show(session: Session, words: Parsed, path: tuple[str, ...], answer: Response) -> None:
     """Show the report. With --wait, follow the run first, and fail unless the sites are equal."""
     waits = words.flag("wait") and not session.settings.dry_run
     if waits:

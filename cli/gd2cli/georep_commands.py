@@ -16,7 +16,7 @@ from gd2cli.times import parse_duration
 from gd2cli.words import Grammar, Parsed, Word
 
 if TYPE_CHECKING:
-    from gd2cli.client import Answer
+    from gd2cli.client import Response
     from gd2cli.session import Session
 
 GEOREP, ONLY = "geo-replication", "-"
@@ -42,7 +42,7 @@ def _name(info: dict[str, Any]) -> str:
 
 def _poll(
     session: Session, path: tuple[str, ...], done: Callable[[Any], bool], timeout_s: float
-) -> Answer:
+) -> Response:
     """Return the first answer that is done, or the last one. The daemon does the work regardless."""
     deadline = time.monotonic() + timeout_s
     with progress(session.what):
@@ -83,7 +83,7 @@ def _is_decided(info: dict[str, Any], waited_s: float) -> bool:
     return info["content_check"] != "pending" or (faulty and waited_s > RETRY_WAIT_S)
 
 
-def _report_start(session: Session, words: Parsed, answer: Answer) -> None:
+def _report_start(session: Session, words: Parsed, answer: Response) -> None:
     """Wait for the content check, and fail if the session does not work."""
     volume = words.name(0)
     if answer.data["monitor_status"] == "Started" and not words.flag("no-wait"):
@@ -193,7 +193,7 @@ def failback(session: Session, words: Parsed) -> None:
     _await_role(session, words, answer, ("secondary",) if stays else ("primary",))
 
 
-def _await_role(session: Session, words: Parsed, answer: Answer, wanted: tuple[str, ...]) -> None:
+def _await_role(session: Session, words: Parsed, answer: Response, wanted: tuple[str, ...]) -> None:
     reported = {""}
 
     def done(role: dict[str, Any]) -> bool:

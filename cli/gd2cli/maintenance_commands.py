@@ -19,7 +19,7 @@ from gd2cli.words import Grammar, Parsed, Word, WordError, action
 from gd2cli.wrapping import columns_of, wrapped
 
 if TYPE_CHECKING:
-    from gd2cli.client import Answer
+    from gd2cli.client import Response
     from gd2cli.session import Session
 
 POLL_S, POLL_MAX_S = 0.2, 5.0
@@ -85,11 +85,11 @@ def status_text(info: dict[str, Any]) -> str:
     return "\n".join([f"peer {info['name']} {state}", *pending])
 
 
-def _status(session: Session, peer: str, _: Parsed) -> Answer:
+def _status(session: Session, peer: str, _: Parsed) -> Response:
     return session.get("peers", peer, "maintenance")
 
 
-def _enter(session: Session, peer: str, words: Parsed) -> Answer:
+def _enter(session: Session, peer: str, words: Parsed) -> Response:
     if words.flag("force"):
         session.confirm(f"Peer {peer} will be taken out of service even if volumes go offline.")
     _claim(session, peer, words)
@@ -127,7 +127,7 @@ def _claim(session: Session, peer: str, words: Parsed) -> None:
                     break
 
 
-def _exit(session: Session, peer: str, words: Parsed) -> Answer:
+def _exit(session: Session, peer: str, words: Parsed) -> Response:
     wait_s = _wait_s(words)
     session.write("POST", "peers", peer, "maintenance", "exit", body={})
     hopeful_at = time.monotonic()
@@ -151,13 +151,13 @@ def _exit(session: Session, peer: str, words: Parsed) -> Answer:
     )
 
 
-def _watch(session: Session, peer: str, deadline: float) -> Iterator[Answer]:
+def _watch(session: Session, peer: str, deadline: float) -> Iterator[Response]:
     return _poll(lambda: session.get("peers", peer, "maintenance"), "pending", deadline)
 
 
 def _verdicts(
     session: Session, peers: Sequence[str], words: Parsed, deadline: float
-) -> Iterator[Answer]:
+) -> Iterator[Response]:
     query = {
         "also": ",".join(peers[1:]),
         "accept": ",".join(_accepted(words)),
@@ -169,7 +169,7 @@ def _verdicts(
     )
 
 
-def _poll(get: Callable[[], Answer], field: str, deadline: float) -> Iterator[Answer]:
+def _poll(get: Callable[[], Response], field: str, deadline: float) -> Iterator[Response]:
     """Yield answers until the deadline, at least one. Print each change of `field` to stderr."""
     shown: list[str] = []
     interval_s = POLL_S
@@ -194,7 +194,7 @@ def _shortened(lines: list[str]) -> list[str]:
     return lines if len(lines) <= LINES_MAX else [f"{lines[0]} (and {len(lines) - 1} more)"]
 
 
-def _pending(answer: Answer) -> str:
+def _pending(answer: Response) -> str:
     return "; ".join(item["what"] for item in answer.data["pending"]) or "the last check is pending"
 
 

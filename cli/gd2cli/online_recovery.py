@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from gd2cli.client import NOBODY, Answer
+from gd2cli.client import NOBODY, Response
 from gd2cli.problems import CONFLICT, OLDER_DAEMON, Problem, clean
 from gd2cli.progress import progress
 from gd2cli.session import Session
@@ -17,11 +17,11 @@ def first_peer(session: Session) -> Session:
     return Session(session.settings._replace(endpoints=tuple(same)), session.what)
 
 
-def assessment(session: Session) -> Answer:
+def assessment(session: Session) -> Response:
     return _get(session, "cluster", "recovery")
 
 
-def _get(session: Session, *path: str) -> Answer:
+def _get(session: Session, *path: str) -> Response:
     """Read without the warning that the peer has no quorum, which is why the command was run."""
     with progress(session.what):
         return session.client.get(*path)
@@ -32,11 +32,11 @@ def needs_files(problem: Problem) -> bool:
     return problem.message == NOBODY or problem.hint == OLDER_DAEMON
 
 
-def show(session: Session, answer: Answer) -> None:
+def show(session: Session, answer: Response) -> None:
     session.show(answer, _assessment_text)
 
 
-def begin(session: Session, answer: Answer) -> None:
+def begin(session: Session, answer: Response) -> None:
     found = answer.data
     if found["refusal"]:
         raise Problem(found["refusal"], exit_code=CONFLICT, hint="nothing was changed")

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from gd2cli.client import Answer, Client
+from gd2cli.client import Client, Response
 from gd2cli.problems import INTERRUPTED, BadShape, Problem, Unwritable, clean
 from gd2cli.progress import progress
 from gd2cli.settings import Settings
@@ -45,7 +45,7 @@ class Session:
                 trail=[("request id", self.client.request_id)],
             ) from None
 
-    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Answer:
+    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
         with progress(self.what):
             return self._heard(self.client.get(*path, query=query))
 
@@ -56,13 +56,13 @@ class Session:
         body: Any = None,
         query: Mapping[str, str] | None = None,
         if_match: str = "",
-    ) -> Answer:
+    ) -> Response:
         with progress(self.what):
             return self._heard(
                 self.client.write(method, *path, body=body, query=query, if_match=if_match)
             )
 
-    def inquire(self, *path: str, body: Any) -> Answer:
+    def inquire(self, *path: str, body: Any) -> Response:
         """Send a POST request that changes nothing."""
         with progress(self.what):
             return self._heard(self.client.inquire(*path, body=body))
@@ -71,7 +71,7 @@ class Session:
         """Send a GET request and show the response."""
         self.show(self.get(*path), lambda data: text(data, self.paint))
 
-    def _heard(self, answer: Answer) -> Answer:
+    def _heard(self, answer: Response) -> Response:
         self.warn(answer.warnings)
         return answer
 
@@ -82,7 +82,7 @@ class Session:
             self._warned.add(warning)
             print(f"gd2: {self.what}: warning: {clean(warning)}", file=sys.stderr)
 
-    def show(self, answer: Answer, render: Callable[[Any], str]) -> None:
+    def show(self, answer: Response, render: Callable[[Any], str]) -> None:
         """Print a response as unchanged JSON, as YAML, or as the text that `render` makes of its
         data.
         """
@@ -92,7 +92,7 @@ class Session:
             self.show_data(answer.data, render)
 
     def show_secret(
-        self, answer: Answer, field: str, explain: Callable[[Any], str], *, on_line: int = 1
+        self, answer: Response, field: str, explain: Callable[[Any], str], *, on_line: int = 1
     ) -> None:
         """Print a response that contains a new secret in `field`.
 

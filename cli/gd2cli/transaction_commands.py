@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.client import Answer
+from gd2cli.client import Response
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, table
@@ -69,7 +69,7 @@ def end(session: Session, identity: str) -> None:
         raise still_stuck(answer)
 
 
-def still_stuck(answer: Answer) -> Problem:
+def still_stuck(answer: Response) -> Problem:
     return Problem(
         f"transaction {answer.data['id']} is stuck again",
         hint="it will not finish automatically; fix the failures listed above and resume it "

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from gd2cli.check_text import progress_text
-from gd2cli.client import Answer
+from gd2cli.client import Response
 from gd2cli.problems import INTERRUPTED, NOT_FOUND, Problem
 from gd2cli.progress import Bar
 from gd2cli.tables import counted, size
@@ -56,9 +56,9 @@ class _Poll:
             self._interruptible(time.sleep, interval_s)
             interval_s = min(EVERY_S_MAX, interval_s * 1.2)
 
-    def get(self, *path: str) -> Answer | None:
+    def get(self, *path: str) -> Response | None:
         try:
-            answer: Answer = self._interruptible(self._client.get, *path)
+            answer: Response = self._interruptible(self._client.get, *path)
         except Problem as problem:
             if problem.exit_code in (NOT_FOUND, INTERRUPTED):
                 raise
@@ -82,7 +82,7 @@ class _Poll:
             ) from None
 
 
-def until_job_ends(session: Session, job_id: str) -> Answer:
+def until_job_ends(session: Session, job_id: str) -> Response:
     """Return the job once it has ended, or raise Problem if its progress cannot be read."""
     poll = _Poll(session)
     with Bar() as bar:
@@ -126,7 +126,7 @@ def check_completed(job: dict[str, Any]) -> None:
         )
 
 
-def until_check_ends(session: Session, *path: str) -> Answer:
+def until_check_ends(session: Session, *path: str) -> Response:
     """Return the report at `path` once its check or repair has ended."""
     poll, working_at = _Poll(session), time.monotonic()
     with Bar() as bar:
@@ -147,7 +147,7 @@ def until_check_ends(session: Session, *path: str) -> Answer:
     raise AssertionError
 
 
-def until_healed(session: Session, volume: str) -> Answer:
+def until_healed(session: Session, volume: str) -> Response:
     """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
     session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
     poll, most, triggered_at = _Poll(session), 1, -math.inf

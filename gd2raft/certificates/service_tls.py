@@ -35,7 +35,7 @@ FORMAT = 2
 """Increasing this makes every peer write its files again after an upgrade."""
 POOL_NAME = "localhost"
 """A client that requests this name gets the pool's certificate, which always includes it."""
-FOLDER = Path("tls") / "services"
+DIRECTORY = Path("tls") / "services"
 
 log = structlog.get_logger("certificates")
 
@@ -73,7 +73,7 @@ class ServiceTls:
         public: Path | None = None,
     ) -> None:
         self._public = public
-        self._folder = state / FOLDER
+        self._directory = state / DIRECTORY
         self._shown = shown
         self._clock = clock
         self._wake = asyncio.Event()
@@ -116,23 +116,24 @@ class ServiceTls:
                 https=True,
             )
             issued = await issue(order)
-            self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            write_durably(self._folder / "ca.pem", issued.authority.encode(), 0o644)
+            self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            write_durably(self._directory / "ca.pem", issued.authority.encode(), 0o644)
             write_durably(
-                self._folder / "own.pem", (issued.key + issued.certificate + shown.chain).encode()
+                self._directory / "own.pem",
+                (issued.key + issued.certificate + shown.chain).encode(),
             )
             made = {"for": shown.digest(), "until": order.now + VALID_S}
-            write_durably(self._folder / "made.json", json.dumps(made).encode())
+            write_durably(self._directory / "made.json", json.dumps(made).encode())
             log.info("issued a new certificate for clients", hosts=list(shown.hosts))
             self.context = None
         if self.context is None:
-            self.context = server_context(str(self._folder / "own.pem"))
+            self.context = server_context(str(self._directory / "own.pem"))
             if self._public is not None:
                 self._publish(self._public / "ca.pem")
 
     def _publish(self, copy: Path) -> None:
         try:
-            authority = (self._folder / "ca.pem").read_bytes()
+            authority = (self._directory / "ca.pem").read_bytes()
             if not (copy.exists() and copy.read_bytes() == authority):
                 write_durably(copy, authority, 0o644)
         except OSError as error:
@@ -146,9 +147,9 @@ class ServiceTls:
 
     def _is_good(self, shown: Shown) -> bool:
         try:
-            made = json.loads((self._folder / "made.json").read_bytes())
+            made = json.loads((self._directory / "made.json").read_bytes())
             left_s = float(made["until"]) - self._clock()
-            there = all((self._folder / name).exists() for name in ("ca.pem", "own.pem"))
+            there = all((self._directory / name).exists() for name in ("ca.pem", "own.pem"))
             return there and made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
         except (OSError, ValueError, KeyError, TypeError):
             return False

@@ -20,12 +20,12 @@ from gd2raft.core.security.volume_authority import Authority
 from gd2raft.durable_files import write_durably
 from gd2raft.membership import Membership
 
-FOLDER = Path("tls") / "volumes"
+DIRECTORY = Path("tls") / "volumes"
 MADE_FOR = "made-for"
 
 
-def folder(state: Path, authority: str) -> Path:
-    return state / FOLDER / authority
+def directory_of(state: Path, authority: str) -> Path:
+    return state / DIRECTORY / authority
 
 
 class Member(Membership, Protocol):
@@ -54,11 +54,11 @@ class VolumeTls:
         return Issued(own.key, own.certificate + link.certificate, link.authority), own.authority
 
     def has(self, name: str) -> bool:
-        return folder(self._state, name).exists()
+        return directory_of(self._state, name).exists()
 
     async def ready(self, name: str) -> None:
         """Update this authority's files to match the state. Raises CannotIssue or OSError."""
-        place = folder(self._state, name)
+        place = directory_of(self._state, name)
         async with self._lock:
             authority = volume_authority.find(view := self._member.view())
             if authority is None or authority.name != name:

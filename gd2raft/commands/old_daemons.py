@@ -113,7 +113,7 @@ def locks(members: Sequence[model.Peer], newcomers: Sequence[model.Peer]) -> tup
     return tuple(held)
 
 
-def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused) -> Refused:
+def explain_old_leader(leader: model.Peer | None, command: str, refusal: Refused) -> Refused:
     """Reword an older leader's refusal so that it names the peer to upgrade.
 
     An older leader reports a command or field that it does not support as an unknown command or a
@@ -132,3 +132,6 @@ def told_by_old_leader(leader: model.Peer | None, command: str, refusal: Refused
         "other peers need an upgrade",
         code="old-peer",
     )
+
+
+told_by_old_leader = explain_old_leader  # Released under this name.

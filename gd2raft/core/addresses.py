@@ -165,7 +165,7 @@ def former_names(peer: Peer) -> set[str]:
     return set(map(canonical, peer.former)) - {canonical(peer.hostname)}
 
 
-def told_host(peer: Peer, chosen: str) -> str:
+def advertised_host(peer: Peer, chosen: str) -> str:
     """Return the host name that clients use for a brick.
 
     This is the name `chosen` when the brick was created, as long as the peer still has it.
@@ -233,3 +233,6 @@ def short(name: str) -> str:
     """
     first, dot, _ = canonical(name).partition(".")
     return first if dot and ip_address(name) is None else ""
+
+
+told_host = advertised_host  # Released under this name.

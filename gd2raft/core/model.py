@@ -331,19 +331,21 @@ class View:
 
     def brick_host(self, brick: Brick) -> str:
         """Return the host name that clients use to reach the brick."""
-        return self.told_host(brick.peer_id, brick.host)
+        return self.advertised_host(brick.peer_id, brick.host)
 
-    def as_told(self, volume: Volume) -> Volume:
+    def as_advertised(self, volume: Volume) -> Volume:
         """Return the volume with each brick's host set to the name that clients use."""
         return volume.with_bricks(lambda b: msgspec.structs.replace(b, host=self.brick_host(b)))
 
-    def told_host(self, peer_id: str, chosen: str) -> str:
+    def advertised_host(self, peer_id: str, chosen: str) -> str:
         """Return the host name that clients use for a brick created with the name `chosen`.
 
         `peer_id` is empty if the host is not a peer of this pool.
         """
         peer = self.peer(peer_id) if peer_id else None
-        return addresses.told_host(peer, chosen) if peer else chosen or peer_id
+        return addresses.advertised_host(peer, chosen) if peer else chosen or peer_id
+
+    as_told, told_host = as_advertised, advertised_host  # Released under these names.
 
     def find_peer(self, text: str) -> Peer | None:
         """Return the peer that `text` identifies, or None unless exactly one peer matches.

@@ -200,7 +200,7 @@ class DaemonApi:
 
     def https_authority(self) -> str:
         try:
-            return (self._config.state / service_tls.FOLDER / "ca.pem").read_text()
+            return (self._config.state / service_tls.DIRECTORY / "ca.pem").read_text()
         except OSError as error:
             raise Unavailable(
                 f"this peer has no certificate for HTTPS: {error.strerror}",

@@ -23,7 +23,7 @@ class CantStart(Exception):
     """The daemon cannot start. The message is one line that gives the problem and the remedy."""
 
 
-def make_folders(config: Config) -> int:
+def make_directories(config: Config) -> int:
     """Create the directories and lock the state directory. Raises CantStart.
 
     Return the lock's file descriptor, which must be closed last.

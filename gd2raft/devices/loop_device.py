@@ -29,7 +29,7 @@ from gd2raft.core.storage.devices import LOOP_EXTENT
 from gd2raft.core.storage.placement import shown
 from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, run
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import is_mounted
 
 MARK = ".gd2-device.json"
@@ -291,7 +291,7 @@ def settle(draft: str, path: str) -> None:
         with open(draft, "rb") as file:
             os.fsync(file.fileno())
         os.replace(draft, path)
-        sync_folder(Path(path).parent)
+        sync_directory(Path(path).parent)
     except OSError as error:
         raise ProvisionFailed(
             f"{path} can't be created: {error.strerror}",

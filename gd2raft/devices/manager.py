@@ -91,7 +91,7 @@ class Provisioner(Protocol):
 class Storage:
     """Manages the bricks on this peer's devices.
 
-    `folder` is the directory in which bricks are mounted. `forbidden` lists the daemon's own
+    `mounts_directory` is the directory in which bricks are mounted. `forbidden` lists the daemon's own
     directories. `on_mounted` is called with the path of each brick that was mounted and can start.
     `pid_of` returns the process of a brick, or 0.
     """
@@ -100,7 +100,7 @@ class Storage:
         self,
         *,
         membership: Membership,
-        folder: Path,
+        mounts_directory: Path,
         forbidden: Iterable[Path],
         on_mounted: Callable[[str], None],
         pid_of: Callable[[str], int] = lambda path: 0,
@@ -108,7 +108,7 @@ class Storage:
         self.pauses = Pauses(pid_of)
         self.copies = Keeper(membership, on_mounted, self._forget)
         self._membership = membership
-        self._folder = folder
+        self._mounts_directory = mounts_directory
         self._forbidden = tuple(forbidden)
         self._mine: dict[str, Device] = {}
         self._mounter = Mounter(self._mount, on_mounted)
@@ -203,7 +203,7 @@ class Storage:
         """Set up a device and return its facts (see SetUpDevice). Repeating it has no effect."""
         return {
             **await self._provisioner(wanted.provisioner).set_up(wanted),
-            "mounts": str(self._folder),
+            "mounts": str(self._mounts_directory),
         }
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:

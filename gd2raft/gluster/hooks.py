@@ -266,7 +266,7 @@ def _listed(directory: str, directories: list[str]) -> list[str]:
 def files_of(view: model.View, name: str) -> dict[str, str]:
     """Return the current contents of glusterd's files for the volume, if it exists."""
     volume = view.volume(name)
-    return workdir.files(view.as_told(volume), view.host) if volume is not None else {}
+    return workdir.files(view.as_advertised(volume), view.host) if volume is not None else {}
 
 
 def write_files(directory: Path, texts: Mapping[str, str]) -> None:

@@ -43,7 +43,7 @@ ADMINISTRATION_TOOLS = ("glfsheal", "gluster")
 """These programs fetch a mount's volfile to report on the volume, so they never wait for bricks."""
 HIDDEN = "hidden"
 """The placeholder that is shown instead of credentials."""
-CERTIFICATES = re.compile(rf"{volume_tls.FOLDER}/([0-9a-f]+)/")
+CERTIFICATES = re.compile(rf"{volume_tls.DIRECTORY}/([0-9a-f]+)/")
 """Matches the certificate directory in the volfile of a process that uses TLS."""
 
 log = structlog.get_logger("gluster")
@@ -244,7 +244,7 @@ class VolfileServer:
         listed = ""
         for peer in filter(None, peers):
             own = peer.client_addresses[0]
-            host = view.told_host(peer.id, chosen.get(peer.id) or model.host_of(own))
+            host = view.advertised_host(peer.id, chosen.get(peer.id) or model.host_of(own))
             if is_loopback(host) or not stays_local:
                 listed += f"{host}:{port_of(own)} "
         return listed

@@ -64,7 +64,7 @@ class Describer:
             quota_version=volume.quota_version,
             origin=volume.origin,
             workdir=self._workdir,
-            certificates=str(volume_tls.folder(Path(self._workdir), volume.tls))
+            certificates=str(volume_tls.directory_of(Path(self._workdir), volume.tls))
             if volume.tls
             else None,
             options={
@@ -86,7 +86,9 @@ class Describer:
             redundancy_count=subvol.redundancy_count,
             thin_arbiter=None
             if thin is None
-            else ThinArbiter(host=self._view.told_host(thin.peer_id, thin.host), path=thin.path),
+            else ThinArbiter(
+                host=self._view.advertised_host(thin.peer_id, thin.host), path=thin.path
+            ),
         )
 
     def _brick(self, brick: model.Brick) -> BrickDescription:

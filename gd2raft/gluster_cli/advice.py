@@ -13,7 +13,7 @@ from collections.abc import Sequence
 import msgspec
 
 from gd2raft.core.plan import CommandError
-from gd2raft.gluster_cli.wire import Answer
+from gd2raft.gluster_cli.wire import GlusterReply
 from gd2raft.sunrpc.backend import ConnectionInfo
 
 PROBE, SET, RESET = 1, 12, 20
@@ -41,8 +41,8 @@ def shows_warnings(procedure: int, connection: ConnectionInfo) -> bool:
 
 
 def with_warnings(
-    procedure: int, answer: Answer, warnings: Sequence[str], connection: ConnectionInfo
-) -> Answer:
+    procedure: int, answer: GlusterReply, warnings: Sequence[str], connection: ConnectionInfo
+) -> GlusterReply:
     """Return the answer to a successful change, with the warnings where `gluster` shows them."""
     if not warnings:
         return answer

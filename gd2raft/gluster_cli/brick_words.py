@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import older_messages
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 
 OVERRIDE = "'force' at the end of the command if you want to override this behavior."
 HAS_ARBITER = "Increasing replica count for arbiter volumes is not supported."
@@ -28,7 +28,7 @@ OF_PATH = {
 """Maps the reason why a brick's peer has rejected a path to glusterd's message."""
 
 
-def named(call: Call) -> list[tuple[str, str]]:
+def named(call: GlusterCall) -> list[tuple[str, str]]:
     """Return the host and path of each brick that the command adds or removes."""
     keys = ("bricks", "ta-brick", "dst-brick")
     texts = [call.values.get(key, "") for key in keys]
@@ -47,11 +47,11 @@ def place(brick: str) -> tuple[str, str]:
     return host, "/" + "/".join(filter(None, path.split("/")))
 
 
-def is_here(call: Call, host: str) -> bool:
+def is_here(call: GlusterCall, host: str) -> bool:
     return any(peer.id == call.api.peer_id for peer in call.view().find_peers(host))
 
 
-def said_by(call: Call, host: str, words: str) -> str:
+def staged_on(call: GlusterCall, host: str, words: str) -> str:
     """Add the prefix that glusterd uses when the refusal comes from another peer."""
     if is_here(call, host):
         return words
@@ -60,43 +60,43 @@ def said_by(call: Call, host: str, words: str) -> str:
     return f"Pre Validation failed on {host}. {words}"
 
 
-def bad_path(call: Call, error: CommandError) -> str:
+def bad_path(call: GlusterCall, error: CommandError) -> str:
     host = error.fields.get("peer", "")
     kind, path = older_messages.bad_brick_path(error)
-    return said_by(call, host, OF_PATH[kind].format(host=host, path=path)) if kind else ""
+    return staged_on(call, host, OF_PATH[kind].format(host=host, path=path)) if kind else ""
 
 
-def still_running(call: Call, _error: CommandError) -> str:
+def still_running(call: GlusterCall, _error: CommandError) -> str:
     use = "Please use gluster volume reset-brick <volname> <dst-brick> start."
-    return said_by(call, named(call)[0][0], f"Source brick must be stopped. {use}")
+    return staged_on(call, named(call)[0][0], f"Source brick must be stopped. {use}")
 
 
-def not_emptied(call: Call, error: CommandError) -> str:
+def not_emptied(call: GlusterCall, error: CommandError) -> str:
     if not older_messages.is_not_empty(error):
         return bad_path(call, error)
     words = (
         "Brick not available.It may be containing or be contained by an existing brick."
         "Use 'force' option to override this."
     )
-    return said_by(call, named(call)[0][0], words)
+    return staged_on(call, named(call)[0][0], words)
 
 
-def unknown_host(call: Call, _error: CommandError) -> str:
+def unknown_host(call: GlusterCall, _error: CommandError) -> str:
     hosts = [host for host, _ in named(call) if not call.view().find_peers(host)]
     return f"Host {hosts[0]} is not in 'Peer in Cluster' state" if hosts else ""
 
 
-def taken(call: Call, _error: CommandError) -> str:
+def taken(call: GlusterCall, _error: CommandError) -> str:
     """Report the first brick that equals, contains or lies inside an existing brick."""
     view = call.view()
     for host, path in named(call):
         if any(view.bricks_near(peer.id, path.rstrip("/")) for peer in view.find_peers(host)):
             words = "not available. Brick may be containing or be contained by an existing brick."
-            return said_by(call, host, f"Brick: {host}:{path} {words}")
+            return staged_on(call, host, f"Brick: {host}:{path} {words}")
     return ""
 
 
-def offline(call: Call, _error: CommandError) -> str:
+def offline(call: GlusterCall, _error: CommandError) -> str:
     view, online = call.view(), call.api.online()
     for host, path in named(call):
         if any(peer.id not in online for peer in view.find_peers(host)):
@@ -106,7 +106,7 @@ def offline(call: Call, _error: CommandError) -> str:
     return ""
 
 
-def not_of_volume(call: Call, error: CommandError) -> str:
+def not_of_volume(call: GlusterCall, error: CommandError) -> str:
     """Report a brick that is not in the volume. Like glusterd, check the brick count first."""
     if words := count_to_remove(call, error):
         return words
@@ -119,7 +119,7 @@ def not_of_volume(call: Call, error: CommandError) -> str:
     return ""
 
 
-def same_peer(call: Call, _error: CommandError) -> str:
+def same_peer(call: GlusterCall, _error: CommandError) -> str:
     volume = call.view().volume(call.text("volname"))
     dispersed = call.number("disperse-count") or (volume and volume.kind == "disperse")
     return (
@@ -129,7 +129,7 @@ def same_peer(call: Call, _error: CommandError) -> str:
     )
 
 
-def count_to_add(call: Call, _error: CommandError) -> str:
+def count_to_add(call: GlusterCall, _error: CommandError) -> str:
     if (volume := call.view().volume(call.text("volname"))) is None:
         return ""
     count, wanted = call.number("count"), call.number("replica-count")
@@ -148,7 +148,7 @@ def count_to_add(call: Call, _error: CommandError) -> str:
     return ""
 
 
-def count_to_remove(call: Call, error: CommandError) -> str:
+def count_to_remove(call: GlusterCall, error: CommandError) -> str:
     if (volume := call.view().volume(call.text("volname"))) is None:
         return ""
     count, wanted = call.number("count"), call.number("replica-count")

@@ -1,4 +1,4 @@
-"""`Call`: one `gluster` command, with helpers that read its arguments and send REST requests."""
+"""`GlusterCall`: one `gluster` command, with helpers that read its arguments and send REST requests."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Refusal(Exception):
         self.values = values or {}
 
 
-class Call:
+class GlusterCall:
     """A `gluster` command in progress.
 
     `values` is the request's dict. `key` is the idempotency key, which keeps a repeated command
@@ -173,3 +173,6 @@ def as_error(reply: Reply) -> CommandError:
         http=reply.status,
         fields=fields,
     )
+
+
+Call = GlusterCall  # Released under this name.

@@ -21,7 +21,7 @@ from gd2raft.core.plan import CommandError
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.options import all_options, numbered
 from gd2raft.gluster_cli.peers import names_of, other_peers
 from gd2raft.gluster_cli.rebalance import is_task, status_of
@@ -63,7 +63,7 @@ class VolumeState(msgspec.Struct, frozen=True, kw_only=True):
     quorum: str
 
 
-async def get_state(call: Call) -> Values:
+async def get_state(call: GlusterCall) -> Values:
     directory = Path(call.values.get("odir") or DEFAULT_DIRECTORY)
     if directory == Path(DEFAULT_DIRECTORY):
         directory.mkdir(parents=True, exist_ok=True)
@@ -87,7 +87,7 @@ async def get_state(call: Call) -> Values:
     return {"daemon": call.values.get("daemon", "glusterd"), "ofilepath": str(path)}
 
 
-async def option_lines(call: Call) -> list[str]:
+async def option_lines(call: GlusterCall) -> list[str]:
     lines = ["[Volume Options]"]
     for number, volume in enumerate(call.view().volumes(), 1):
         (_, count), *pairs = numbered(await all_options(call, volume.name)).items()
@@ -96,7 +96,7 @@ async def option_lines(call: Call) -> list[str]:
     return lines
 
 
-def quorum_status(call: Call, volume: model.Volume) -> str:
+def quorum_status(call: GlusterCall, volume: model.Volume) -> str:
     if not server_quorum.asks(volume) or volume.state is not model.VolumeState.STARTED:
         return "not_applicable"
     view = call.view()
@@ -104,7 +104,7 @@ def quorum_status(call: Call, volume: model.Volume) -> str:
     return "meets" if len(call.api.online()) >= least else "does_not_meet"
 
 
-async def ask(call: Call, volume: model.Volume, *, detail: bool) -> VolumeState:
+async def ask(call: GlusterCall, volume: model.Volume, *, detail: bool) -> VolumeState:
     api, view = call.api, call.view()
     hosts, facts = hosts_of_volume(view, volume), await api.brick_facts(volume, own_only=True)
     clients: Mapping[str, Mapping[str, Any]] = {}
@@ -133,7 +133,7 @@ def write(path: Path, lines: Iterable[str]) -> None:
         file.writelines(f"{line}\n" for line in lines)
 
 
-def state_lines(call: Call, volumes: list[VolumeState]) -> Iterator[str]:
+def state_lines(call: GlusterCall, volumes: list[VolumeState]) -> Iterator[str]:
     view, me = call.view(), call.api.peer_id
     cluster = view.cluster()
     yield from ("[Global]", f"MYUUID: {me}")

@@ -12,7 +12,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.gluster_cli.words import SHD_OFF
@@ -20,7 +20,7 @@ from gd2raft.rest.schemas import BrickStatus
 from gd2raft.rest.v1.self_heal import HealCount, HealStatistics
 
 
-async def heal(call: Call) -> Values:
+async def heal(call: GlusterCall) -> Values:
     what = call.number("heal-op")
     if (run := OPERATIONS.get(what)) is None:
         raise Refusal(
@@ -43,29 +43,29 @@ def check_crawled(volume: model.Volume) -> None:
         )
 
 
-async def launch(kind: str, call: Call) -> Values:
+async def launch(kind: str, call: GlusterCall) -> Values:
     await call.change("POST", "/v1/volumes/{volume}/heal", query={"type": kind})
     return {}
 
 
-async def switch(value: str, call: Call) -> Values:
+async def switch(value: str, call: GlusterCall) -> Values:
     volume = lookup.volume(call.view(), call.text("volname"))
     if (option := SELF_HEAL_OPTIONS.get(volume.kind)) is None:
         raise Refusal("operation failed", 0)
     return await change(call, "options", {"options": {option: value}})
 
 
-async def granular(value: str, call: Call) -> Values:
+async def granular(value: str, call: GlusterCall) -> Values:
     if lookup.volume(call.view(), call.text("volname")).kind != "replicate":
         raise Refusal("operation failed", 0)
     return await change(call, "options", {"options": {"cluster.granular-entry-heal": value}})
 
 
-async def count(call: Call) -> Values:
+async def count(call: GlusterCall) -> Values:
     return await counted(call, await call.get("/v1/volumes/{volume}/heal-count"))
 
 
-async def count_of_set(call: Call) -> Values:
+async def count_of_set(call: GlusterCall) -> Values:
     """Return the heal counts of the replica set that contains the given brick."""
     name = call.text("volname")
     found: list[HealCount] = await call.get("/v1/volumes/{volume}/heal-count", volume=name)
@@ -79,7 +79,7 @@ async def count_of_set(call: Call) -> Values:
     return await counted(call, [one for one in found if one.info.id in ids])
 
 
-async def counted(call: Call, found: list[HealCount]) -> Values:
+async def counted(call: GlusterCall, found: list[HealCount]) -> Values:
     bricks: list[BrickStatus] = await call.get("/v1/volumes/{volume}/bricks")
     online = {brick.info.id for brick in bricks if brick.online}
     rows: dict[str, str] = {"count": str(len(found))}
@@ -92,7 +92,7 @@ async def counted(call: Call, found: list[HealCount]) -> Values:
     return rows
 
 
-async def statistics(call: Call) -> Values:
+async def statistics(call: GlusterCall) -> Values:
     """Return the crawl statistics of the self-heal daemons."""
     found: list[HealStatistics] = await call.get("/v1/volumes/{volume}/heal-statistics")
     rows: dict[str, str] = {"count": str(len(found))}
@@ -116,7 +116,7 @@ async def statistics(call: Call) -> Values:
     return rows
 
 
-OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
+OPERATIONS: Mapping[int, Callable[[GlusterCall], Awaitable[Values]]] = {
     1: partial(launch, "index"),
     2: partial(launch, "full"),
     7: statistics,

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
+from gd2raft.gluster_cli.call import NOT_SUPPORTED, GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 
 
-async def refused(what: str, call: Call) -> Values:
+async def refused(what: str, call: GlusterCall) -> Values:
     raise Refusal(f"{what} not supported by gd2raft", NOT_SUPPORTED)

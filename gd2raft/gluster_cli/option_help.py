@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.rest.schemas import OptionHelp
 
 READER = Path(__file__).with_name("installed_help.py")
@@ -25,7 +25,7 @@ Described = list[tuple[str, str, str]]
 log = structlog.get_logger("gluster-cli")
 
 
-async def help_text(call: Call, *, as_xml: bool) -> str:
+async def help_text(call: GlusterCall, *, as_xml: bool) -> str:
     """Return the help with GlusterFS's descriptions, or with ours if those cannot be read."""
     try:
         options = await asyncio.to_thread(installed)

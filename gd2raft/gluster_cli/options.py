@@ -18,7 +18,7 @@ from gd2raft.core.security.secret_options import HIDDEN, shown_options
 from gd2raft.core.volumes import options
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.option_help import help_text
 from gd2raft.gluster_cli.suggest import did_you_mean
 from gd2raft.gluster_cli.wire import Values
@@ -43,7 +43,7 @@ PROTECTED_STAY = "All unprotected fields were reset. To reset the protected fiel
 HELP, HELP_XML = "help", "help-xml"
 
 
-async def set_options(call: Call) -> Values:
+async def set_options(call: GlusterCall) -> Values:
     if HELP in call.values or HELP_XML in call.values:
         return {"help-str": await help_text(call, as_xml=HELP_XML in call.values)}
     wanted = {}
@@ -65,7 +65,7 @@ async def set_options(call: Call) -> Values:
         raise
 
 
-async def check_as_glusterd(call: Call, wanted: Mapping[str, str]) -> None:
+async def check_as_glusterd(call: GlusterCall, wanted: Mapping[str, str]) -> None:
     """Raise Refusal for two settings that glusterd refuses, but that the REST API accepts."""
     if (volume := call.view().volume(call.text("volname"))) is None:
         return
@@ -79,7 +79,7 @@ async def check_as_glusterd(call: Call, wanted: Mapping[str, str]) -> None:
             raise Refusal(option_words.OF_OPTION[STATEDUMP_PATH].format(value=value))
 
 
-async def change(call: Call, wanted: dict[str, str]) -> Values:
+async def change(call: GlusterCall, wanted: dict[str, str]) -> Values:
     if (name := call.text("volname")) == ALL:
         await call.change("POST", OF_POOL, {"options": wanted})
         return {}
@@ -89,7 +89,7 @@ async def change(call: Call, wanted: dict[str, str]) -> Values:
     return {"vol-id": volume.id}
 
 
-def wrong_option(call: Call, name: str, wanted: Mapping[str, str]) -> str:
+def wrong_option(call: GlusterCall, name: str, wanted: Mapping[str, str]) -> str:
     """Return glusterd's objection to one requested option, checking in glusterd's order."""
     if options.is_user_option(name):
         return ""
@@ -108,7 +108,7 @@ def wrong_option(call: Call, name: str, wanted: Mapping[str, str]) -> str:
     )
 
 
-def unknown(call: Call, name: str) -> bool:
+def unknown(call: GlusterCall, name: str) -> bool:
     if options.is_user_option(name):
         return False
     try:
@@ -118,11 +118,11 @@ def unknown(call: Call, name: str) -> bool:
     return False
 
 
-def suggestion(call: Call, name: str) -> str:
+def suggestion(call: GlusterCall, name: str) -> str:
     return did_you_mean(call.api.option_table.options, name)
 
 
-async def get_options(call: Call) -> Values:
+async def get_options(call: GlusterCall) -> Values:
     name, key = call.text("volname"), call.text("key")
     if key == ALL:
         return numbered(await all_options(call, name))
@@ -153,7 +153,7 @@ def numbered(pairs: list[tuple[str, str]]) -> Values:
     return found
 
 
-async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
+async def all_options(call: GlusterCall, name: str) -> list[tuple[str, str]]:
     """Return the options that glusterd always lists, followed by any others that are set."""
     if name == ALL:
         known = await of_pool(call)
@@ -177,12 +177,12 @@ async def all_options(call: Call, name: str) -> list[tuple[str, str]]:
     return found + [pair for pair in given.items() if pair[0] in table and pair[0] not in times]
 
 
-async def of_pool(call: Call) -> dict[str, str]:
+async def of_pool(call: GlusterCall) -> dict[str, str]:
     found: list[GlobalOptionInfo] = await call.get(OF_POOL)
     return {o.key: o.value if o.modified else f"{o.value} (DEFAULT)" for o in found}
 
 
-async def of_volume(call: Call, name: str) -> dict[str, str]:
+async def of_volume(call: GlusterCall, name: str) -> dict[str, str]:
     """Return the value of every option, including those for the pool or other volume types."""
     table, pool = call.api.option_table.options, call.view().global_options()
     found: list[OptionInfo] = await call.get(OF_VOLUME, volume=name)
@@ -203,7 +203,7 @@ def shown(name: str, value: str, is_set: bool) -> str:
     return value if plain else f"{value} (DEFAULT)"
 
 
-async def reset_options(call: Call) -> Values:
+async def reset_options(call: GlusterCall) -> Values:
     name, key = call.text("volname"), call.values.get("key", ALL)
     if key != ALL and unknown(call, key):
         raise Refusal(f"Option {key} does not exist\n{suggestion(call, key)}")

@@ -6,7 +6,7 @@ import errno
 
 from gd2raft.core import model
 from gd2raft.core.plan import CommandError
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import PeerInfo
 
@@ -18,7 +18,7 @@ LOOPBACK = ("127.0.0.1", "::1")
 MEMBER = {"state": "Peer in Cluster", "stateId": "3"}
 
 
-def other_peers(call: Call) -> list[model.Peer]:
+def other_peers(call: GlusterCall) -> list[model.Peer]:
     """Return the other peers in the order in which they joined, as glusterd lists them."""
     view = call.view()
     joined = {key: item.created for key, item in view.reader.list(model.PEERS)}
@@ -26,7 +26,7 @@ def other_peers(call: Call) -> list[model.Peer]:
     return sorted(peers, key=lambda peer: joined.get(model.peer_key(peer.id), 0))
 
 
-async def peer_list(call: Call) -> Values:
+async def peer_list(call: GlusterCall) -> Values:
     online, me = call.api.online(), call.api.peer_id
     peers = other_peers(call)
     found: dict[str, str] = {}
@@ -67,7 +67,7 @@ def described(peer: model.Peer, *, online: bool) -> dict[str, str]:
     }
 
 
-async def probe(call: Call) -> Values:
+async def probe(call: GlusterCall) -> Values:
     """Add a peer to the pool.
 
     Like glusterd, report success if the peer is already a member. The reply then carries a
@@ -90,7 +90,7 @@ async def probe(call: Call) -> Values:
     return {}
 
 
-async def detach(call: Call) -> Values:
+async def detach(call: GlusterCall) -> Values:
     host = call.text("hostname")
     force = bool(call.number("flags"))
     await call.change("DELETE", "/v1/peers/{peer}", {"force": force}, peer=host)

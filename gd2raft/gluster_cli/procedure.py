@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from typing import NamedTuple
 
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.gluster_cli.words import Table
 
 
 class Procedure(NamedTuple):
-    run: Callable[[Call], Awaitable[Values]]
+    run: Callable[[GlusterCall], Awaitable[Values]]
     """Turns the request's dictionary into REST requests, and returns the dictionary to print."""
     for_all: bool = False
     """It is also served over TCP, where the caller is unknown."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gd2raft.core.volumes.fops import FOPS, UPCALLS
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.volume_changes import change
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.v1.diagnostics import BrickAnswer
@@ -25,7 +25,7 @@ TOPS = {
 }
 
 
-async def profile(call: Call) -> Values:
+async def profile(call: GlusterCall) -> Values:
     what = call.number("op")
     if what in (START, STOP):
         return await change(call, "profile/start" if what == START else "profile/stop", {})
@@ -84,7 +84,7 @@ def stats(interval: str, found: Mapping[str, Any]) -> Values:
     return {f"{interval}-{key}": str(value) for key, value in row.items()}
 
 
-async def top(call: Call) -> Values:
+async def top(call: GlusterCall) -> Values:
     number = call.number("top-op")
     if (what := TOPS.get(number)) is None:
         raise Refusal(

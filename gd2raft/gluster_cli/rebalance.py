@@ -10,7 +10,7 @@ from gd2raft.commands.rebalance_start import check_distributed
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes import jobs
 from gd2raft.gluster_cli.brick_words import named, place
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.v1.jobs import JobInfo, JobPart
@@ -34,7 +34,7 @@ RESET_BY = {"replace-brick": 9, "reset-brick": 10}
 """The status numbers of a finished rebalance after a later command has changed a brick."""
 
 
-async def rebalance(call: Call) -> Values:
+async def rebalance(call: GlusterCall) -> Values:
     name, what = call.text("volname"), call.number("rebalance-command")
     if what == STATUS or not call.values.get("command"):
         check_distributed(lookup.started_volume(call.view(), name))
@@ -57,7 +57,7 @@ async def rebalance(call: Call) -> Values:
     return {**progress(call, job), "rebalance-id": job.id}
 
 
-async def emptying(call: Call, name: str, what: int) -> Values:
+async def emptying(call: GlusterCall, name: str, what: int) -> Values:
     """Handle `remove-brick ... status` and `remove-brick ... stop`."""
     path = "/v1/volumes/{volume}/remove-brick"
     if what == STOP:
@@ -70,7 +70,7 @@ async def emptying(call: Call, name: str, what: int) -> Values:
     return {**progress(call, job), "remove-brick-id": job.id}
 
 
-def owned(call: Call, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
+def owned(call: GlusterCall, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]:
     """Return the bricks as (peer id, path), because a peer may have several names."""
     view = call.view()
     return {
@@ -79,7 +79,7 @@ def owned(call: Call, bricks: Iterable[tuple[str, str]]) -> set[tuple[str, str]]
     }
 
 
-async def stop(call: Call, path: str, body: Mapping[str, Any]) -> JobInfo:
+async def stop(call: GlusterCall, path: str, body: Mapping[str, Any]) -> JobInfo:
     """Stop a job. If it has already finished, return it as if this call had stopped it."""
     name = call.text("volname")
     try:
@@ -91,7 +91,7 @@ async def stop(call: Call, path: str, body: Mapping[str, Any]) -> JobInfo:
     return job
 
 
-def progress(call: Call, job: JobInfo) -> Values:
+def progress(call: GlusterCall, job: JobInfo) -> Values:
     """Return the progress of every peer, with this peer last.
 
     A peer without a part in the job is reported as not started, so `gluster` does not show it.

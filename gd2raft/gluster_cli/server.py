@@ -16,10 +16,10 @@ from gd2raft.core.plan import CommandError, OutcomeUnknown
 from gd2raft.core.security.secret_options import hide_in_text
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli import advice, wire
-from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, Call, Refusal
+from gd2raft.gluster_cli.call import FAILED, NOT_SUPPORTED, Ask, GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.unheard import Unheard
-from gd2raft.gluster_cli.wire import Answer, Values
+from gd2raft.gluster_cli.wire import GlusterReply, Values
 from gd2raft.gluster_cli.words import refusal_of
 from gd2raft.rest.backend import Api
 from gd2raft.sunrpc.backend import Caller
@@ -68,7 +68,7 @@ class GlusterCli:
         if procedure == EXECUTE:
             command = self._procedures.get(values.get("command", ""), command)
         if command is None:
-            said = Answer(
+            outcome = GlusterReply(
                 values,
                 -1,
                 NOT_SUPPORTED,
@@ -76,25 +76,25 @@ class GlusterCli:
                 "`gd2 --help` for an equivalent",
             )
         elif command.changes:
-            said = await self._unheard.once(
+            outcome = await self._unheard.once(
                 caller,
                 procedure,
                 values,
                 lambda key: self._run(caller, procedure, command, values, key),
             )
         else:
-            said = await self._run(caller, procedure, command, values, "")
+            outcome = await self._run(caller, procedure, command, values, "")
         await self._on_answer(
             _command_line(values) if caller.connection.is_unix else "",
-            said.error if said.ret else None,
-            command is not None and command.changes and not said.ret,
+            outcome.error if outcome.ret else None,
+            command is not None and command.changes and not outcome.ret,
         )
-        return wire.encode(procedure, said)
+        return wire.encode(procedure, outcome)
 
     async def _run(
         self, caller: Caller, procedure: int, command: Procedure, values: Values, key: str
-    ) -> Answer:
-        call = Call(
+    ) -> GlusterReply:
+        call = GlusterCall(
             self._api,
             self._context,
             self._ask,
@@ -108,15 +108,19 @@ class GlusterCli:
         try:
             await self._api.settled()
             await call.look_up_bricks()
-            answer = Answer({**echo, **await command.run(call)})
+            answer = GlusterReply({**echo, **await command.run(call)})
         except Refusal as refusal:
             values = {**echo, **refusal.values}
-            answer = Answer(values, refusal.ret, refusal.errno, str(refusal))
+            answer = GlusterReply(values, refusal.ret, refusal.errno, str(refusal))
         except CommandError as error:
-            said = refusal_of(call, procedure, error, command.refusals)
+            outcome = refusal_of(call, procedure, error, command.refusals)
             settled = error.code != OutcomeUnknown.code
-            return Answer(
-                {**echo, **command.refusal_values}, said.ret, said.errno, str(said), settled
+            return GlusterReply(
+                {**echo, **command.refusal_values},
+                outcome.ret,
+                outcome.errno,
+                str(outcome),
+                settled,
             )
         except Exception as error:
             log.error(
@@ -124,7 +128,9 @@ class GlusterCli:
                 command=_command_line(values),
                 exc_info=error,
             )
-            return Answer(echo, -1, FAILED, "internal error: the daemon's log has the details")
+            return GlusterReply(
+                echo, -1, FAILED, "internal error: the daemon's log has the details"
+            )
         if answer.ret or not command.changes:
             return answer
         for warning in call.warnings:  # For most commands, only the log and XML can show it.

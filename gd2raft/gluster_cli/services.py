@@ -8,25 +8,25 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_services import expected
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.queries.built_in import SERVICES
 from gd2raft.rest.v1.diagnostics import SERVICES_S, ServiceStatus, services_of
 
 BRICKLESS_MAX = 100
 
 
-async def volume_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+async def volume_services(call: GlusterCall, volume: model.Volume) -> list[ServiceStatus]:
     found = await call.get("/v1/volumes/{volume}/services", volume=volume.name)
     return [*found, *await left_by_glusterd(call, volume)]
 
 
-async def own_services(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+async def own_services(call: GlusterCall, volume: model.Volume) -> list[ServiceStatus]:
     me = call.api.peer_id
     found = await SERVICES.send(call, volume, {}, peers=[me], timeout_s=SERVICES_S)
     return services_of(me, call.view().host(me), found, [])
 
 
-async def left_by_glusterd(call: Call, volume: model.Volume) -> list[ServiceStatus]:
+async def left_by_glusterd(call: GlusterCall, volume: model.Volume) -> list[ServiceStatus]:
     """Return the services that glusterd left running on peers without a brick of the volume.
 
     Those peers are queried only if this peer was taken over since its machine last booted.

@@ -14,7 +14,7 @@ from gd2raft.core.volumes.heal_blockers import SELF_HEAL_OPTIONS
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.volume_services import SELF_HEAL, VolumeService
 from gd2raft.gluster_cli.brick_words import place
-from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
+from gd2raft.gluster_cli.call import NOT_SUPPORTED, GlusterCall, Refusal
 from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.rebalance import RESET_BY, is_task, status_of
 from gd2raft.gluster_cli.services import volume_services
@@ -24,7 +24,7 @@ from gd2raft.rest.v1.diagnostics import BrickAnswer, ServiceStatus
 from gd2raft.rest.v1.jobs import JobInfo
 
 DETAIL, TASKS, CLIENT_LIST = 32, 64, 128
-TOLD = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
+DETAILS_BY_FLAG = {1: "mem", 2: "clients", 4: "inode", 8: "fd", 16: "callpool"}
 """The flags for details that require a query to the brick process."""
 EVERY_VOLUME, ONE_BRICK = 0x200, 0x400
 NO_CLIENTS = "the brick refused the status request"
@@ -34,7 +34,7 @@ CLIENT_KINDS = ("fuse", "gfapi")
 TASK_NAMES = {jobs.Kind.REBALANCE: "Rebalance", jobs.Kind.REMOVE_BRICK: "Remove brick"}
 
 
-async def volume_status(call: Call) -> Values:
+async def volume_status(call: GlusterCall) -> Values:
     """Return one volume's status, or the names of all volumes, which `gluster` requests first."""
     cmd = call.number("cmd")
     if cmd & EVERY_VOLUME:
@@ -94,7 +94,9 @@ def numbered(rows: Mapping[int, Values]) -> Values:
     return {f"brick{n}.{key}": value for n, row in rows.items() for key, value in row.items()}
 
 
-async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, dict[str, str]]:
+async def brick_rows(
+    call: GlusterCall, volume: model.Volume, cmd: int
+) -> dict[int, dict[str, str]]:
     """Return the rows of the bricks, keyed by brick number."""
     found: list[BrickStatus] = await call.get("/v1/volumes/{volume}/bricks", volume=volume.name)
     rows = {
@@ -102,7 +104,7 @@ async def brick_rows(call: Call, volume: model.Volume, cmd: int) -> dict[int, di
         for number, brick in enumerate(found)
         if brick.known  # glusterd also omits the bricks that it cannot query.
     }
-    if what := next((what for flag, what in TOLD.items() if cmd & flag), ""):
+    if what := next((what for flag, what in DETAILS_BY_FLAG.items() if cmd & flag), ""):
         path = "/v1/volumes/{volume}/status/{what}"
         reported: list[BrickAnswer] = await call.get(path, volume=volume.name, what=what)
         rows = {
@@ -173,7 +175,7 @@ def flat(details: Mapping[str, Any], above: str = "") -> dict[str, str]:
     return found
 
 
-async def service_rows(call: Call, volume: model.Volume, only: str) -> list[dict[str, str]]:
+async def service_rows(call: GlusterCall, volume: model.Volume, only: str) -> list[dict[str, str]]:
     """Return the rows of the services: this peer first, then the most recently joined peers."""
     found = await volume_services(call, volume)
     me = call.api.peer_id
@@ -197,7 +199,7 @@ def service_row(service: ServiceStatus, me: str) -> dict[str, str]:
     }
 
 
-async def tasks(call: Call, volume: model.Volume) -> Values:
+async def tasks(call: GlusterCall, volume: model.Volume) -> Values:
     """Return the volume's job as a task, unless it was stopped or committed."""
     none = {"tasks": "0"}
     if (stored := jobs.of_volume(call.view(), volume)) is None:
@@ -217,7 +219,7 @@ async def tasks(call: Call, volume: model.Volume) -> Values:
     return found
 
 
-async def client_list(call: Call, volume: model.Volume) -> Values:
+async def client_list(call: GlusterCall, volume: model.Volume) -> Values:
     """List each client once, although it is connected to several bricks."""
     path = "/v1/volumes/{volume}/status/clients"
     reported: list[BrickAnswer] = await call.get(path, volume=volume.name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
 
@@ -14,11 +14,11 @@ ResetId = Callable[[], Awaitable[str]]
 """Gives this peer a new id, and returns why it cannot, or ""."""
 
 
-async def getwd(call: Call) -> Values:
+async def getwd(call: GlusterCall) -> Values:
     return {"path": str(call.context.glusterd_workdir)}
 
 
-async def uuid_get(call: Call) -> Values:
+async def uuid_get(call: GlusterCall) -> Values:
     return {"uuid": call.api.peer_id}
 
 
@@ -26,7 +26,7 @@ def uuid_reset(reset_id: ResetId) -> Procedure:
     return Procedure(partial(_uuid_reset, reset_id), changes=True)
 
 
-async def _uuid_reset(reset_id: ResetId, call: Call) -> Values:
+async def _uuid_reset(reset_id: ResetId, call: GlusterCall) -> Values:
     if call.view().volumes():
         text = "volumes are already present in the cluster. Resetting uuid is not allowed"
         raise Refusal(text, 0)
@@ -38,7 +38,7 @@ async def _uuid_reset(reset_id: ResetId, call: Call) -> Values:
     return {}
 
 
-async def fsm_log(call: Call) -> Values:
+async def fsm_log(call: GlusterCall) -> Values:
     """Return an empty log. A peer joins in a single commit, with no intermediate states."""
     if (name := call.values.get("name", "")) and not call.view().find_peers(name):
         raise Refusal(f"{name} is not a peer", 0)

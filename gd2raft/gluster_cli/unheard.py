@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 
 import msgspec
 
-from gd2raft.gluster_cli.wire import Answer, Values
+from gd2raft.gluster_cli.wire import GlusterReply, Values
 from gd2raft.sunrpc.backend import Caller
 
 KEPT_S = 600.0
@@ -19,7 +19,7 @@ class _Run(msgspec.Struct):
     """One run of a command. `key` is the Idempotency-Key by which the leader detects a repeat."""
 
     key: str
-    task: asyncio.Task[Answer]
+    task: asyncio.Task[GlusterReply]
     callers: list[Caller]
     ended: float | None = None
 
@@ -40,8 +40,8 @@ class Unheard:
         caller: Caller,
         procedure: int,
         values: Values,
-        run: Callable[[str], Awaitable[Answer]],
-    ) -> Answer:
+        run: Callable[[str], Awaitable[GlusterReply]],
+    ) -> GlusterReply:
         """Run a command, or return the result of an earlier attempt that its caller abandoned."""
         command = (procedure, tuple(sorted(values.items())))
         earlier = self._runs.get(command)

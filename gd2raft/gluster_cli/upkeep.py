@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from gd2raft.commands import lookup
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.v1.diagnostics import DUMPED, SECTIONS
 from gd2raft.rest.v1.maintenance import ClearedLocks, RotatedLog
 
 
-async def statedump(call: Call) -> Values:
+async def statedump(call: GlusterCall) -> Values:
     """Dump the state of bricks, quotad or a client. `options` is a space-separated list."""
     words = call.values.get("options", "").split()
     if len(words) == 3 and words[0] == "client" and words[2].isdecimal():
@@ -28,7 +28,7 @@ async def statedump(call: Call) -> Values:
     return {}
 
 
-async def log_rotate(call: Call) -> Values:
+async def log_rotate(call: GlusterCall) -> Values:
     body = {"brick": brick} if (brick := call.values.get("brick", "")) else {}
     found: list[RotatedLog] = await call.change("POST", "/v1/volumes/{volume}/rotate-logs", body)
     if wrong := [one for one in found if one.error and one.info.peer_id in call.api.online()]:
@@ -37,7 +37,7 @@ async def log_rotate(call: Call) -> Values:
     return {}
 
 
-async def clear_locks(call: Call) -> Values:
+async def clear_locks(call: GlusterCall) -> Values:
     kind, only = call.text("type"), call.values.get("opts", "")
     body = {"path": "/" + call.text("path").lstrip("/"), "kind": call.text("kind"), "type": kind}
     if only:
@@ -46,7 +46,7 @@ async def clear_locks(call: Call) -> Values:
     return {"lk-summary": "\n".join(found.lines)}
 
 
-async def sync(call: Call) -> Values:
+async def sync(call: GlusterCall) -> Values:
     """Validate the arguments and do nothing else, because all peers already share one state."""
     view = call.view()
     if lookup.peer(view, call.text("hostname")).id == call.api.peer_id:

@@ -9,8 +9,8 @@ from typing import Any
 
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.gluster_cli.brick_words import place, said_by
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.brick_words import place, staged_on
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest.schemas import VolumeInfo
 from gd2raft.rest.v1.jobs import JobInfo
@@ -32,7 +32,7 @@ START, COMMIT, FORCED = 1, 2, 5
 """The values of `command` in a remove-brick request."""
 
 
-async def create(call: Call) -> Values:
+async def create(call: GlusterCall) -> Values:
     volume: VolumeInfo = await call.change(
         "POST",
         "/v1/volumes",
@@ -48,22 +48,22 @@ async def create(call: Call) -> Values:
     return {"volume-id": volume.id}
 
 
-async def start(call: Call) -> Values:
+async def start(call: GlusterCall) -> Values:
     return await change(call, "start", {"force-start-bricks": forced(call)})
 
 
-async def stop(call: Call) -> Values:
+async def stop(call: GlusterCall) -> Values:
     return await change(call, "stop", {"force": forced(call)})
 
 
-async def delete(call: Call) -> Values:
+async def delete(call: GlusterCall) -> Values:
     name = call.text("volname")
     volume = call.view().volume(name)
     await call.change("DELETE", "/v1/volumes/{volume}", volume=name)
     return {"vol-id": volume.id} if volume is not None else {}
 
 
-async def add_brick(call: Call) -> Values:
+async def add_brick(call: GlusterCall) -> Values:
     body = {
         "bricks": call.text("bricks").split(),
         "flags": AS_GLUSTERD,
@@ -73,7 +73,7 @@ async def add_brick(call: Call) -> Values:
     return await change(call, "expand", body)
 
 
-async def remove_brick(call: Call) -> Values:
+async def remove_brick(call: GlusterCall) -> Values:
     """Handle start, commit and force. Status and stop arrive in rebalance.py."""
     what = call.number("command")
     bricks = [call.text(f"brick{n}") for n in range(1, call.number("count") + 1)]
@@ -94,7 +94,7 @@ async def remove_brick(call: Call) -> Values:
     return {**found, "remove-brick-id": volume.job} if volume and what == COMMIT else found
 
 
-async def replace_brick(call: Call) -> Values:
+async def replace_brick(call: GlusterCall) -> Values:
     operation = call.text("operation")
     if operation != "GF_REPLACE_OP_COMMIT_FORCE":
         raise Refusal("replace-brick: only commit force is supported")
@@ -109,7 +109,7 @@ async def replace_brick(call: Call) -> Values:
     return await change(call, "replacebrick", body)
 
 
-async def reset_brick(call: Call) -> Values:
+async def reset_brick(call: GlusterCall) -> Values:
     operation = call.text("operation")
     host, path = place(call.text("src-brick"))
     body: dict[str, Any] = {"peerid": host, "path": path}
@@ -126,27 +126,27 @@ async def reset_brick(call: Call) -> Values:
     owner = call.view().find_owner(host)
     if new_path != path or (call.view().find_peer(new_host) or owner) != owner:
         use = "gluster volume replace-brick <volname> <src-brick> <dst-brick> commit force"
-        raise Refusal(said_by(call, host, f"When destination brick is new, please use {use}"), 0)
+        raise Refusal(staged_on(call, host, f"When destination brick is new, please use {use}"), 0)
     body["force"] = operation == "GF_RESET_OP_COMMIT_FORCE"
     return await change(call, "resetbrick/commit", body)
 
 
-async def barrier(call: Call) -> Values:
+async def barrier(call: GlusterCall) -> Values:
     if (enable := truth(call.text("barrier"))) is None:
         raise Refusal("Failed to reconfigure barrier.")
     return await change(call, "barrier", {"enable": enable})
 
 
-async def change(call: Call, what: str, body: dict[str, Any]) -> Values:
+async def change(call: GlusterCall, what: str, body: dict[str, Any]) -> Values:
     """Send POST /v1/volumes/VOLUME/`what` and return the id of the volume in the reply."""
     volume: VolumeInfo = await call.change("POST", f"/v1/volumes/{{volume}}/{what}", body)
     return {"vol-id": volume.id}
 
 
-def forced(call: Call) -> bool:
+def forced(call: GlusterCall) -> bool:
     return bool(call.number("flags") & FORCE)
 
 
-def shape(call: Call, *words: str) -> dict[str, int]:
+def shape(call: GlusterCall, *words: str) -> dict[str, int]:
     """Return the counts that the request specifies for these keys of SHAPE."""
     return {word: count for word in words if (count := call.number(SHAPE[word]))}

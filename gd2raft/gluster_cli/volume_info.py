@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.glusterd import workdir
-from gd2raft.gluster_cli.call import NO_VOLUME, Call, Refusal
+from gd2raft.gluster_cli.call import NO_VOLUME, GlusterCall, Refusal
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.rest import schemas
 from gd2raft.rest.schemas import VolumeInfo
@@ -22,12 +22,12 @@ ONE, NEXT = 2, 3
 """The flags that select the named volume or the one after it."""
 
 
-async def volume_list(call: Call) -> Values:
+async def volume_list(call: GlusterCall) -> Values:
     names = [volume.name for volume in call.view().volumes()]
     return {"count": str(len(names))} | {f"volume{n}": name for n, name in enumerate(names)}
 
 
-async def volume_info(call: Call) -> Values:
+async def volume_info(call: GlusterCall) -> Values:
     """Describe one volume. To show all volumes, `gluster` requests the next until none is left."""
     view, name = call.view(), call.values.get("volname", "")
     if call.number("flags", ONE) == NEXT:

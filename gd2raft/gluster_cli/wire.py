@@ -24,7 +24,7 @@ THIN_ARBITER = "ta-brick"
 Values = Mapping[str, str]
 
 
-class Answer(msgspec.Struct, frozen=True):
+class GlusterReply(msgspec.Struct, frozen=True):
     """A response to `gluster`.
 
     `ret` is 0 for success, or -1 for a refusal that `error` explains. `errno` is an error number of
@@ -51,7 +51,7 @@ def decode(procedure: int, args: bytes) -> dict[str, str]:
     return found
 
 
-def encode(procedure: int, answer: Answer) -> bytes:
+def encode(procedure: int, answer: GlusterReply) -> bytes:
     """Encode a response. The dict is reversed because `gluster` lists unnumbered keys backwards."""
     values = encode_dict(dict(reversed(list(answer.values.items()))))
     writer = Writer().i32(answer.ret).i32(answer.errno)

@@ -15,18 +15,18 @@ from gd2raft.core.plan import CommandError, Failed
 from gd2raft.core.pool import older_messages
 from gd2raft.gluster_cli import brick_words as bricks
 from gd2raft.gluster_cli.advice import with_hint
-from gd2raft.gluster_cli.call import FAILED, Call, Refusal
+from gd2raft.gluster_cli.call import FAILED, GlusterCall, Refusal
 
 PROBE, DETACH, CREATE, DELETE, STOP, REBALANCE = 1, 2, 4, 7, 9, 11
 ADD_BRICK, REMOVE_BRICK, REPLACE_BRICK, LOG_ROTATE, SYNC, RESET = 13, 14, 15, 16, 19, 20
 PROFILE, HEAL, STATEDUMP, CLEAR_LOCKS = 23, 31, 32, 34
 BARRIER, GET, RESET_BRICK = 40, 41, 47
 
-Words = str | Callable[[Call, CommandError], str]
+Words = str | Callable[[GlusterCall, CommandError], str]
 """A message, or a function that returns one. Keys of the request may appear in braces."""
 
 
-class Said(NamedTuple):
+class StatusMessage(NamedTuple):
     """A message with an unusual errno or return value, which show in the XML and the exit code."""
 
     words: Words
@@ -34,17 +34,17 @@ class Said(NamedTuple):
     ret: int = -1
 
 
-Table = Mapping[str, Words | Said]
+Table = Mapping[str, Words | StatusMessage]
 
 
-def not_joining(call: Call, error: CommandError) -> str:
+def not_joining(call: GlusterCall, error: CommandError) -> str:
     if not older_messages.has_pool_or_volumes(error):
         return ""
     host = call.text("hostname")
     return f"{host} is either already part of another cluster or having volumes configured"
 
 
-def not_migrated(_call: Call, error: CommandError) -> str:
+def not_migrated(_call: GlusterCall, error: CommandError) -> str:
     how = "has failed" if error.fields.get("status") == "failed" else "is in progress"
     return f"use 'force' option as migration {how}"
 
@@ -79,29 +79,31 @@ ONE_BRICK: Table = {
 }
 OF_PROCEDURE: Mapping[int, Table] = {
     PROBE: {
-        "unreachable": Said(
+        "unreachable": StatusMessage(
             "Probe returned with Transport endpoint is not connected", errno.ENOTCONN
         ),
-        "no-quorum": Said(NO_QUORUM_FOR_PEERS, 8),
-        "peer-refuses": Said(not_joining, 3),
+        "no-quorum": StatusMessage(NO_QUORUM_FOR_PEERS, 8),
+        "peer-refuses": StatusMessage(not_joining, 3),
     },
     DETACH: {
-        "peer-not-found": Said("{hostname} is not part of cluster", 2),
-        "is-self": Said("{hostname} is localhost", 1),
-        "has-bricks": Said(
+        "peer-not-found": StatusMessage("{hostname} is not part of cluster", 2),
+        "is-self": StatusMessage("{hostname} is localhost", 1),
+        "has-bricks": StatusMessage(
             "Peer {hostname} hosts one or more bricks. If the peer is in not recoverable state "
             "then use either replace-brick or remove-brick command with force to remove all bricks "
             "from the peer and attempt the peer detach again.",
             3,
             ret=1,
         ),
-        "peer-offline": Said("One of the peers is probably down. Check with 'peer status'", 4),
-        "no-quorum": Said(NO_QUORUM_FOR_PEERS, 5),
+        "peer-offline": StatusMessage(
+            "One of the peers is probably down. Check with 'peer status'", 4
+        ),
+        "no-quorum": StatusMessage(NO_QUORUM_FOR_PEERS, 5),
     },
     CREATE: {
         **NEW_BRICKS,
         "peer-not-found": bricks.unknown_host,
-        "volume-exists": Said("Volume {volname} already exists", 0),
+        "volume-exists": StatusMessage("Volume {volname} already exists", 0),
     },
     DELETE: {
         "started": "Volume {volname} has been started.Volume needs to be stopped before deletion.",
@@ -127,14 +129,14 @@ OF_PROCEDURE: Mapping[int, Table] = {
     },
     ADD_BRICK: {
         **NEW_BRICKS,
-        "volume-not-found": Said("Unable to get volinfo for volume name {volname}", 0),
-        "bad-layout": Said(bricks.count_to_add, 0),
+        "volume-not-found": StatusMessage("Unable to get volinfo for volume name {volname}", 0),
+        "bad-layout": StatusMessage(bricks.count_to_add, 0),
         "stopped": " Volume must not be in stopped state when replica-count needs to  be increased.",
     },
     REMOVE_BRICK: {
-        "volume-not-found": Said(NO_VOLUME, 0),
-        "no-such-brick": Said(bricks.not_of_volume, 0),
-        "bad-layout": Said(bricks.count_to_remove, 0),
+        "volume-not-found": StatusMessage(NO_VOLUME, 0),
+        "no-such-brick": StatusMessage(bricks.not_of_volume, 0),
+        "bad-layout": StatusMessage(bricks.count_to_remove, 0),
         "peer-offline": bricks.offline,
         "last-bricks": "Deleting all the bricks of the volume is not allowed",
         **dict.fromkeys(
@@ -190,14 +192,14 @@ OF_PROCEDURE: Mapping[int, Table] = {
 WITHOUT_ERRNO = (REPLACE_BRICK, RESET_BRICK, GET)
 
 
-def refusal_of(call: Call, procedure: int, error: CommandError, own: Table) -> Refusal:
+def refusal_of(call: GlusterCall, procedure: int, error: CommandError, own: Table) -> Refusal:
     """Return a refusal with glusterd's message, or else with REST's message, and REST's hint.
 
     `own` is the wording that the procedure brings itself.
     """
     found = {**OF_ALL, **OF_PROCEDURE.get(procedure, {}), **own}.get(error.code, "")
     usual = 0 if procedure in WITHOUT_ERRNO else FAILED
-    words, number, ret = found if isinstance(found, Said) else Said(found, usual)
+    words, number, ret = found if isinstance(found, StatusMessage) else StatusMessage(found, usual)
     text = (
         words(call, error) if callable(words) else words.format_map(defaultdict(str, call.values))
     )

@@ -111,7 +111,7 @@ class Following:
         chosen = [p for p in upstreams(me, voters, members) if p != me] or sorted(members - {me})
         # A learner's log does not advance while it is being promoted. If the leader leaves at that
         # moment, the log may name only voters that have left.
-        return chosen + [p for p in self._online.told_voters if p not in (me, *chosen, *voters)]
+        return chosen + [p for p in self._online.reported_voters if p not in (me, *chosen, *voters)]
 
     def others(self) -> list[model.Peer]:
         """Return the other peers of the pool, with this peer's upstream candidates first."""

@@ -102,7 +102,7 @@ class PoolSwitch:
     async def _open_member(self) -> Member:
         directory = identities.raft_folder(self._state, self.pool.pool_id)
         config = self._config
-        store_backend.check_folder(directory, config.store)
+        store_backend.check_directory(directory, config.store)
         if config.store == "etcd":
             directory.mkdir(parents=True, exist_ok=True)
             in_etcd = await store_backend.open_etcd(

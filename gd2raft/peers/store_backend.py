@@ -52,7 +52,7 @@ NO_MOVE = (
 log = structlog.get_logger("stores")
 
 
-def check_folder(directory: Path, store: str) -> None:
+def check_directory(directory: Path, store: str) -> None:
     """Raise StoreError if the pool in this log directory uses a backend other than `store`."""
     in_etcd = (directory / MARK).exists()
     if store == "raft" and in_etcd:

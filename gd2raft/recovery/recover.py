@@ -146,13 +146,13 @@ def check_not_recovered(state: Path, pool_id: str) -> None:
     """
     way_out = (
         "To abandon that pool and recover from this peer's state instead, remove "
-        f"{state / recovery_notice.TOLD} first"
+        f"{state / recovery_notice.NOTICE_FILE} first"
     )
     try:
         news = recovery_notice.remembered(state, pool_id)
     except (OSError, msgspec.MsgspecError) as error:
         raise RecoveryRefused(
-            f"{state / recovery_notice.TOLD} shows that this pool was recovered elsewhere, but "
+            f"{state / recovery_notice.NOTICE_FILE} shows that this pool was recovered elsewhere, but "
             f"the file cannot be read ({error}). {way_out}"
         ) from error
     if news is not None:
@@ -356,7 +356,7 @@ def follow(state: Path, file: Path, text: str = "") -> str:
         if identity is not None:
             identities.archive_log(state, identity.pool_id, made)
         identities.save(state, joined)
-    (state / recovery_notice.TOLD).unlink(missing_ok=True)
+    (state / recovery_notice.NOTICE_FILE).unlink(missing_ok=True)
     return peer.id
 
 

@@ -92,7 +92,7 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     index: int = 0
     live: bool = False
     verified: bool = True
-    told_online: frozenset[str] | None = None
+    announced_online: frozenset[str] | None = None
     announced: tuple[object, ...] = ()
     heard_at: float = 0.0
     """Time of the last message to the follower.
@@ -100,8 +100,8 @@ class Subscriber(msgspec.Struct, kw_only=True, eq=False):
     Entries that are sent without a state message also confirm that the soft state is unchanged.
     """
 
-    def was_told(self, news: News) -> None:
-        self.told_online = news.online
+    def record_announcement(self, news: News) -> None:
+        self.announced_online = news.online
         self.announced = news.announced
         self.heard_at = news.now
 
@@ -346,7 +346,7 @@ class Feed(Worker):
                 ):
                     subscriber.heard_at = news.now
                     if message:
-                        subscriber.was_told(news)
+                        subscriber.record_announcement(news)
 
     def _send(self, subscriber: Subscriber, index: int, *encoded: Notice) -> bool:
         """Send the entries up to `index` and any state message in one write, for one wake-up."""
@@ -431,7 +431,7 @@ class Feed(Worker):
             )
             for connection, message in news.messages.items():
                 if connection.notify_encoded(message):
-                    self._subscribers[connection].was_told(news)
+                    self._subscribers[connection].record_announcement(news)
 
     def _news(
         self, followers: Mapping[Connection, Subscriber], older_s: float, moved_s: float
@@ -451,14 +451,14 @@ class Feed(Worker):
         for connection, subscriber in followers.items():
             silent_s = now - subscriber.heard_at
             # Share equal sets, so that a thousand ids are compared only once.
-            if subscriber.told_online is not online and subscriber.told_online == online:
-                subscriber.told_online = online
+            if subscriber.announced_online is not online and subscriber.announced_online == online:
+                subscriber.announced_online = online
             if (
                 (subscriber.announced != state and silent_s >= changed_s)
                 or silent_s >= older_s
-                or (subscriber.told_online is not online and silent_s >= moved_s)
+                or (subscriber.announced_online is not online and silent_s >= moved_s)
             ):
-                announced = subscriber.told_online
+                announced = subscriber.announced_online
                 if announced not in encoded:
                     encoded[announced] = encode_notify(
                         methods.FOLLOW_STATE, state_message(state, announced, online)

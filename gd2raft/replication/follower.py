@@ -148,7 +148,7 @@ class Follower(Worker):
         self._ignored_since: float | None = None
         self._lost = ""  # The upstream that was followed last.
         # The downstream peers as last reported to the upstream, or None before the first report.
-        self._told: frozenset[str] | None = None
+        self._reported_below: frozenset[str] | None = None
         self._leased_at = self._lease_due = 0.0
         self._telling: asyncio.TimerHandle | None = None
         # The timeout of the task's wait for entries. It is None while the task is not waiting.
@@ -394,7 +394,7 @@ class Follower(Worker):
 
     async def _hold(self, connection: Connection, *, votes: bool) -> None:
         """Apply entries and renew the lease until the connection breaks or the upstream changes."""
-        self._told = None
+        self._reported_below = None
         while not connection.closed:
             now = loop_time()
             if now - self._heard_at > SILENCE_MAX_S:
@@ -422,10 +422,10 @@ class Follower(Worker):
     def _renew_lease(self, connection: Connection) -> None:
         """Renew the lease if it is due or the set of downstream peers has changed."""
         now, below = loop_time(), self._guide.below()
-        if now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S or below != self._told:
-            lease = lease_message(self._sink.last_applied[0], self._told, below)
+        if now - self._leased_at >= LEASE_EVERY_S - LEASE_LATE_S or below != self._reported_below:
+            lease = lease_message(self._sink.last_applied[0], self._reported_below, below)
             if connection.notify(methods.FOLLOW_LEASE, lease):
-                self._told = below
+                self._reported_below = below
             self._leased_at = now
             self._lease_due = (
                 now + LEASE_EVERY_S + LEASE_LATE_S + self._chance.uniform(0.0, LEASE_SPREAD_S)

@@ -282,7 +282,7 @@ class Connection(asyncio.BufferedProtocol):
         self._check_open(method)
         left_ms = max(1, round((deadline - self._loop.time()) * 1000))
         self.send_frame(
-            wire.Call(call_id, method.number, min(left_ms, 0xFFFFFFFF), request), method.name
+            wire.CallFrame(call_id, method.number, min(left_ms, 0xFFFFFFFF), request), method.name
         )
         body = await answer
         try:
@@ -300,7 +300,7 @@ class Connection(asyncio.BufferedProtocol):
                 return self._take_answer(frame)
             case wire.Notify():
                 return self._incoming.on_notify(frame)
-            case wire.Call():
+            case wire.CallFrame():
                 self._incoming.on_call(frame)
                 return self._incoming.name_of(frame.method)
             case wire.Cancel():

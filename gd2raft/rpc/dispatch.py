@@ -145,7 +145,7 @@ class IncomingCalls:
         served = self._served.get(number)
         return served.method.name if served else "unknown"
 
-    def on_call(self, frame: wire.Call) -> None:
+    def on_call(self, frame: wire.CallFrame) -> None:
         """Answer a call immediately, or start a task for it.
 
         Raises FrameError if the call id is in use, because the two replies would be ambiguous.
@@ -260,7 +260,7 @@ class IncomingCalls:
             return await later
         return await reply if inspect.iscoroutine(reply) else reply
 
-    def _start_call(self, frame: wire.Call, method: Method[Any, Any], work: Work) -> None:
+    def _start_call(self, frame: wire.CallFrame, method: Method[Any, Any], work: Work) -> None:
         task = asyncio.get_running_loop().create_task(
             self._run_call(frame, method, work), name=f"rpc {method.name}"
         )
@@ -273,7 +273,7 @@ class IncomingCalls:
         task = self._streams.spawn(self._run_notify(method, work), f"rpc {method.name}")
         task.add_done_callback(lambda _: work.close())
 
-    async def _run_call(self, frame: wire.Call, method: Method[Any, Any], work: Work) -> None:
+    async def _run_call(self, frame: wire.CallFrame, method: Method[Any, Any], work: Work) -> None:
         deadline_s = min(frame.deadline_ms / 1000, self._endpoint.limits.call_deadline_s_max)
         try:
             async with asyncio.timeout(deadline_s) as timeout:

@@ -53,7 +53,7 @@ class Refused(Struct, frozen=True, array_like=True, tag=2):
     message: Text
 
 
-class Call(Struct, frozen=True, array_like=True, tag=3):
+class CallFrame(Struct, frozen=True, array_like=True, tag=3):
     call_id: CallId
     method: MethodNumber
     deadline_ms: Millis
@@ -89,10 +89,10 @@ class Pong(Struct, frozen=True, array_like=True, tag=9):
     pass
 
 
-Frame = Hello | Refused | Call | Reply | Error | Notify | Cancel | Ping | Pong
+Frame = Hello | Refused | CallFrame | Reply | Error | Notify | Cancel | Ping | Pong
 
 KINDS: dict[int, type[Frame]] = {
-    1: Hello, 2: Refused, 3: Call, 4: Reply, 5: Error, 6: Notify, 7: Cancel, 8: Ping, 9: Pong,
+    1: Hello, 2: Refused, 3: CallFrame, 4: Reply, 5: Error, 6: Notify, 7: Cancel, 8: Ping, 9: Pong,
 }  # fmt: skip
 """The frame types by tag.
 

@@ -15,7 +15,7 @@ import msgspec
 
 from gd2raft.commands.step_kinds import SET_ASIDE, SetAside
 from gd2raft.core.volumes.brick_layout import SET_ASIDE_DIRECTORY
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.steps import brick_contents, brick_paths, notes
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
@@ -65,7 +65,7 @@ def _set_aside(context: StepContext, arguments: SetAside) -> None:
     _move(brick, target, but=(INTERNAL, "lost+found"))
     _move(brick / INTERNAL, target / INTERNAL, but=(Path(SET_ASIDE_DIRECTORY).name,))
     brick_contents.forget_history(arguments.path)
-    sync_folder(brick)
+    sync_directory(brick)
 
 
 def _bring_back(context: StepContext, arguments: SetAside) -> None:
@@ -82,15 +82,15 @@ def _bring_back(context: StepContext, arguments: SetAside) -> None:
         target.parent.rmdir()
     for name, value in note.attributes.items():
         os.setxattr(brick, name, value)
-    sync_folder(brick)
+    sync_directory(brick)
     notes.remove(context, _name_of(arguments))
 
 
 def _move(source: Path, target: Path, but: Iterable[str] = ()) -> None:
     for name in set(os.listdir(source)).difference(but):
         os.rename(source / name, target / name)
-    sync_folder(target)
-    sync_folder(source)
+    sync_directory(target)
+    sync_directory(source)
 
 
 def _name_of(arguments: SetAside) -> str:

@@ -89,7 +89,7 @@ def _names(path: str) -> list[str]:
     try:
         return os.listdir(path)
     except (FileNotFoundError, NotADirectoryError):
-        return []  # check_folder reports the problem.
+        return []  # check_directory reports the problem.
 
 
 def _not_empty(path: str, found: str, danger: str, hint: str) -> StepFailed:

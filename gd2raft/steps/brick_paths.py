@@ -23,7 +23,7 @@ from gd2raft.steps.step import DiskAway, StepFailed
 VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
 PROBE = "trusted.glusterfs.test"
-STATE_FOLDERS = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "peers"), "glusterd"))
+STATE_DIRECTORIES = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "peers"), "glusterd"))
 """The files that identify a daemon's state directory from its first start, and that daemon's
 name.
 """
@@ -158,7 +158,7 @@ def check_no_state(path: str) -> None:
     if path == f"{WORKDIR}/{shared_storage.BRICK_DIRECTORY}":
         return
     for directory in _upwards(path):
-        for files, daemon in STATE_FOLDERS:
+        for files, daemon in STATE_DIRECTORIES:
             if all(os.path.exists(directory / name) for name in files):
                 raise StepFailed(
                     f"brick path {path} is inside {directory}, where a {daemon} daemon keeps its "
@@ -198,7 +198,7 @@ def meet(one: tuple[set[Name], set[Name]], other: tuple[set[Name], set[Name]]) -
     return bool(one[0] & other[0] or one[0] & other[1] or one[1] & other[0])
 
 
-def check_folder(path: str, *, create: bool, allow_root: bool, allow_mount: bool) -> bool:
+def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: bool) -> bool:
     """Check the brick directory and its parent, and return whether it has to be created."""
     parent = os.path.dirname(path)
     try:

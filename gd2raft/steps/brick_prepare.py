@@ -28,7 +28,7 @@ GROUP_MODE = 0o2775
 
 The group may write to the directory, and new files inherit the group.
 """
-FOLDERS = (INDICES, ".glusterfs")
+OWN_DIRECTORIES = (INDICES, ".glusterfs")
 """The directories that a new brick starts with, innermost first."""
 
 
@@ -134,7 +134,7 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
             # Check this first. Force also overrides the checks below, so the user must see this
             # error before being advised to use force.
             brick_paths.check_free(path)
-        made = brick_paths.check_folder(
+        made = brick_paths.check_directory(
             path,
             create=arguments.create_folder,
             allow_root=arguments.allow_root,
@@ -155,14 +155,16 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
         with explained(path):
             brick_contents.forget_history(path)
     elif known.fresh and first_run:
-        raise brick_use.same_folder(path)
+        raise brick_use.same_directory(path)
     with explained(path):
         return _mark(path, ours, arguments.gid)
 
 
 def _missing(path: str) -> tuple[str, ...]:
     return tuple(
-        directory for directory in FOLDERS if not os.path.lexists(os.path.join(path, directory))
+        directory
+        for directory in OWN_DIRECTORIES
+        if not os.path.lexists(os.path.join(path, directory))
     )
 
 

@@ -112,7 +112,7 @@ def check_not_elsewhere(path: str, others: Iterable[Elsewhere]) -> None:
                 )
 
 
-def same_folder(path: str) -> StepFailed:
+def same_directory(path: str) -> StepFailed:
     """Return the error for a new volume's mark that another peer has just put on the directory."""
     return StepFailed(
         f"brick path {path} has just become a brick of the same volume on another peer, because "

@@ -3,6 +3,8 @@
 Built-in code imports gd2raft/durable_files.py directly.
 """
 
-from gd2raft.durable_files import create_durably, sync_folder, write_durably
+from gd2raft.durable_files import create_durably, sync_directory, write_durably
 
-__all__ = ["create_durably", "sync_folder", "write_durably"]
+__all__ = ["create_durably", "sync_directory", "sync_folder", "write_durably"]
+
+sync_folder = sync_directory  # Released under this name.

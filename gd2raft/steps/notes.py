@@ -21,7 +21,7 @@ import msgspec
 from gd2raft.durable_files import create_durably
 from gd2raft.steps.step import StepContext, StepFailed
 
-FOLDER = "undo"
+DIRECTORY = "undo"
 _DECODING = threading.Lock()  # Steps read notes in threads (see core.model.prepare_decoding).
 
 N = TypeVar("N", bound=msgspec.Struct)
@@ -39,7 +39,7 @@ def write(context: StepContext, what: str, note: msgspec.Struct) -> None:
             create_durably(path_of(context, what), msgspec.json.encode(note))
     except OSError as error:
         raise StepFailed(
-            f"cannot record how to undo this command, because {context.localstatedir / FOLDER} "
+            f"cannot record how to undo this command, because {context.localstatedir / DIRECTORY} "
             f"cannot be written: {error.strerror}",
             hint="free space on that disk, or mount it writable",
         ) from error
@@ -61,7 +61,7 @@ def remove(context: StepContext, what: str) -> None:
 
 def path_of(context: StepContext, what: str) -> Path:
     name = hashlib.sha256(what.encode()).hexdigest()[:24]
-    return context.localstatedir / FOLDER / f"{context.transaction}-{name}.json"
+    return context.localstatedir / DIRECTORY / f"{context.transaction}-{name}.json"
 
 
 class NotesOnDisk:
@@ -71,17 +71,17 @@ class NotesOnDisk:
     """
 
     def __init__(self, localstatedir: Path) -> None:
-        self._folder = localstatedir / FOLDER
+        self._directory = localstatedir / DIRECTORY
 
     def list(self) -> Sequence[str]:
         try:
-            return os.listdir(self._folder)
+            return os.listdir(self._directory)
         except (FileNotFoundError, NotADirectoryError):
             return []
 
     async def remove(self, names: Sequence[str]) -> None:
         def work() -> None:
             for name in names:
-                (self._folder / name).unlink(missing_ok=True)
+                (self._directory / name).unlink(missing_ok=True)
 
         await asyncio.to_thread(work)

@@ -14,14 +14,14 @@ from gd2raft.commands.step_kinds import (
     CloneStorage,
     FreezeStorage,
 )
-from gd2raft.core.storage.devices import BRICK_FOLDER
+from gd2raft.core.storage.devices import BRICK_DIRECTORY
 from gd2raft.core.storage.disk_copies import DiskCopy
 from gd2raft.steps import copy_steps
 from gd2raft.steps.step import Facts, StepCode, StepContext
 
 
 async def freeze(context: StepContext, wanted: FreezeStorage) -> Facts:
-    await context.storage.pauses.pause(wanted.brick, f"{wanted.mount}/{BRICK_FOLDER}")
+    await context.storage.pauses.pause(wanted.brick, f"{wanted.mount}/{BRICK_DIRECTORY}")
     return {}
 
 
@@ -60,9 +60,9 @@ def _translated(context: StepContext, part: CloneStorage) -> MakeCopy:
         peer_id=context.peer_id,
         owner="a clone",
         volume="",
-        source=f"{mounts}/{part.source}/{BRICK_FOLDER}",
+        source=f"{mounts}/{part.source}/{BRICK_DIRECTORY}",
         mount=part.mount,
-        path=f"{part.mount}/{BRICK_FOLDER}",
+        path=f"{part.mount}/{BRICK_DIRECTORY}",
     )
     return MakeCopy(copy=made, as_image=True)
 

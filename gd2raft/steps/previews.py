@@ -42,7 +42,7 @@ def _brick(brick: PrepareBrick) -> Facts:
     brick_paths.check_no_state(path)
     if not (brick.reuse or brick.force):
         brick_paths.check_free(path)
-    brick_paths.check_folder(
+    brick_paths.check_directory(
         path, create=brick.create_folder, allow_root=brick.allow_root, allow_mount=brick.allow_mount
     )
     return {}

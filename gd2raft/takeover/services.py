@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from gd2raft.daemon import process_name
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.gluster.glusterd_volfile import AWAY as AWAY
 from gd2raft.gluster.glusterd_volfile import VOLFILE as VOLFILE
 
@@ -122,14 +122,14 @@ def give_to_gd2raft(volfile: Path) -> None:
         _run("systemctl", "enable", "gd2raft.service")
     if volfile.exists():
         volfile.replace(_away(volfile))
-        sync_folder(volfile.parent)
+        sync_directory(volfile.parent)
 
 
 def give_to_glusterd(volfile: Path) -> None:
     """Enable glusterd. The volfile is restored first, so that one daemon can always boot."""
     if _away(volfile).exists():
         _away(volfile).replace(volfile)
-        sync_folder(volfile.parent)
+        sync_directory(volfile.parent)
     if has_systemd():
         _run("systemctl", "disable", "gd2raft.service")  # This frees the name glusterd.service.
         _run("systemctl", "unmask", "glusterd.service")

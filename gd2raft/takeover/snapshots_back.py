@@ -105,7 +105,7 @@ def _limits(edited: _Edited, view: model.View, volumes: list[model.Volume]) -> N
 def _clone(edited: _Edited, view: model.View, volume: model.Volume) -> None:
     """Make glusterd mount the bricks of a clone. Any id in restored_from_snap causes that."""
     directory = f"vols/{volume.name}"
-    for brick in view.as_told(volume).bricks():
+    for brick in view.as_advertised(volume).bricks():
         if (copy := disk_copies.under(view, brick)) is None or copy.keep_data:
             continue
         edited.update(f"{directory}/bricks/{workdir.brick_name(brick, view.host)}", _disk(copy))
@@ -125,7 +125,7 @@ def _disk(copy: DiskCopy) -> Values:
 
 def _new_snapshot(view: model.View, snapshot: Snapshot, peer_id: str) -> Files:
     copies = stored.copies_of(view, snapshot)
-    volume = view.as_told(served(view, snapshot).volume).with_bricks(
+    volume = view.as_advertised(served(view, snapshot).volume).with_bricks(
         lambda b: replace(b, path=copies[b.id].natural_path) if b.id in copies else b
     )
     bricks = {

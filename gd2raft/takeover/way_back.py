@@ -220,7 +220,7 @@ def _volume(
     discarded: tuple[str, ...],
 ) -> Files:
     sessions = georep.wanted_entries(view, volume.name)
-    now = essence(view.as_told(volume), sessions)
+    now = essence(view.as_advertised(volume), sessions)
     number = _number(last.info, now)
     if old is not None and number == last.info.number and _stored_essence(old) == now:
         return _renumbered(old, last)

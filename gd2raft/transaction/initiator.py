@@ -11,7 +11,7 @@ from typing import Protocol
 
 import structlog
 
-from gd2raft.commands.old_daemons import told_by_old_leader
+from gd2raft.commands.old_daemons import explain_old_leader
 from gd2raft.core import model
 from gd2raft.core.glusterd import takeover
 from gd2raft.core.kv import Expect
@@ -177,7 +177,7 @@ class Initiator:
             return await self._forward_while_leading(status.leader, call, deadline)
         except Refused as error:
             leader = model.View(self._store).peer(status.leader)
-            raise told_by_old_leader(leader, call.command, error) from error
+            raise explain_old_leader(leader, call.command, error) from error
 
     async def _forward_while_leading(self, leader: str, call: CommandCall, deadline: float) -> Done:
         """Forward the call and wait until the leader replies or is replaced.

@@ -66,7 +66,7 @@ class UndoWorker(Worker):
         self._notes = notes
         self._locks = locks
         # transaction id -> (step, reason) of its last failed undo
-        self._told: dict[str, tuple[str, str]] = {}
+        self._reported: dict[str, tuple[str, str]] = {}
         self._wake = asyncio.Event()
         self._busy = asyncio.Lock()
 
@@ -125,7 +125,7 @@ class UndoWorker(Worker):
         held = set(held_on(record.decoded_plan(), self._membership.peer_id))
         for leftover in left:
             if held.intersection(leftover.held):
-                _, why = self._told.get(leftover.transaction, ("", ""))
+                _, why = self._reported.get(leftover.transaction, ("", ""))
                 raise StepError(
                     f"an earlier command ({leftover.command} {leftover.transaction}) is not "
                     "undone yet on this peer" + (f": {why}" if why else ""),
@@ -151,7 +151,7 @@ class UndoWorker(Worker):
             except (StepError, TimeoutError, msgspec.MsgspecError) as error:
                 self._tell(leftover.transaction, undo.kind, str(error))
                 return False
-        self._told.pop(leftover.transaction, None)
+        self._reported.pop(leftover.transaction, None)
         log.info(
             "undid the steps of an interrupted transaction on this peer",
             transaction=leftover.transaction,
@@ -161,8 +161,8 @@ class UndoWorker(Worker):
 
     def _tell(self, transaction: str, kind: str, why: str) -> None:
         """Log a failed undo only once, because a disk may be unavailable for weeks."""
-        if self._told.get(transaction) != (kind, why):
-            self._told[transaction] = (kind, why)
+        if self._reported.get(transaction) != (kind, why):
+            self._reported[transaction] = (kind, why)
             log.warning(
                 "can't undo the steps of a failed command yet; fix the cause shown, and the undo "
                 "is retried automatically",

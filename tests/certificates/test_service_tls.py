@@ -8,13 +8,13 @@ from pathlib import Path
 
 from cryptography import x509
 
-from gd2raft.certificates.service_tls import FOLDER, RENEW_BEFORE_S, VALID_S, ServiceTls, Shown
+from gd2raft.certificates.service_tls import DIRECTORY, RENEW_BEFORE_S, VALID_S, ServiceTls, Shown
 
 
 def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path: Path) -> None:
     now = [1_800_000_000.0]
     shown = [Shown("pool", ("key", "secret"), "peer", ("node1", "10.0.0.1"))]
-    own = tmp_path / FOLDER / "own.pem"
+    own = tmp_path / DIRECTORY / "own.pem"
 
     def certificate() -> x509.Certificate:
         """Return the certificate that a daemon would present if it started now, by this clock."""
@@ -24,7 +24,7 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
         return x509.load_pem_x509_certificate(own.read_bytes())
 
     first = certificate()
-    authority = x509.load_pem_x509_certificate((tmp_path / FOLDER / "ca.pem").read_bytes())
+    authority = x509.load_pem_x509_certificate((tmp_path / DIRECTORY / "ca.pem").read_bytes())
     first.verify_directly_issued_by(authority)
     assert own.stat().st_mode & 0o777 == 0o600
     now[0] += VALID_S - RENEW_BEFORE_S - 60
@@ -38,13 +38,13 @@ def test_a_certificate_is_renewed_in_time_and_for_another_pool_or_name(tmp_path:
     assert certificate().not_valid_before_utc < second.not_valid_before_utc
     shown.append(shown[0]._replace(secrets=("key", "another secret")))
     certificate()
-    changed = x509.load_pem_x509_certificate((tmp_path / FOLDER / "ca.pem").read_bytes())
+    changed = x509.load_pem_x509_certificate((tmp_path / DIRECTORY / "ca.pem").read_bytes())
     assert changed.public_key() != authority.public_key(), "another secret, another authority"
 
 
 def test_every_user_of_a_peer_has_the_current_authority(tmp_path: Path) -> None:
     shown = [Shown("pool", ("key", "secret"), "peer", ("node1",))]
-    own, copy = tmp_path / FOLDER / "ca.pem", tmp_path / "run" / "ca.pem"
+    own, copy = tmp_path / DIRECTORY / "ca.pem", tmp_path / "run" / "ca.pem"
     tls = ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent)
     asyncio.run(tls.renew())
     first = copy.read_text()

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from msgspec.structs import replace
 
 from gd2raft.certificates.orders import Issued, Order, fill
-from gd2raft.certificates.volume_tls import VolumeTls, folder
+from gd2raft.certificates.volume_tls import VolumeTls, directory_of
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Items, KeyValueState, Operation, Put, Versioned
 from gd2raft.core.security import restored_access
@@ -25,7 +25,7 @@ def member(view: model.View | None = None, pool: str = "pool", key: str = "key")
 def of_peer(state: Path, authority: Authority, *pool: str) -> Path:
     view = model.View(Items({KEY: Versioned(model.dump(authority), 1, 1)}))
     asyncio.run(VolumeTls(state, member(view, *pool)).ready(authority.name))
-    return folder(state, authority.name)
+    return directory_of(state, authority.name)
 
 
 def saved(place: Path, issued: Issued) -> Path:
@@ -54,7 +54,10 @@ def accepts(one: Path, other: Path) -> bool:
 
 def test_clients_of_an_earlier_release_keep_working_until_they_are_renewed(tmp_path: Path) -> None:
     order = Order("pool", "services", ("key", "volumes ab"), "made by 0.2.0")
-    old, brick = saved(tmp_path / "old", fill(order)), saved(folder(tmp_path, "ab"), fill(order))
+    old, brick = (
+        saved(tmp_path / "old", fill(order)),
+        saved(directory_of(tmp_path, "ab"), fill(order)),
+    )
     authority = Authority(name="ab")
     assert authority.after_detach("1") == authority
     authority = replace(authority, pool="pool", signer="2", renewing=True)
@@ -83,7 +86,11 @@ def test_a_restore_rejects_the_exported_peers_and_optionally_their_clients(tmp_p
     authority = Authority(name="ab", pool="pool", root="1", signer="1")
     leaver, tls = of_peer(tmp_path / "leaver", authority), VolumeTls(tmp_path, member())
     files, issuer = asyncio.run(tls.for_client("app", authority))
-    client, brick, state = saved(tmp_path / "app", files), folder(tmp_path, "ab"), KeyValueState()
+    client, brick, state = (
+        saved(tmp_path / "app", files),
+        directory_of(tmp_path, "ab"),
+        KeyValueState(),
+    )
     for key, record in (
         (model.CLUSTER, model.Cluster(id="pool", feature_level=3)),
         (KEY, authority),

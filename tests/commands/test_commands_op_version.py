@@ -6,7 +6,7 @@ import pytest
 from peers_kit import found
 from pool_kit import Pool, peer_id, peer_record
 
-from gd2raft.commands.old_daemons import told_by_old_leader
+from gd2raft.commands.old_daemons import explain_old_leader
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool import feature_levels
@@ -91,7 +91,7 @@ def test_a_daemon_below_the_feature_level_cannot_join_and_keeps_the_level_from_r
 
 def test_an_old_leader_that_does_not_know_a_command_or_a_field_is_named_with_its_version() -> None:
     def explained(leader: model.Peer, code: str, message: str) -> str:
-        return told_by_old_leader(leader, "webhook-add", Refused(message, code=code)).message
+        return explain_old_leader(leader, "webhook-add", Refused(message, code=code)).message
 
     old, today = peer_record(2, steps=("brick.check",)), peer_record(2, steps=abilities())
     says = "peer node2 leads the pool and runs gd2raft 0.1.0, which does not support "

@@ -6,7 +6,7 @@ import pytest
 from pool_kit import Pool, peer_id, peer_record
 
 from gd2raft.core import model
-from gd2raft.core.addresses import told_host
+from gd2raft.core.addresses import advertised_host
 from gd2raft.core.plan import View
 
 pytestmark = pytest.mark.fast
@@ -106,7 +106,8 @@ def test_peers_that_share_a_machine_have_no_localhost() -> None:
 def test_clients_get_the_chosen_name_while_the_peer_has_it() -> None:
     peer = peer_record(1, hostname="node1", former=("old",), own_names=("192.168.7.1",))
     hosts = {
-        name: told_host(peer, name) for name in ("", "files", "old", "192.168.7.1", "10.9.9.9")
+        name: advertised_host(peer, name)
+        for name in ("", "files", "old", "192.168.7.1", "10.9.9.9")
     }
     assert hosts == {
         "": "node1",
@@ -127,4 +128,4 @@ def test_a_former_name_is_known_in_any_spelling() -> None:
     made, moved = pool(), peer_record(3, former=("Old.example.org",))
     made.store(model.peer_key(moved.id), moved)
     assert View(made.state).find_owner("OLD.example.org.") == moved
-    assert told_host(moved, "old.example.org") == moved.hostname
+    assert advertised_host(moved, "old.example.org") == moved.hostname

@@ -12,7 +12,7 @@ from gd2raft.core.findings import About, Finding, Serving, catalog, core_codes
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.causes import VolumeHealth, root_causes, volume_states
 from gd2raft.core.monitoring.conditions import Condition, Conditions
-from gd2raft.core.monitoring.health_checks import Notice, Seen, findings
+from gd2raft.core.monitoring.health_checks import Notice, PoolObservation, findings
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 
@@ -60,7 +60,7 @@ def look(
     for key, record in (stored | (records or {})).items():
         change = plan.Change(key, msgspec.to_builtins(record))
         state.apply(kv.Operation(commit=plan.make_commit(state, (), (change,))))
-    well = Seen(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
+    well = PoolObservation(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
     found = findings(model.View(state), msgspec.structs.replace(well, **seen))
     return [finding for finding in found if finding.code != "PLAIN_HTTP"]
 

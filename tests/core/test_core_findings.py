@@ -8,7 +8,7 @@ import pytest
 from gd2raft.core import kv, model, plan
 from gd2raft.core.findings import BY_NAME, CODES, Finding, Severity
 from gd2raft.core.model import Brick, BrickType, Subvolume, SubvolumeType, Volume, VolumeState
-from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen, findings
+from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation, findings
 from gd2raft.core.security.rest_options import PLAIN_HTTP
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction
@@ -18,7 +18,7 @@ from gd2raft.core.volumes.availability import can_spare, usable
 pytestmark = pytest.mark.fast
 
 PEERS = ("p1", "p2", "p3")
-WELL = Seen(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
+WELL = PoolObservation(quorum=True, leader="p1", voters=3, online=frozenset(PEERS))
 
 
 def replicated(**options: str) -> Volume:
@@ -50,7 +50,7 @@ def codes(found: list[Finding]) -> list[str]:
     return [finding.code for finding in found]
 
 
-def seen(**changes: object) -> Seen:
+def seen(**changes: object) -> PoolObservation:
     return msgspec.structs.replace(WELL, **changes)
 
 

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from searches import sample_of
 
-from gd2raft.core.pool.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, Told
+from gd2raft.core.pool.liveness import LEASE_S, LOST_GRACE_S, ORPHANS_S, Liveness, ReportedPeers
 
 pytestmark = pytest.mark.fast
 
@@ -178,7 +178,7 @@ def test_a_peer_that_received_nothing_for_a_while_keeps_its_last_online_list() -
     """During a short partition it saw no peer, its connection survived, and nothing changed
     upstream.
     """
-    online_list = Told()
+    online_list = ReportedPeers()
     online_list.hear(["a", "b", "c"], (), ())
     online_list.hear(None, (), ())
     assert online_list.online == {"a", "b", "c"}

@@ -74,7 +74,7 @@ class World:
         self.known = KnownPool(ME, self.store)
         self.storage = Storage(
             membership=self.known,
-            folder=Path("/m"),
+            mounts_directory=Path("/m"),
             forbidden=(),
             on_mounted=self.on_mounted,
         )

@@ -251,7 +251,7 @@ def test_new_followers_are_reported_upstream_together_before_the_next_lease_is_d
             peer.followers |= {f"p{number}"}
             peer.follower.came()
         await until(lambda: line.leases == 2 and peer.waits())
-        assert peer.follower._told == peer.followers
+        assert peer.follower._reported_below == peer.followers
 
     scene(body, "v1")
 

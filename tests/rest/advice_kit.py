@@ -168,7 +168,7 @@ class Events:
     def leader(self, host: str) -> None:
         """Set the leader. An older daemon does not know the following commands."""
         unknown = Refused("", code="unknown-command")
-        error = old_daemons.told_by_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
+        error = old_daemons.explain_old_leader(lookup.peer(self.api.view(), host), "it", unknown)
         self.api.fail = None if error is unknown else error
 
     def directory(self, number: int) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from rest_kit import OTHER, PEER, SECRET, Answer, Rest, make_token
+from rest_kit import OTHER, PEER, SECRET, HttpAnswer, Rest, make_token
 
 from gd2raft.core import model
 from gd2raft.core.storage import devices
@@ -29,7 +29,7 @@ def ask(
     role: str = "admin",
     secret: bytes = SECRET,
     **claims: Any,
-) -> Answer:
+) -> HttpAnswer:
     token = make_token(
         method, path, secret=secret, **{"iss": role, "exp": time.time() + 60, **claims}
     )
@@ -52,7 +52,7 @@ def get(rest: Rest, path: str) -> Any:
     return answer.json
 
 
-def refusal(answer: Answer) -> tuple[int, str]:
+def refusal(answer: HttpAnswer) -> tuple[int, str]:
     """Return the status and text of an error, which is never JSON."""
     assert answer.headers["content-type"].startswith("text/plain"), answer
     assert answer.headers["x-content-type-options"] == "nosniff" and answer.body.endswith(b"\n")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from rest_kit import Answer, Rest
+from rest_kit import HttpAnswer, Rest
 
 Json = dict[str, Any]
 KINDS: dict[str, tuple[type, ...]] = {
@@ -75,7 +75,7 @@ def complaints(value: Any, schema: Json, document: Json, at: str = "$") -> list[
     return found
 
 
-def check(document: Json, method: str, path: str, answer: Answer) -> None:
+def check(document: Json, method: str, path: str, answer: HttpAnswer) -> None:
     operation = document["paths"][path][method.lower()]
     responses = operation["responses"]
     assert str(answer.status) in responses, (

@@ -323,7 +323,7 @@ def found_peer(address: str) -> FoundPeer:
     )  # fmt: skip
 
 
-class Answer(msgspec.Struct, frozen=True):
+class HttpAnswer(msgspec.Struct, frozen=True):
     status: int
     headers: dict[str, str]  # names in lower case
     body: bytes
@@ -423,7 +423,7 @@ class Rest:
         *,
         token: str | None = "",
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
+    ) -> HttpAnswer:
         """Send one request on a new connection.
 
         `body` is sent verbatim if it is bytes, and as JSON otherwise. A `token` of None sends no
@@ -448,10 +448,10 @@ class Rest:
             )
             return read_answer(sock, head_only=method == "HEAD")
 
-    def get(self, path: str, **more: Any) -> Answer:
+    def get(self, path: str, **more: Any) -> HttpAnswer:
         return self.ask("GET", path, **more)
 
-    def create(self, name: str = "v1", *paths: str, **fields: Any) -> Answer:
+    def create(self, name: str = "v1", *paths: str, **fields: Any) -> HttpAnswer:
         bricks = [f"node1:{path}" for path in paths or (f"/bricks/{name}",)]
         return self.ask("POST", "/v1/volumes", {"name": name, "bricks": bricks, **fields})
 
@@ -486,20 +486,20 @@ def read_head(file: Any) -> tuple[int, dict[str, str]]:
     return int(status.split()[1]), headers
 
 
-def read_answer(sock: socket.socket, *, head_only: bool = False) -> Answer:
+def read_answer(sock: socket.socket, *, head_only: bool = False) -> HttpAnswer:
     with sock.makefile("rb") as file:
         return read_answer_of(file, head_only=head_only)
 
 
-def read_answer_of(file: Any, *, head_only: bool = False) -> Answer:
+def read_answer_of(file: Any, *, head_only: bool = False) -> HttpAnswer:
     status, headers = read_head(file)
     length = 0 if head_only else int(headers.get("content-length", 0))
     body = file.read(length)
     assert len(body) == length, f"the body broke off after {len(body)} of {length} bytes"
-    return Answer(status, headers, body)
+    return HttpAnswer(status, headers, body)
 
 
-def answers_in(data: bytes) -> Iterator[Answer]:
+def answers_in(data: bytes) -> Iterator[HttpAnswer]:
     """Return all responses in the data from one connection."""
     import io
 

@@ -9,12 +9,12 @@ from collections.abc import Callable
 
 import pytest
 from kit.waiting import until
-from rest_kit import SECRET, Answer, Rest, make_token
+from rest_kit import SECRET, HttpAnswer, Rest, make_token
 
 PATH = "/v1/volumes"
 
 
-def refused(answer: Answer) -> str:
+def refused(answer: HttpAnswer) -> str:
     """Check what every 401 must have and return the reason."""
     assert answer.status == 401, answer
     assert answer.headers["www-authenticate"].startswith('Bearer realm="gd2raft"')
@@ -23,7 +23,7 @@ def refused(answer: Answer) -> str:
     return str(answer.error["message"])
 
 
-def with_token(rest: Rest, token: str) -> Answer:
+def with_token(rest: Rest, token: str) -> HttpAnswer:
     return rest.get(PATH, token=token)
 
 

@@ -11,14 +11,14 @@ from urllib.parse import quote
 import msgspec
 import pytest
 from kit.waiting import until
-from rest_kit import OTHER, PEER, Answer, Rest, answers_in, make_token
+from rest_kit import OTHER, PEER, HttpAnswer, Rest, answers_in, make_token
 
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Failed, Moved, OutcomeUnknown, Unavailable
 from gd2raft.rest.backend import Limits
 
 
-def check_always(answer: Answer) -> None:
+def check_always(answer: HttpAnswer) -> None:
     assert answer.headers["x-gluster-peer-id"] == PEER
     assert answer.headers["x-gluster-cluster-id"].startswith("cccccccc")
     assert int(answer.headers["x-gluster-revision"]) >= 3
@@ -209,7 +209,7 @@ def volume_delete_type() -> type:
 
 def test_min_revision_waits_for_the_state(rest: Rest) -> None:
     target = rest.api.state.revision + 1
-    answers: list[Answer] = []
+    answers: list[HttpAnswer] = []
     thread = threading.Thread(
         target=lambda: answers.append(rest.get(f"/v1/volumes?min-revision={target}"))
     )
@@ -267,7 +267,7 @@ def test_the_etag_is_the_revision_of_the_resources_last_change(rest: Rest) -> No
     assert rest.get(f"/v1/peers/{PEER}").headers["etag"] == '"2"'
 
 
-def start_if(rest: Rest, etag: str) -> Answer:
+def start_if(rest: Rest, etag: str) -> HttpAnswer:
     return rest.ask("POST", "/v1/volumes/v1/start", {}, headers={"If-Match": etag})
 
 

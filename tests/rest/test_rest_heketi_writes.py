@@ -23,7 +23,7 @@ from heketi_kit import (
     refusal,
 )
 from kit.waiting import until
-from rest_kit import OTHER, PEER, Answer, Rest, make_token
+from rest_kit import OTHER, PEER, HttpAnswer, Rest, make_token
 
 from gd2raft.core import model, plan
 from gd2raft.core.storage import devices, heketi
@@ -37,12 +37,12 @@ from gd2raft.rest.heketi.replies import Invalid, NotOffered
 pytestmark = pytest.mark.fast
 
 
-def waited(rest: Rest, accepted: Answer) -> Answer:
+def waited(rest: Rest, accepted: HttpAnswer) -> HttpAnswer:
     """Wait for an operation and return its final response: the created object, 204 or 500."""
     assert accepted.status == 202, accepted
     path = accepted.headers["location"]
     assert path.startswith("/queue/")
-    ended: Answer = until(
+    ended: HttpAnswer = until(
         lambda: (lambda a: None if "x-pending" in a.headers else a)(ask(rest, "GET", path)),
         "the operation ends",
     )

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from openapi_kit import check, document_of
-from rest_kit import OTHER, Answer, Rest
+from rest_kit import OTHER, HttpAnswer, Rest
 
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
@@ -141,7 +141,7 @@ def test_a_malformed_body_is_refused_with_its_field(two: Rest) -> None:
         refused(two.ask("POST", f"/v1/volumes/v1/{path}", body), 400, "bad-request")
 
 
-def refused(answer: Answer, status: int, code: str) -> None:
+def refused(answer: HttpAnswer, status: int, code: str) -> None:
     assert (answer.status, answer.error["fields"]["code"]) == (status, code), answer.body
 
 
@@ -189,7 +189,7 @@ def test_a_client_that_waits_is_answered_as_soon_as_the_job_ends(two: Rest) -> N
     waiting = threading.Thread(
         target=lambda: answers.append(two.ask("GET", f"/v1/jobs/{job}?wait=60s")), daemon=True
     )
-    answers: list[Answer] = []
+    answers: list[HttpAnswer] = []
     waiting.start()
     end(two, files=2)
     waiting.join(30)

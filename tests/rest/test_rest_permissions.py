@@ -7,7 +7,7 @@ from typing import Any
 
 import heketi_kit
 import pytest
-from rest_kit import PEER, Answer, Rest, make_token
+from rest_kit import PEER, HttpAnswer, Rest, make_token
 from users_kit import added
 
 from gd2raft.core.plan import Request
@@ -34,7 +34,7 @@ def pool(rest: Rest) -> Rest:
     return rest
 
 
-def is_refused_as_restricted(answer: Answer) -> bool:
+def is_refused_as_restricted(answer: HttpAnswer) -> bool:
     return answer.status == 403 and "restricted to one volume" in answer.error["message"]
 
 
@@ -110,7 +110,7 @@ def test_a_restricted_admin_can_tune_a_session_but_not_choose_its_programs(
     assert pool.ask("POST", SESSION, NEW_SESSION).status == 200
     ann = added(pool, "ann", "admin", "mine")
 
-    def change(name: str, value: str) -> Answer:
+    def change(name: str, value: str) -> HttpAnswer:
         body = {name: value} if route == "config" else {"options": {name: value}}
         return ann("POST", f"{SESSION}/{route}", body)
 
@@ -147,7 +147,7 @@ def test_a_get_that_writes_or_resets_requires_an_operator(
 
 
 def test_challenges_follow_rfc_6750(pool: Rest) -> None:
-    def challenge(answer: Answer) -> tuple[int, str]:
+    def challenge(answer: HttpAnswer) -> tuple[int, str]:
         return answer.status, answer.headers["www-authenticate"]
 
     bare = (401, 'Bearer realm="gd2raft"')

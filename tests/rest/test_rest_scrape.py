@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 
-from rest_kit import Answer, Rest, read_answer
+from rest_kit import HttpAnswer, Rest, read_answer
 
 from gd2raft.core import model
 from gd2raft.core.monitoring.exposition import sample
@@ -13,7 +13,7 @@ from gd2raft.core.security.rest_options import PLAIN_HTTP
 SCRAPE = b"GET /metrics HTTP/1.1\r\nHost: node1\r\n\r\n"
 
 
-def ask(rest: Rest, sock: socket.socket, data: bytes = SCRAPE) -> Answer:
+def ask(rest: Rest, sock: socket.socket, data: bytes = SCRAPE) -> HttpAnswer:
     sock.sendall(data)
     answer = read_answer(sock)
     for _ in range(3):  # the server is done with it

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 
 import pytest
-from rest_kit import SECRET, Answer, Rest
+from rest_kit import SECRET, HttpAnswer, Rest
 
 pytestmark = pytest.mark.fast
 SESSION = "/ui/session"
 
 
-def log_in(rest: Rest, secret: str = SECRET.decode(), **headers: str) -> Answer:
+def log_in(rest: Rest, secret: str = SECRET.decode(), **headers: str) -> HttpAnswer:
     body = {"user": "gd2", "secret": secret}
     return rest.ask("POST", SESSION, body, token=None, headers=headers)
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from rest_kit import Answer, Rest, make_token
+from rest_kit import HttpAnswer, Rest, make_token
 
-As = Callable[..., Answer]
+As = Callable[..., HttpAnswer]
 
 
 def added(rest: Rest, name: str, role: str, volume: str = "") -> As:
@@ -18,7 +18,7 @@ def added(rest: Rest, name: str, role: str, volume: str = "") -> As:
 
 
 def asking(rest: Rest, name: str, secret: str) -> As:
-    def ask(method: str, path: str, body: Any = None) -> Answer:
+    def ask(method: str, path: str, body: Any = None) -> HttpAnswer:
         token = make_token(method, path, secret=secret.encode(), iss=name)
         return rest.ask(method, path, body, token=token)
 

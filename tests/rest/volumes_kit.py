@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from openapi_kit import check, document_of
-from rest_kit import Answer, Rest
+from rest_kit import HttpAnswer, Rest
 
 V1 = "/v1/volumes/v1"
 
@@ -23,7 +23,7 @@ def bricks_of(volume: dict[str, Any]) -> list[dict[str, Any]]:
 def good(
     rest: Rest, method: str, path: str, template: str, body: Any = None, status: int = 200
 ) -> Any:
-    answer: Answer = rest.ask(method, path, body)
+    answer: HttpAnswer = rest.ask(method, path, body)
     assert answer.status == status, answer.body
     check(document_of(rest), method, template, answer)
     return answer.json

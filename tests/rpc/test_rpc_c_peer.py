@@ -81,17 +81,17 @@ def test_a_c_server_answers_a_ping_an_invalid_body_and_an_expired_deadline(
         await raw.agree(policy("raw"))
         raw.send(
             wire.Ping(),
-            wire.Call(1, methods.VOLUME_VOLFILE.number, 5000, [1]),
+            wire.CallFrame(1, methods.VOLUME_VOLFILE.number, 5000, [1]),
             wire.Cancel(1),
             wire.Notify(14, [0, None]),
         )
         assert await raw.frame() == wire.Pong()
         frame = await raw.frame()
         assert isinstance(frame, wire.Error) and (frame.call_id, frame.code) == (1, "bad-request")
-        raw.send(wire.Call(3, methods.PEER_STATE.number, 0, []))
+        raw.send(wire.CallFrame(3, methods.PEER_STATE.number, 0, []))
         frame = await raw.frame()
         assert isinstance(frame, wire.Error) and (frame.call_id, frame.code) == (3, "deadline")
-        raw.send(wire.Call(2, methods.PEER_STATE.number, 5000, []))
+        raw.send(wire.CallFrame(2, methods.PEER_STATE.number, 5000, []))
         frame = await raw.frame()
         assert isinstance(frame, wire.Reply) and frame.call_id == 2
         await raw.close()
@@ -271,7 +271,7 @@ def sent(*frames: bytes) -> Then:
         ),
         (
             [
-                wire.encode(wire.Call(1, 34, 1000, [])),
+                wire.encode(wire.CallFrame(1, 34, 1000, [])),
                 wire.encode(wire.Notify(13, [])),
                 wire.encode(wire.Error(1, "done", "")),
             ],

@@ -247,7 +247,7 @@ def test_the_deadline_of_the_caller_is_enforced_where_the_handler_runs() -> None
         async with serving({SLOW: never}) as server:
             raw = await RawPeer.open(server.address)
             await raw.agree()
-            raw.send(wire.Call(1, SLOW.number, 30, Say("x")))
+            raw.send(wire.CallFrame(1, SLOW.number, 30, Say("x")))
             answer = await raw.frame_but_ping()
             assert isinstance(answer, wire.Error)
             assert (answer.call_id, answer.code) == (1, "deadline")
@@ -417,6 +417,6 @@ def test_frames_and_bytes_are_counted_per_method_and_per_peer() -> None:
             await until(lambda: "test.tell" in server.traffic.by_method)
             count = server.traffic.by_method["test.echo"]
             assert (count.frames_in, count.frames_out) == (1, 1)
-            assert count.bytes_in == len(wire.encode(wire.Call(1, 1, 30000, Say("x"))))
+            assert count.bytes_in == len(wire.encode(wire.CallFrame(1, 1, 30000, Say("x"))))
 
     run(main())

@@ -237,7 +237,7 @@ def agreed_up_to_hello() -> Handshake:
         b"\0\1\0\0",
         b"\0\0\0\1\xff",
         wire.encode(wire.Ping()),
-        wire.encode(wire.Call(1, 1, 1, None)),
+        wire.encode(wire.CallFrame(1, 1, 1, None)),
     ],
 )
 def test_only_a_small_hello_is_accepted_after_the_proof(data: bytes) -> None:

@@ -82,7 +82,8 @@ def test_an_outsider_on_a_join_connection_cannot_bypass_the_method_restriction()
             await raw.agree(join=JoinDial())
             with capture_logs():
                 raw.send(
-                    wire.Notify(TELL.number, Say("x")), wire.Call(1, ECHO.number, 1000, Say("x"))
+                    wire.Notify(TELL.number, Say("x")),
+                    wire.CallFrame(1, ECHO.number, 1000, Say("x")),
                 )
                 answer = await raw.frame_but_ping()
             assert isinstance(answer, wire.Error)
@@ -152,8 +153,8 @@ def test_a_duplicate_id_of_a_pending_call_closes_the_connection() -> None:
             await raw.agree()
             with capture_logs() as lines:
                 raw.send(
-                    wire.Call(5, SLOW.number, 60000, Say("x")),
-                    wire.Call(5, SLOW.number, 60000, Say("x")),
+                    wire.CallFrame(5, SLOW.number, 60000, Say("x")),
+                    wire.CallFrame(5, SLOW.number, 60000, Say("x")),
                 )
                 assert await raw.closed_by_peer()
             assert "call id 5" in lines[0]["error"]
@@ -170,7 +171,7 @@ def test_a_call_id_may_be_reused_after_its_response_and_stray_responses_are_igno
             await raw.agree()
             raw.send(wire.Reply(77, None), wire.Error(78, "c", "m"), wire.Cancel(79), wire.Pong())
             for _ in range(2):
-                raw.send(wire.Call(5, ECHO.number, 60000, Say("x")))
+                raw.send(wire.CallFrame(5, ECHO.number, 60000, Say("x")))
                 assert isinstance(await raw.frame_but_ping(), wire.Reply)
             await raw.close()
 
@@ -272,7 +273,7 @@ def test_a_peer_that_does_not_read_responses_gets_backpressure_instead_of_buffer
             (connection,) = server.connections
             raw.writer.transport.pause_reading()  # type: ignore[attr-defined]
             for call_id in range(100):
-                raw.send(wire.Call(call_id, ECHO.number, 60_000, Say("x")))
+                raw.send(wire.CallFrame(call_id, ECHO.number, 60_000, Say("x")))
             await until(
                 lambda: (
                     (tally := server.traffic.by_method.get("test.echo")) and tally.frames_in == 100
@@ -298,7 +299,7 @@ def test_a_connection_whose_queue_exceeds_the_hard_limit_is_closed() -> None:
             raw.writer.transport.pause_reading()  # type: ignore[attr-defined]
             with capture_logs() as lines:
                 for call_id in range(60):
-                    raw.send(wire.Call(call_id, ECHO.number, 60_000, Say("x")))
+                    raw.send(wire.CallFrame(call_id, ECHO.number, 60_000, Say("x")))
                 await until(lambda: not server.connections)
             assert [line["event"] for line in lines] == [
                 "rpc connection closed: the other end does not read"
@@ -368,9 +369,9 @@ def test_a_call_cancelled_before_it_starts_never_runs() -> None:
             raw = await RawPeer.open(server.address)
             await raw.agree()
             raw.send(
-                wire.Call(1, SLOW.number, 60_000, Say("x")),
+                wire.CallFrame(1, SLOW.number, 60_000, Say("x")),
                 wire.Cancel(1),
-                wire.Call(2, ECHO.number, 60_000, Say("y")),
+                wire.CallFrame(2, ECHO.number, 60_000, Say("y")),
             )
             answer = await raw.frame_but_ping()
             assert isinstance(answer, wire.Reply)

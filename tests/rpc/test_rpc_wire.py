@@ -36,7 +36,7 @@ bodies = st.recursive(
 frames = st.one_of(
     st.builds(wire.Hello, st.builds(HelloInfo, texts, texts, small, texts, small, texts), texts),
     st.builds(wire.Refused, texts, texts),
-    st.builds(wire.Call, ids, small, ids.map(lambda n: n % 2**32), bodies),
+    st.builds(wire.CallFrame, ids, small, ids.map(lambda n: n % 2**32), bodies),
     st.builds(wire.Reply, ids, bodies),
     st.builds(wire.Error, ids, texts, texts, st.dictionaries(texts, texts, max_size=3)),
     st.builds(wire.Notify, small, bodies),
@@ -98,8 +98,8 @@ def test_a_flipped_byte_gives_a_frame_or_a_frame_error_and_nothing_else(
 @sample_of(150)
 @given(st.builds(Say, texts, st.binary(max_size=60), st.integers(-(2**63), 2**63 - 1)))
 def test_any_message_survives_a_round_trip(message: Say) -> None:
-    frame = wire.decode(wire.encode(wire.Call(1, ECHO.number, 5, message))[4:])
-    assert isinstance(frame, wire.Call)
+    frame = wire.decode(wire.encode(wire.CallFrame(1, ECHO.number, 5, message))[4:])
+    assert isinstance(frame, wire.CallFrame)
     assert ECHO.decode_request(frame.body) == message
 
 
@@ -148,7 +148,9 @@ def _decoded(data: bytes) -> object:
 
 def test_the_frame_bytes_match_the_protocol_specification() -> None:
     call = "85" + "03" + "07" + "19012c" + "1905dc" + "83" + "6161" + "4101" + "02"
-    assert wire.encode(wire.Call(7, 300, 1500, Say("a", b"\x01", 2))).hex() == "0000000f" + call
+    assert (
+        wire.encode(wire.CallFrame(7, 300, 1500, Say("a", b"\x01", 2))).hex() == "0000000f" + call
+    )
     assert wire.encode(wire.Ping()).hex() == "00000002" + "8108"
     assert wire.encode(wire.Cancel(7)).hex() == "00000003" + "820707"
 

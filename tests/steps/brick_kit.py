@@ -128,7 +128,7 @@ class Place:
         return caught.value
 
     def notes(self) -> list[Path]:
-        directory = self.context.localstatedir / notes.FOLDER
+        directory = self.context.localstatedir / notes.DIRECTORY
         return list(directory.iterdir()) if directory.is_dir() else []
 
 

@@ -204,7 +204,7 @@ def test_a_torn_note_is_ignored_and_rewritten(place: Place, keep: int, filling: 
     mark(place.brick)
     before = picture(place.bricks)
     place.do(reuse=True)
-    [note] = (place.context.localstatedir / notes.FOLDER).iterdir()
+    [note] = (place.context.localstatedir / notes.DIRECTORY).iterdir()
     whole = note.read_bytes()
     place.undo(reuse=True)
     note.write_bytes(whole[:keep] + filling)
@@ -236,7 +236,7 @@ def test_an_undo_that_crashes_is_finished_by_the_next_one(
 
 
 def test_an_unwritable_state_directory_is_named(place: Place) -> None:
-    (place.context.localstatedir / notes.FOLDER).write_text("a file")
+    (place.context.localstatedir / notes.DIRECTORY).write_text("a file")
     assert "cannot record how to undo" in place.refused().args[0] and not place.brick.exists()
 
 

@@ -270,7 +270,7 @@ def test_disk_errors_are_explained_in_words(
     def mkdir(*arguments: Any, **more: Any) -> None:
         raise OSError(number, os.strerror(number))
 
-    (place.context.localstatedir / notes.FOLDER).mkdir()
+    (place.context.localstatedir / notes.DIRECTORY).mkdir()
     with monkeypatch.context() as patch:
         patch.setattr(os, "mkdir", mkdir)
         error = place.refused()

@@ -75,7 +75,7 @@ class EtcdServers:
     """One cluster with a member in each place. `options` holds extra flags, without dashes."""
 
     def __init__(self, directory: Path, places: Sequence[Place], **options: str) -> None:
-        self._folder = directory
+        self._directory = directory
         self._places = places
         self._options = options
         self.addresses = [place.address for place in places]
@@ -91,7 +91,7 @@ class EtcdServers:
         client, peer = self.endpoints[number], f"http://{self.addresses[number]}:{PEER}"
         options = {
             "name": f"e{number}",
-            "data-dir": self._folder / f"e{number}",
+            "data-dir": self._directory / f"e{number}",
             "listen-client-urls": client,
             "advertise-client-urls": client,
             "listen-peer-urls": peer,
@@ -105,9 +105,9 @@ class EtcdServers:
         words = [
             f"--{key}" if value is None else f"--{key}={value}" for key, value in options.items()
         ]
-        self._folder.mkdir(parents=True, exist_ok=True)
+        self._directory.mkdir(parents=True, exist_ok=True)
         self.processes[number] = self._places[number].start(
-            ["env", *LESS_CPU, "etcd", *words], self._folder / f"e{number}.log"
+            ["env", *LESS_CPU, "etcd", *words], self._directory / f"e{number}.log"
         )
 
     def start_all(self) -> None:
@@ -121,7 +121,7 @@ class EtcdServers:
         while True:
             process = self.processes[number]
             if process is not None and process.poll() is not None:
-                raise ChildProcessError((self._folder / f"e{number}.log").read_text()[-2000:])
+                raise ChildProcessError((self._directory / f"e{number}.log").read_text()[-2000:])
             with contextlib.suppress(OSError, http.client.HTTPException):
                 if b'"true"' in self._ask(number, "GET", "/health"):
                     return

@@ -17,7 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event, Put
 from gd2raft.core.plan import Arguments, Change, Plan, StepKind
 from gd2raft.core.transactions.phases import Leftover, Phase, Transaction, Undo, touched
-from gd2raft.steps.notes import FOLDER, NotesOnDisk
+from gd2raft.steps.notes import DIRECTORY, NotesOnDisk
 from gd2raft.store.interface import NoQuorum
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
@@ -87,7 +87,7 @@ class Peer:
 def with_peer(test: Callable[[Peer, Path], Awaitable[None]]) -> Callable[[Path], None]:
     def run(tmp_path: Path) -> None:
         async def body() -> None:
-            notes = tmp_path / FOLDER
+            notes = tmp_path / DIRECTORY
             notes.mkdir()
             peer = Peer(notes)
             try:

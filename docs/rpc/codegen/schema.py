@@ -117,7 +117,7 @@ def read(
     records = tuple(reader.records.values())
     frames = []
     for tag, frame in wire.KINDS.items():
-        name = kebab(frame.__name__)
+        name = kebab(frame.__name__.removesuffix("Frame"))
         reader.types[name] = frame
         frames.append(
             Record(name, reader.fields(frame, in_frame=True), about=_about(frame), tag=tag)

@@ -23,13 +23,13 @@ SKEW_S = 30
 UNITS = ((86400, "day"), (3600, "hour"), (60, "minute"), (1, "second"))
 
 
-def ahead_s(told: float, asked_at: float, answered_at: float) -> float:
+def ahead_s(reported_time: float, asked_at: float, answered_at: float) -> float:
     """Return the smallest possible lead of another clock, so that a slow answer is not skew.
 
     >>> ahead_s(105, 100, 160), ahead_s(200, 100, 160), ahead_s(90, 100, 160)
     (0, 40, -10)
     """
-    return told - min(max(told, asked_at), answered_at)
+    return reported_time - min(max(reported_time, asked_at), answered_at)
 
 
 def findings(view: model.View, own_id: str, ahead: Mapping[str, float]) -> list[Finding]:

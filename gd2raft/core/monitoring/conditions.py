@@ -127,9 +127,9 @@ def update(
     return Update(Conditions(found=tuple(now[key] for key in sorted(now))), events)
 
 
-def event_of(view: model.View, peer_id: str, told: tuple[Condition, str], at: float) -> Event:
+def event_of(view: model.View, peer_id: str, transition: tuple[Condition, str], at: float) -> Event:
     """Build the event for a condition that `peer_id` recorded, with glustereventsd's field names."""
-    condition, name = told
+    condition, name = transition
     host = view.host(peer_id)
     if condition.code == "PEER_OFFLINE":
         data = {"host": view.host(condition.name), "uuid": condition.name}

@@ -150,8 +150,8 @@ class Settling:
         self._up: Taken | None = None
         self._unexplained = 0
         self._down = False
-        self._told: list[str] = []  # The keys that were reported in the current window.
-        self._told_window = 0
+        self._window_keys: list[str] = []  # The keys that were reported in the current window.
+        self._window_number = 0
         self._starting = False
         self._first_at = 0.0
         self.doubtful: Taken | None = None  # The last event, if it is a new graph's "down".
@@ -206,12 +206,12 @@ class Settling:
         if taken is None or (taken.event.name in ENDS) != self._down:
             return None
         self._down = not self._down
-        if (window := int(taken.event.at) // WINDOW_S) != self._told_window:
-            self._told = []
-            self._told_window = window
-        self._told.append(taken.key)
+        if (window := int(taken.event.at) // WINDOW_S) != self._window_number:
+            self._window_keys = []
+            self._window_number = window
+        self._window_keys.append(taken.key)
         # A second outage within the same minute gets its own key.
-        return taken._replace(key=f"{taken.key}.{self._told.count(taken.key)}")
+        return taken._replace(key=f"{taken.key}.{self._window_keys.count(taken.key)}")
 
     def is_over(self, now: float) -> bool:
         """Return whether this subject's state can be discarded."""

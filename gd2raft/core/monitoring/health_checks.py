@@ -21,7 +21,7 @@ from gd2raft.core.monitoring.checks.operations import of_webhooks as of_webhooks
 from gd2raft.core.monitoring.conditions import MACHINE, POOL, of_peers
 from gd2raft.core.monitoring.observations import FailingPart as FailingPart
 from gd2raft.core.monitoring.observations import Notice as Notice
-from gd2raft.core.monitoring.observations import Seen as Seen
+from gd2raft.core.monitoring.observations import PoolObservation as PoolObservation
 from gd2raft.core.monitoring.observations import StoredConditions, facts_of
 
 _CHECKS = (pool, machine, bricks, volumes, storage, operations, security)
@@ -31,7 +31,9 @@ Said = StoredConditions
 """The released name of this type."""
 
 
-def findings(view: model.View, seen: Seen, unreachable: Iterable[Finding] = ()) -> list[Finding]:
+def findings(
+    view: model.View, seen: PoolObservation, unreachable: Iterable[Finding] = ()
+) -> list[Finding]:
     """Return all findings, most severe first. `unreachable` comes from reachability.py."""
     facts = facts_of(view, seen)
     found = [
@@ -86,3 +88,6 @@ def _dated(finding: Finding, stored: StoredConditions) -> Finding:
         or stored.get((finding.code, finding.peer_id, MACHINE))
     )
     return finding if known is None else finding._replace(since=known.since)
+
+
+Seen = PoolObservation  # Released under this name.

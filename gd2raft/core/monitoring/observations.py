@@ -35,7 +35,7 @@ class FailingPart(NamedTuple):
     note: str
 
 
-class Seen(msgspec.Struct, frozen=True, kw_only=True):
+class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     """What a peer has observed about the pool, in addition to the stored state.
 
     disks_full: The ids of the peers whose state disk is full.
@@ -66,7 +66,7 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True):
 class Facts(NamedTuple):
     """What every check receives. `down` maps the id of each offline brick to the reason."""
 
-    seen: Seen
+    seen: PoolObservation
     conditions: StoredConditions
     down: Mapping[str, str]
     started: Sequence[model.Volume]
@@ -75,7 +75,7 @@ class Facts(NamedTuple):
         return (condition for condition in self.conditions.values() if condition.code == code)
 
 
-def facts_of(view: model.View, seen: Seen) -> Facts:
+def facts_of(view: model.View, seen: PoolObservation) -> Facts:
     stored = {
         (condition.code, whose, condition.name): condition
         for whose, conditions in of_peers(view).items()

@@ -104,8 +104,10 @@ def taken(reached: Reached, listed: Listed) -> Reached:
     """Return the receiver's position after it accepted an event, which may since be discarded."""
     if listed.place > reached.place:
         return Reached(revision=listed.place.revision, number=listed.place.number)
-    told = int(listed.event.data["count"]) if listed.event.name == MISSED else 1
-    return Reached(revision=reached.revision, number=reached.number, missed=reached.missed - told)
+    delivered = int(listed.event.data["count"]) if listed.event.name == MISSED else 1
+    return Reached(
+        revision=reached.revision, number=reached.number, missed=reached.missed - delivered
+    )
 
 
 OF_SNAPSHOTS = {

@@ -185,7 +185,7 @@ class Liveness:
         self._unbroken &= members
 
 
-class Told:
+class ReportedPeers:
     """The set of online peers as reported by the upstream: a full list first, then differences.
 
     It is separate from this peer's own observations. Those apply while the upstream is silent, but
@@ -204,3 +204,6 @@ class Told:
             self.online = frozenset(everybody)
         elif came or went:  # Most reports are empty, so avoid copying a large set.
             self.online = (self.online | came) - went
+
+
+Told = ReportedPeers  # Released under this name.

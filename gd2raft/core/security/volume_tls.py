@@ -43,9 +43,9 @@ def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str])
     """Return the volume with `wanted` as its complete set of options, or raise Refused."""
     started = volume.state is model.VolumeState.STARTED
     for name in OPTIONS:
-        if _said(wanted, name) == _said(volume.options, name):
+        if _on_or_off(wanted, name) == _on_or_off(volume.options, name):
             continue
-        way = f"gd2 volume tls {volume.name} {_said(wanted, name)}"
+        way = f"gd2 volume tls {volume.name} {_on_or_off(wanted, name)}"
         if fixed_options(volume):
             why = "uses certificates managed by the pool" if volume.tls else "is switching TLS"
         elif started and not enabled(view, "live-keys"):
@@ -58,8 +58,8 @@ def with_options(view: model.View, volume: model.Volume, wanted: dict[str, str])
             hint=way,
             code="bad-option",
         )
-    now = {name: _said(running(volume), name) for name in OPTIONS} if started else {}
-    kept = {name: value for name, value in now.items() if value != _said(wanted, name)}
+    now = {name: _on_or_off(running(volume), name) for name in OPTIONS} if started else {}
+    kept = {name: value for name, value in now.items() if value != _on_or_off(wanted, name)}
     return msgspec.structs.replace(volume, options=wanted, running_tls=kept)
 
 
@@ -69,8 +69,11 @@ def pending(volume: model.Volume) -> str:
         return ""
     values = " and ".join(f"{name} {value}" for name, value in volume.running_tls.items())
     text = f"volume {volume.name} runs with {values} until it is stopped and started"
-    if volume.kind != "distribute" and len({_said(volume.options, name) for name in OPTIONS}) == 1:
-        wanted = _said(volume.options, "server.ssl")
+    if (
+        volume.kind != "distribute"
+        and len({_on_or_off(volume.options, name) for name in OPTIONS}) == 1
+    ):
+        wanted = _on_or_off(volume.options, "server.ssl")
         text += f"; `gd2 volume tls {volume.name} {wanted}` switches without interrupting clients"
     return text
 
@@ -83,5 +86,5 @@ def for_volfiles(volume: model.Volume) -> Mapping[str, str]:
     return {**options, SSL_ALLOW: f"{allowed},{PEER_NAMES}"}
 
 
-def _said(options: Mapping[str, str], name: str) -> str:
+def _on_or_off(options: Mapping[str, str], name: str) -> str:
     return "on" if truth(options.get(name, "")) else "off"

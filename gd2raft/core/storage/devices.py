@@ -29,7 +29,8 @@ from gd2raft.core.storage import disk_copies
 Provisioner = Literal["lvm", "loop"]
 NAME_PATTERN = r"/[a-zA-Z0-9_.:/-]+"
 """The pattern of device names that heketi accepts."""
-BRICK_FOLDER = "brick"
+BRICK_DIRECTORY = "brick"
+BRICK_FOLDER = BRICK_DIRECTORY  # Released under this name.
 LOOP_EXTENT = 4096
 
 
@@ -116,7 +117,7 @@ def space_key(device_id: str, brick_id: str) -> str:
 
 
 def brick_path(device: Device, brick_id: str) -> str:
-    return f"{device.mounts}/{hex_of(brick_id)}/{BRICK_FOLDER}"
+    return f"{device.mounts}/{hex_of(brick_id)}/{BRICK_DIRECTORY}"
 
 
 def find(view: model.View, device_id: str) -> Device | None:

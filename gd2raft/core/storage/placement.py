@@ -362,8 +362,8 @@ class _Attempt:
 
     def _reason(self, candidate: Candidate, size: int, arbiter: bool) -> str:
         device = candidate.device
-        if said := _tag_says_no(device, arbiter):
-            return said
+        if objection := _tag_says_no(device, arbiter):
+            return objection
         if device.peer_id in self._peers:
             return f"a brick of the same set is on its peer {candidate.host}"
         if self.wanted.strict_zones and candidate.zone in self._zones:
@@ -390,7 +390,9 @@ def _refusal(
 ) -> NoSpace:
     sets, brick_bytes = tried[-1]
     reasons = {c.name: attempt.reasons[c.device.id] for c in attempt.candidates[:REASONS_MAX]}
-    told = [f"{name} rejected because {why}" for name, why in list(reasons.items())[:NAMED_MAX]]
+    rejections = [
+        f"{name} rejected because {why}" for name, why in list(reasons.items())[:NAMED_MAX]
+    ]
     count = len(attempt.candidates)
     more = [f"and {counted(count - NAMED_MAX, 'more device')}"] if count > NAMED_MAX else []
     bricks = (
@@ -409,8 +411,8 @@ def _refusal(
     elif not count:
         message = "No space: the pool has no devices"
     return NoSpace(
-        "; ".join([message, *(told or ["there are no devices"] * bool(what)), *more]),
-        hint=_hint(wanted, attempt, bool(told)),
+        "; ".join([message, *(rejections or ["there are no devices"] * bool(what)), *more]),
+        hint=_hint(wanted, attempt, bool(rejections)),
         fields={"devices": reasons},
     )
 

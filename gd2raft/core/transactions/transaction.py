@@ -194,16 +194,16 @@ class TransactionMachine:
     def ran(self, outcomes: tuple[StepOutcome, ...]) -> Instruction:
         """Handle the outcomes of the last Run, given in the order of its steps."""
         if self._at is _At.PREPARING:
-            return self._ran_before(self._told(self.plan.before[self._barrier], outcomes))
+            return self._ran_before(self._explained(self.plan.before[self._barrier], outcomes))
         if self._at is _At.COMPLETING:
-            return self._ran_after(self._told(self.plan.after[self._barrier], outcomes))
+            return self._ran_after(self._explained(self.plan.after[self._barrier], outcomes))
         assert self._at is _At.UNDOING, (
             f"internal error: a transaction ran steps in unexpected state {self._at}"
         )
         steps = steps_of(self.plan.before)
-        return self._ran_undo(self._told([steps[index] for index in self._undo_at], outcomes))
+        return self._ran_undo(self._explained([steps[index] for index in self._undo_at], outcomes))
 
-    def _told(
+    def _explained(
         self, steps: Iterable[Step], outcomes: tuple[StepOutcome, ...]
     ) -> tuple[StepOutcome, ...]:
         """Add the peer's name and an explanation for the user to each failed outcome."""

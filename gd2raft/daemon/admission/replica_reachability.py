@@ -95,7 +95,7 @@ class NewCopies:
             placed = [new_bricks.resolve(view, place) for place in places(volume, request)]
         except CommandError:
             return
-        hosts = {view.told_host(new.peer.id, new.host): new.peer.id for new in placed}
+        hosts = {view.advertised_host(new.peer.id, new.host): new.peer.id for new in placed}
         tried = list(hosts.items())[:NEWCOMERS_MAX]
         await asyncio.gather(*(self._check(view, volume, *each) for each in tried))
 

@@ -39,7 +39,7 @@ class Machine:
         quorum: ServerQuorum,
         storage: Storage,
     ) -> None:
-        self._folders = {
+        self._directories = {
             "logs (logdir)": config.logdir,
             "run directory (rundir)": config.rundir,
             "temporary files": "/tmp",  # GlusterFS needs a copy here to read a volfile.
@@ -55,7 +55,7 @@ class Machine:
 
     async def notices(self) -> list[methods.Notice]:
         view, me = self._pool.view(), self._pool.peer_id
-        peer, directories = view.peer(me), self._folders
+        peer, directories = view.peer(me), self._directories
         looking = asyncio.to_thread(
             machine.look, view, peer, directories, self._serving(), self._hooksdir
         )

@@ -17,7 +17,7 @@ from gd2raft.core.findings import catalog
 from gd2raft.core.monitoring import mutes
 from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.exposition import gauge, head, sample
-from gd2raft.core.monitoring.health_checks import Seen, findings
+from gd2raft.core.monitoring.health_checks import PoolObservation, findings
 from gd2raft.core.transactions.phases import Phase, Transaction
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.usage_metrics import usage
@@ -82,7 +82,7 @@ class DaemonMetrics:
         if not self._pool.leads():
             return family
         status, view = self._pool.store.status(), self._pool.view()
-        seen = Seen(
+        seen = PoolObservation(
             quorum=status.quorum,
             leader=status.leader,
             voters=len(status.voters),

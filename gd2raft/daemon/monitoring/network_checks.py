@@ -109,12 +109,12 @@ class NetworkChecks:
         found = (reachability.find_brick(view, c.volume, c.target) for c in checks if c.volume)
         bricks = list(filter(None, found))
         peers = list({brick.peer_id for brick in bricks})
-        told = dict(zip(peers, await asyncio.gather(*map(self._notices, peers)), strict=True))
+        reports = dict(zip(peers, await asyncio.gather(*map(self._notices, peers)), strict=True))
         return [
             f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
             "disk is remounted read-write"
             for b in bricks
-            if any(older_messages.is_read_only_brick(n.what, b.path) for n in told[b.peer_id])
+            if any(older_messages.is_read_only_brick(n.what, b.path) for n in reports[b.peer_id])
         ]
 
     async def _notices(self, peer_id: str) -> list[methods.Notice]:
@@ -241,8 +241,8 @@ class NetworkChecks:
         return reachability.without_daemon(view, volume, reports | others)
 
     async def reports(self, peers: Sequence[str], volume: model.Volume) -> dict[str, VolumeClients]:
-        told = await asyncio.gather(*(self._report(peer, volume) for peer in peers))
-        return dict(zip(peers, told, strict=True))
+        reports = await asyncio.gather(*(self._report(peer, volume) for peer in peers))
+        return dict(zip(peers, reports, strict=True))
 
     async def _report(self, peer_id: str, volume: model.Volume) -> VolumeClients:
         if peer_id == self._pool.peer_id:

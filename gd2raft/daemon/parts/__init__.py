@@ -131,7 +131,7 @@ class Parts:
         """Create the step runner and the device storage that steps work on."""
         self.storage = Storage(
             membership=pool,
-            folder=config.state / MOUNTS,
+            mounts_directory=config.state / MOUNTS,
             forbidden=(config.state, Path(config.rundir)),
             on_mounted=lambda brick: self.local.processes.retry([brick]),
             pid_of=lambda brick: self.local.processes.status(brick).pid,

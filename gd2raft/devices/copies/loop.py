@@ -20,7 +20,7 @@ from gd2raft.devices import command_lines, loop_device
 from gd2raft.devices.copies.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.devices.freeze import freeze
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, Words, run
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount
 
 FICLONE = 0x40049409
@@ -86,7 +86,7 @@ class Images:
     async def remove(self, location: Location) -> None:
         directory = await _directory(location)
         await asyncio.to_thread(loop_device.remove, location.name)
-        await asyncio.to_thread(sync_folder, Path(directory))
+        await asyncio.to_thread(sync_directory, Path(directory))
 
     async def attach(self, location: Location) -> Words:
         await _directory(location)

@@ -25,7 +25,7 @@ from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.copies import backends, directories, mounting, room
 from gd2raft.devices.copies.backend import Unsuitable, room_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount, is_mounted
 
 GROW_S = 1800.0
@@ -154,7 +154,7 @@ async def _exists(location: Location) -> bool:
 async def _rename(location: Location, target: Location) -> None:
     if location.backend == "directory":
         await asyncio.to_thread(os.rename, location.name, target.name)
-        await asyncio.to_thread(sync_folder, Path(target.name).parent)
+        await asyncio.to_thread(sync_directory, Path(target.name).parent)
     else:
         await backends.of(location).rename(location, target)
 

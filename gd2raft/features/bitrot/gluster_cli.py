@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from gd2raft.core.plan import CommandError
 from gd2raft.features.bitrot.rest import ScrubNode, ScrubStatus
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.peers import other_peers
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.volume_changes import change
@@ -20,7 +20,7 @@ SETTINGS = {
 NUMBERS = {6: ("signing-time", "expiry-time"), 9: ("signer-threads", "signer-threads")}
 
 
-async def bitrot(call: Call) -> Values:
+async def bitrot(call: GlusterCall) -> Values:
     what = call.number("type")
     if what in (ENABLE, DISABLE):
         return await change(call, "bitrot/enable" if what == ENABLE else "bitrot/disable", {})
@@ -40,7 +40,7 @@ async def bitrot(call: Call) -> Values:
     )
 
 
-async def scrub_status(call: Call) -> Values:
+async def scrub_status(call: GlusterCall) -> Values:
     """Return the scrub status of the online peers, with this peer first."""
     found: ScrubStatus = await call.get("/v1/volumes/{volume}/bitrot/scrubstatus")
     me = call.api.peer_id
@@ -76,7 +76,7 @@ def counted(node: ScrubNode) -> Values:
     }
 
 
-def scrub_unchanged(call: Call, _error: CommandError) -> str:
+def scrub_unchanged(call: GlusterCall, _error: CommandError) -> str:
     if (value := call.values.get("scrub-value")) is not None:
         return f"Scrub is already {value}d for volume {call.text('volname')}"
     return "Bitrot is already enabled"

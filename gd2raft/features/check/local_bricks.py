@@ -25,7 +25,7 @@ class Question(msgspec.Struct, frozen=True):
     request: str = ""
 
 
-class Answer(msgspec.Struct, frozen=True):
+class WorkerReply(msgspec.Struct, frozen=True):
     reply: str = ""
 
 
@@ -34,7 +34,7 @@ class LocalBricks:
         self._context = context
         self._workers: dict[tuple[str, str], workers.Worker] = {}
 
-    async def answer(self, volume: model.Volume, question: Question) -> Answer:
+    async def answer(self, volume: model.Volume, question: Question) -> WorkerReply:
         self._workers = {key: w for key, w in self._workers.items() if not w.has_exited}
         key = question.brick, question.run
         brick = next((b for b in self._context.bricks(volume) if b.id == question.brick), None)
@@ -45,7 +45,7 @@ class LocalBricks:
         ):
             await self._workers.pop(key).close()
         if not usable or brick is None or status is None:
-            return Answer(workers.refusal("it is offline"))
+            return WorkerReply(workers.refusal("it is offline"))
         if key not in self._workers:
             setup = Setup(
                 path=brick.path,
@@ -54,7 +54,7 @@ class LocalBricks:
                 pid=status.pid,
             )
             self._workers.setdefault(key, workers.Worker(setup))
-        return Answer(await self._workers[key].ask(question.request))
+        return WorkerReply(await self._workers[key].ask(question.request))
 
     async def _login(self, volume: model.Volume, brick: model.Brick, port: int) -> Login:
         """Log in as the volume's trusted clients on this peer do."""
@@ -76,7 +76,7 @@ class LocalBricks:
         )
 
 
-async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> Answer:
+async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> WorkerReply:
     return await context.instance(LocalBricks).answer(volume, question)
 
 

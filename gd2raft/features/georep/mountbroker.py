@@ -21,7 +21,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import broker_mounts
 from gd2raft.gluster import glusterd_volfile
 from gd2raft.gluster_cli import wire
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process.mount import MountFailed
@@ -36,7 +36,7 @@ CLEAN_UP_EVERY_S = 60.0
 log = structlog.get_logger("mountbroker")
 
 
-async def _mount(call: Call) -> Values:
+async def _mount(call: GlusterCall) -> Values:
     view, label = call.view(), call.values["label"]
     options = await asyncio.to_thread(glusterd_volfile.read)
     volumes = [v.partition("=")[2] for v in call.values.values() if v.startswith("volfile-id=")]
@@ -78,7 +78,7 @@ async def _mount(call: Call) -> Values:
     return {"path": str(link)}
 
 
-async def _umount(call: Call) -> Values:
+async def _umount(call: GlusterCall) -> Values:
     options, link = await asyncio.to_thread(glusterd_volfile.read), Path(call.values["path"])
     if (found := broker_mounts.find(_root(options), link)) is None:
         raise _refusal(errno.ENOENT, f"{str(link)!r:.200} is not a mount of the mountbroker")

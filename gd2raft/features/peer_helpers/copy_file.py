@@ -13,7 +13,7 @@ from gd2raft.durable_files import write_durably
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.peer_helpers.broadcast import check_owns_workdir, on_online_peers
 from gd2raft.gluster.diagnostics.query import Answer, PeerQuery, QueryFailed
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
 
@@ -31,7 +31,7 @@ class File(msgspec.Struct, frozen=True):
     mode: int
 
 
-async def copy_file(call: Call) -> Values:
+async def copy_file(call: GlusterCall) -> Values:
     try:
         file = await asyncio.to_thread(_read, call.text("source"))
     except QueryFailed as error:

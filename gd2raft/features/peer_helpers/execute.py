@@ -11,7 +11,7 @@ from gd2raft.devices import run_command
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.peer_helpers.broadcast import check_owns_workdir, on_online_peers
 from gd2raft.gluster.diagnostics.query import PeerQuery, QueryFailed
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import ENTRIES_MAX, Values
 from gd2raft.process import installed
@@ -31,7 +31,7 @@ class Output(msgspec.Struct, frozen=True):
     lines: list[str] = []
 
 
-async def execute(call: Call) -> Values:
+async def execute(call: GlusterCall) -> Values:
     numbers = range(1, min(call.number("cmd_args_count"), ENTRIES_MAX) + 1)
     arguments = [call.values.get(f"cmd_arg_{number}", "") for number in numbers]
     invocation = Invocation(call.text("command"), arguments)

@@ -35,7 +35,7 @@ from gd2raft.process.mount import MountFailed
 from gd2raft.tasks import start_supervised
 
 VOLFILE_PREFIX = "client_per_brick/"
-FOLDER = "quota"
+DIRECTORY = "quota"
 """The directory for the progress notes, inside the state directory."""
 AT_ONCE = 2
 MOUNT_S = 30.0
@@ -69,7 +69,7 @@ class Crawls:
 
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._directory = context.state_dir / FOLDER
+        self._directory = context.state_dir / DIRECTORY
         self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 

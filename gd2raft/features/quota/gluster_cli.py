@@ -12,11 +12,11 @@ from gd2raft.core.plan import CommandError
 from gd2raft.features.quota.commands import common as quotas
 from gd2raft.features.quota.gluster_list import QuotaList
 from gd2raft.features.quota.records import limits
-from gd2raft.gluster_cli.call import Call, Refusal
+from gd2raft.gluster_cli.call import GlusterCall, Refusal
 from gd2raft.gluster_cli.option_words import wrong_value
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.gluster_cli.words import Said, Table
+from gd2raft.gluster_cli.words import StatusMessage, Table
 from gd2raft.process.mount import MountFailed
 from gd2raft.rest.schemas import VolumeInfo
 
@@ -27,7 +27,7 @@ OF_VOLUME, LIMIT, SETTINGS = (
 )
 
 
-async def quota(call: Call) -> Values:
+async def quota(call: GlusterCall) -> Values:
     what = call.number("type")
     if (run := OPERATIONS.get(what)) is None:
         raise Refusal(
@@ -37,13 +37,13 @@ async def quota(call: Call) -> Values:
 
 
 async def change(
-    method: str, path: str, call: Call, body: Mapping[str, Any] | None = None
+    method: str, path: str, call: GlusterCall, body: Mapping[str, Any] | None = None
 ) -> Values:
     volume: VolumeInfo = await call.change(method, path, body or {})
     return {"vol-id": volume.id}
 
 
-async def limit(call: Call, *, objects: bool) -> Values:
+async def limit(call: GlusterCall, *, objects: bool) -> Values:
     hard = {"objects": call.number("hard-limit")} if objects else {"size": call.text("hard-limit")}
     body = {"path": call.text("path"), **hard}
     if soft := call.values.get("soft-limit", "").strip().rstrip("%"):
@@ -51,11 +51,11 @@ async def limit(call: Call, *, objects: bool) -> Values:
     return await change("POST", LIMIT, call, body)
 
 
-async def remove(call: Call, *, objects: bool) -> Values:
+async def remove(call: GlusterCall, *, objects: bool) -> Values:
     return await change("DELETE", LIMIT, call, {"path": call.text("path"), "objects": objects})
 
 
-async def setting(name: str, call: Call) -> Values:
+async def setting(name: str, call: GlusterCall) -> Values:
     value = call.text("value")
     try:
         return await change("POST", SETTINGS, call, {name: value})
@@ -67,7 +67,7 @@ async def setting(name: str, call: Call) -> Values:
         raise
 
 
-async def listed(call: Call) -> Values:
+async def listed(call: GlusterCall) -> Values:
     view = call.view()
     volume = quotas.quota_volume(plan.View(view.reader), call.text("volname"))
     if not call.context.has_glusterd_socket:
@@ -85,7 +85,7 @@ async def listed(call: Call) -> Values:
     return {"default-soft-limit": f"{quotas.default_soft_limit(volume):g}%"}
 
 
-OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
+OPERATIONS: Mapping[int, Callable[[GlusterCall], Awaitable[Values]]] = {
     1: partial(change, "POST", OF_VOLUME),
     2: partial(change, "DELETE", OF_VOLUME),
     3: partial(limit, objects=False),
@@ -102,7 +102,7 @@ OPERATIONS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
 }
 
 
-def quota_unchanged(call: Call, _error: CommandError) -> str:
+def quota_unchanged(call: GlusterCall, _error: CommandError) -> str:
     return f"{'Quota' if call.number('type') == 1 else 'Inode Quota'} is already enabled"
 
 
@@ -110,7 +110,7 @@ REFUSALS: Table = {
     "not-started": "Volume is stopped, start volume before executing quota command.",
     "already-so": quota_unchanged,
     "quota-disabled": "Quota is disabled, please enable quota",
-    "no-directory": Said(
+    "no-directory": StatusMessage(
         "Failed to get trusted.gfid attribute on path {path}. Reason : No such file or directory",
         ret=-errno.ENOENT,
     ),

@@ -16,7 +16,7 @@ from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.features.quota import conf_file as quota_conf
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.commands.common import OBJECTS, PREFIX, USAGE
-from gd2raft.features.quota.crawl import FOLDER as CRAWLS
+from gd2raft.features.quota.crawl import DIRECTORY as CRAWLS
 from gd2raft.features.quota.crawl import Note, write_note
 from gd2raft.features.quota.records import Bound, QuotaLimit
 from gd2raft.gluster.glusterd_directory import GlusterdDirectory, GlusterdVolume

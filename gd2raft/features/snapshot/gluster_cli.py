@@ -13,10 +13,10 @@ from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.features.snapshot import records
 from gd2raft.features.snapshot.schemas import SnapBrickStatus, SnapConfig, SnapInfo, SnapStatus
-from gd2raft.gluster_cli.call import NO_VOLUME, Call, Refusal
+from gd2raft.gluster_cli.call import NO_VOLUME, GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.gluster_cli.words import Said, Table
+from gd2raft.gluster_cli.words import StatusMessage, Table
 
 NUMBER = 39
 CREATE, DELETE, RESTORE, ACTIVATE, DEACTIVATE, LIST, STATUS, CONFIG, CLONE, INFO = range(1, 11)
@@ -28,7 +28,7 @@ NOT_RUNNING, VOLUME_EXISTS, EXISTS = 30810, 30811, 30812
 ONE = "/v1/snapshots/{snapshot}"
 
 
-async def snapshot(call: Call) -> Values:
+async def snapshot(call: GlusterCall) -> Values:
     if (handler := HANDLERS.get(call.number("type"))) is None:
         raise Refusal("gd2raft does not know this snapshot command; use `gd2 snapshot` instead")
     return await handler(call)
@@ -38,12 +38,12 @@ def _named(info: SnapInfo) -> dict[str, str]:
     return {"snapname": info.name, "snapuuid": info.id, "volname1": info.parentname}
 
 
-async def _one(call: Call) -> SnapInfo:
+async def _one(call: GlusterCall) -> SnapInfo:
     info: SnapInfo = await call.get(ONE, snapshot=call.text("snapname"))
     return info
 
 
-async def _selected(call: Call) -> list[SnapInfo]:
+async def _selected(call: GlusterCall) -> list[SnapInfo]:
     """Return the snapshots that the command names, oldest first."""
     if "snapname" in call.values:
         return [await _one(call)]
@@ -51,15 +51,15 @@ async def _selected(call: Call) -> list[SnapInfo]:
     return sorted((info for group in groups for info in group.snaps), key=lambda i: i.created_at)
 
 
-def _volume_query(call: Call) -> dict[str, str]:
+def _volume_query(call: GlusterCall) -> dict[str, str]:
     return {"volume": name} if (name := call.values.get("volname")) else {}
 
 
-async def _act(call: Call, action: str, body: dict[str, Any]) -> Any:
+async def _act(call: GlusterCall, action: str, body: dict[str, Any]) -> Any:
     return await call.change("POST", f"{ONE}/{action}", body, snapshot=call.text("snapname"))
 
 
-async def _create(call: Call) -> Values:
+async def _create(call: GlusterCall) -> Values:
     if call.number("volcount") != 1:
         raise Refusal("a snapshot is taken of exactly one volume; name only one")
     body = {
@@ -75,7 +75,7 @@ async def _create(call: Call) -> Values:
     return _named(info) | ({"soft-limit-reach": "1"} if over else {})
 
 
-async def _delete(call: Call) -> Values:
+async def _delete(call: GlusterCall) -> Values:
     if "snapname" not in call.values:
         return await _list(call)
     info = await _one(call)
@@ -83,37 +83,37 @@ async def _delete(call: Call) -> Values:
     return _named(info)
 
 
-async def _restore(call: Call) -> Values:
+async def _restore(call: GlusterCall) -> Values:
     info, volume = await _one(call), await _act(call, "restore", {})
     return _named(info) | {"volname": volume.name, "volid": volume.id}
 
 
-async def _activate(call: Call) -> Values:
+async def _activate(call: GlusterCall) -> Values:
     return _named(await _act(call, "activate", {"force": bool(call.number("flags") & FORCE)}))
 
 
-async def _deactivate(call: Call) -> Values:
+async def _deactivate(call: GlusterCall) -> Values:
     return _named(await _act(call, "deactivate", {}))
 
 
-async def _clone(call: Call) -> Values:
+async def _clone(call: GlusterCall) -> Values:
     volume = await _act(call, "clone", {"clonename": call.text("clonename")})
     return {"snapuuid": volume.id, "volname1": volume.name}
 
 
-async def _list(call: Call) -> Values:
+async def _list(call: GlusterCall) -> Values:
     names = {f"snapname{n}": info.name for n, info in enumerate(await _selected(call), 1)}
     return {"snapcount": str(len(names)), **names}
 
 
-def _room(call: Call, volume: str) -> dict[str, str]:
+def _room(call: GlusterCall, volume: str) -> dict[str, str]:
     view = call.view()
     count = len(view.snapshot_names(volume))
     available = max(0, records.hard_limit(view, volume) - count)
     return {"origin-volname": volume, "snapcount": str(count), "snaps-available": str(available)}
 
 
-async def _info(call: Call) -> Values:
+async def _info(call: GlusterCall) -> Values:
     selected, volume = await _selected(call), call.values.get("volname", "")
     found = _room(call, volume) if volume else {"snap-driven": "1", "snapcount": str(len(selected))}
     for number, info in enumerate(selected, 1):
@@ -137,7 +137,7 @@ async def _info(call: Call) -> Values:
     return found
 
 
-async def _status(call: Call) -> Values:
+async def _status(call: GlusterCall) -> Values:
     if "snapname" not in call.values:
         names = {f"snap{n}.snapname": info.name for n, info in enumerate(await _selected(call))}
         return _below("status", {"snapcount": str(len(names)), **names})
@@ -163,7 +163,7 @@ def _brick_row(status: SnapBrickStatus, *, active: bool) -> Values:
     }
 
 
-async def _config(call: Call) -> Values:
+async def _config(call: GlusterCall) -> Values:
     if call.number("config-command") == CONFIG_SET:
         await call.change("POST", "/v1/snapshots/config", _settings(call))
         return {}
@@ -183,7 +183,7 @@ async def _config(call: Call) -> Values:
     return found
 
 
-def _settings(call: Call) -> dict[str, Any]:
+def _settings(call: GlusterCall) -> dict[str, Any]:
     body: dict[str, Any] = dict(_volume_query(call))
     for key in ("snap-max-hard-limit", "snap-max-soft-limit"):
         if key in call.values:
@@ -201,7 +201,7 @@ def _below(prefix: str, values: Values) -> dict[str, str]:
     return {f"{prefix}.{key}": value for key, value in values.items()}
 
 
-HANDLERS: dict[int, Callable[[Call], Awaitable[Values]]] = {
+HANDLERS: dict[int, Callable[[GlusterCall], Awaitable[Values]]] = {
     CREATE: _create,
     DELETE: _delete,
     RESTORE: _restore,
@@ -215,43 +215,43 @@ HANDLERS: dict[int, Callable[[Call], Awaitable[Values]]] = {
 }
 
 
-def _no_volume(call: Call, _error: CommandError) -> str:
+def _no_volume(call: GlusterCall, _error: CommandError) -> str:
     return f"Volume ({call.values.get('volname') or call.values.get('volname1')}) does not exist"
 
 
-def _unchanged(call: Call, _error: CommandError) -> str:
+def _unchanged(call: GlusterCall, _error: CommandError) -> str:
     state = "activated" if call.number("type") == ACTIVATE else "deactivated"
     return f"Snapshot {call.text('snapname')} is already {state}."
 
 
-def _started(_call: Call, error: CommandError) -> str:
+def _started(_call: GlusterCall, error: CommandError) -> str:
     return (
         f"Volume ({error.fields['volume']}) has been started. Volume needs to be stopped before "
         "restoring a snapshot."
     )
 
 
-def _at_limit(_call: Call, error: CommandError) -> str:
+def _at_limit(_call: GlusterCall, error: CommandError) -> str:
     return (
         "The number of existing snaps has reached the effective maximum limit of "
         f"{error.fields['limit']}, for the volume ({error.fields['volume']})."
     )
 
 
-def _bad_limit(_call: Call, error: CommandError) -> str:
+def _bad_limit(_call: GlusterCall, error: CommandError) -> str:
     fields = error.fields
     return f"Invalid {fields['setting']} {fields['value']}. Expected range 1 - {fields['most']}"
 
 
 REFUSALS: Table = {
-    "volume-not-found": Said(_no_volume, NO_VOLUME),
-    "snapshot-not-found": Said("Snapshot ({snapname}) does not exist", NO_SNAPSHOT),
-    "snapshot-exists": Said("Snapshot {snapname} already exists", EXISTS),
-    "volume-exists": Said("Volume with name:{clonename} already exists", VOLUME_EXISTS),
-    "not-started": Said("volume {volname1} is not started", NOT_RUNNING),
-    "started": Said(_started, RUNNING),
-    "bricks-down": Said("", BRICK_DOWN),
-    "snapshot-limit": Said(_at_limit, HARD_LIMIT),
+    "volume-not-found": StatusMessage(_no_volume, NO_VOLUME),
+    "snapshot-not-found": StatusMessage("Snapshot ({snapname}) does not exist", NO_SNAPSHOT),
+    "snapshot-exists": StatusMessage("Snapshot {snapname} already exists", EXISTS),
+    "volume-exists": StatusMessage("Volume with name:{clonename} already exists", VOLUME_EXISTS),
+    "not-started": StatusMessage("volume {volname1} is not started", NOT_RUNNING),
+    "started": StatusMessage(_started, RUNNING),
+    "bricks-down": StatusMessage("", BRICK_DOWN),
+    "snapshot-limit": StatusMessage(_at_limit, HARD_LIMIT),
     "bad-limit": _bad_limit,
     "already-so": _unchanged,
 }

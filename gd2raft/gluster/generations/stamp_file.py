@@ -23,7 +23,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, STAMP, is_entry, is_internal
 from gd2raft.core.volumes.generations import Memory, Stamp
-from gd2raft.durable_files import create_durably, sync_folder
+from gd2raft.durable_files import create_durably, sync_directory
 
 SLOT_BYTES = 8192
 _HEADER = struct.Struct(">IIQ")
@@ -75,7 +75,7 @@ def write(brick_path: str, stamp: Stamp) -> None:
     finally:
         os.close(descriptor)
     if serial == 1:
-        sync_folder(path.parent)
+        sync_directory(path.parent)
 
 
 def latest(path: Path) -> tuple[int, Stamp | None]:

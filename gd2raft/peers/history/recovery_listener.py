@@ -13,7 +13,7 @@ import structlog
 from gd2raft.core.plan import Conflict, Failed, Unavailable
 from gd2raft.peers import identity as identities
 from gd2raft.peers.history.history_client import Other
-from gd2raft.peers.history.recovery_notice import TOLD, describe_recovery, remember
+from gd2raft.peers.history.recovery_notice import NOTICE_FILE, describe_recovery, remember
 from gd2raft.peers.identity import Former, Identity, IdentityError
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.pool_switch import PoolSwitch
@@ -142,4 +142,4 @@ class RecoveryListener:
                 "command",
             ) from error
         with contextlib.suppress(OSError):
-            (self._state / TOLD).unlink()
+            (self._state / NOTICE_FILE).unlink()

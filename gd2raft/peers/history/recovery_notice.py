@@ -28,7 +28,7 @@ from gd2raft.rpc.pool import ConnectionPool
 EVERY_S = 2.0
 AT_ONCE = 16
 TIMEOUT_S = 2.0
-TOLD = "recovered-elsewhere.json"
+NOTICE_FILE = "recovered-elsewhere.json"
 """The file in the state directory in which a notified peer saves the notice."""
 
 log = structlog.get_logger("recovery")
@@ -151,7 +151,9 @@ def remember(state: Path, news: methods.Recovered) -> None:
     Raises OSError.
     """
     gone_on = GoneOn(former=news.former, pool=news.pool_id, by=news.by)
-    write_durably(state / TOLD, msgspec.json.format(msgspec.json.encode(gone_on), indent=1) + b"\n")
+    write_durably(
+        state / NOTICE_FILE, msgspec.json.format(msgspec.json.encode(gone_on), indent=1) + b"\n"
+    )
 
 
 def remembered(state: Path, pool_id: str) -> GoneOn | None:
@@ -160,7 +162,7 @@ def remembered(state: Path, pool_id: str) -> GoneOn | None:
     Raises OSError, or MsgspecError if the file is malformed.
     """
     try:
-        news = msgspec.json.decode((state / TOLD).read_bytes(), type=GoneOn)
+        news = msgspec.json.decode((state / NOTICE_FILE).read_bytes(), type=GoneOn)
     except FileNotFoundError:
         return None
     return news if news.former == pool_id else None

@@ -386,7 +386,7 @@ class Member:
                 self.health_notices.forget()
             if begins:  # Do this immediately, because new commands need to know who is online.
                 self.online_peers.take_over(status.voters, loop_time())
-                self.followers.exit_check.suspect(self.online_peers.told_leader)
+                self.followers.exit_check.suspect(self.online_peers.reported_leader)
             log.info(
                 "role, leader, term or voters changed",
                 store="raft" if self.replicates else "etcd",
@@ -481,6 +481,6 @@ class Member:
             status.leader,
             status.term,
             status.quorum,
-            status.voters or self.online_peers.told_voters,
+            status.voters or self.online_peers.reported_voters,
             depth,
         )

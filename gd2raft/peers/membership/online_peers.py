@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import structlog
 
-from gd2raft.core.pool.liveness import Liveness, Told
+from gd2raft.core.pool.liveness import Liveness, ReportedPeers
 from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.rpc import methods
 
@@ -34,7 +34,7 @@ class OnlinePeers:
     def __init__(self, me: str) -> None:
         self.liveness = Liveness(me)
         self._me = me
-        self._told = Told()
+        self._reported = ReportedPeers()
         self._state: methods.PoolState | None = None
         self._valid_until = 0.0  # When the last report of the upstream expires.
         self._last: frozenset[str] = frozenset({me})
@@ -44,7 +44,7 @@ class OnlinePeers:
         """Apply a report from the upstream."""
         self._state = state
         self._valid_until = now + STATE_VALID_S
-        self._told.hear(state.online, state.came, state.went)
+        self._reported.hear(state.online, state.came, state.went)
 
     def hear_again(self, now: float) -> None:
         """Extend the last report, because the upstream sent entries without a new one."""
@@ -62,14 +62,14 @@ class OnlinePeers:
         never been a report. Otherwise an offline voter would briefly appear online in each new
         term.
         """
-        self.liveness.seed(self._told.online or voters, now)
+        self.liveness.seed(self._reported.online or voters, now)
 
     @property
-    def told_leader(self) -> str:
+    def reported_leader(self) -> str:
         return self._state.leader if self._state is not None else ""
 
     @property
-    def told_voters(self) -> Sequence[str]:
+    def reported_voters(self) -> Sequence[str]:
         return self._state.voters if self._state is not None else ()
 
     @property
@@ -83,7 +83,7 @@ class OnlinePeers:
         The same object is returned for as long as nothing changes.
         """
         if not leads and not self.is_old(now):
-            seen, inside = self._told.online, None
+            seen, inside = self._reported.online, None
         else:
             seen, inside = self.liveness.online(now), members.members() if leads else None
         if self._from and self._from[0] is seen and self._from[1] is inside:

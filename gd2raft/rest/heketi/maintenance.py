@@ -26,7 +26,7 @@ from gd2raft.rest.v1.exports import FILE_TYPE, Exports
 
 NO_BLOCK = "block volumes are not offered: this daemon does not include gluster-block"
 KINDS = ("clusters", "nodes", "devices", "volumes", "bricks", "blockvolumes", "pendingoperations")
-TOLD_MAX = 1000
+LISTED_MAX = 1000
 """Maximum number of inconsistencies of one kind in a response."""
 ROUTES = Routes()
 
@@ -117,7 +117,7 @@ async def check(call: Call) -> Reply:
             "ok": max(0, counts[kind] - bad[kind]),
             "pending": 0,
             "notok": bad[kind],
-            "inconsistencies": [text for found, text in problems if found == kind][:TOLD_MAX],
+            "inconsistencies": [text for found, text in problems if found == kind][:LISTED_MAX],
         }
         for kind in KINDS
     }

@@ -28,7 +28,7 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import model
-from gd2raft.core.addresses import canonical, ip_address, told_host
+from gd2raft.core.addresses import advertised_host, canonical, ip_address
 from gd2raft.core.plan import CommandError, Failed, NotFound, Refused, Request
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import State, hex_of
@@ -77,15 +77,15 @@ async def _check_storage(work: Work, identity: str, storage: str) -> None:
     it.
     """
 
-    def has_told() -> bool:
+    def names_known() -> bool:
         peer = work.view().peer(identity)
-        return peer is None or bool(peer.own_names) or told_host(peer, storage) == storage
+        return peer is None or bool(peer.own_names) or advertised_host(peer, storage) == storage
 
     if ip_address(storage := canonical(storage)) is None:
         return
-    await _until(has_told, ONLINE_S)
+    await _until(names_known, ONLINE_S)
     peer = work.view().peer(identity)
-    if peer is None or not peer.own_names or told_host(peer, storage) == storage:
+    if peer is None or not peer.own_names or advertised_host(peer, storage) == storage:
         return
     if not work.text("peer") and identity != work.api.peer_id:
         await work.run("peer-remove", PeerRemove(peer=identity, keep_secret=True))

@@ -237,7 +237,7 @@ def node(view: model.View, peer: model.Peer, cluster_id: str) -> Node:
         zone=heketi.zones({p.id: p.zone or p.id for p in view.peers()})[peer.id],
         hostnames=Hostnames(
             manage=[managed(peer) or peer.hostname],
-            storage=[view.told_host(peer.id, peer.metadata.get(heketi.STORAGE, ""))],
+            storage=[view.advertised_host(peer.id, peer.metadata.get(heketi.STORAGE, ""))],
         ),
         cluster=hex_of(cluster_id),
         tags=peer.tags,

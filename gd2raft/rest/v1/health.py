@@ -14,7 +14,7 @@ from gd2raft.core import findings, model
 from gd2raft.core.findings import Finding, catalog
 from gd2raft.core.monitoring import causes, health_checks, mutes
 from gd2raft.core.monitoring.expected import expected
-from gd2raft.core.monitoring.health_checks import FailingPart, Notice, Seen
+from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT
@@ -202,7 +202,7 @@ def counts(code: str, muted: Set[str]) -> bool:
     return code not in muted and catalog()[code].severity is not findings.Severity.INFO
 
 
-async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> Seen:
+async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> PoolObservation:
     """Collect this peer's observations of the pool and the reports of other peers."""
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
@@ -217,7 +217,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
     }
     online = api.online().keys()
-    return Seen(
+    return PoolObservation(
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),

@@ -106,7 +106,7 @@ class EtcdStore:
         self._tasks: list[asyncio.Task[None]] = []
         self._answers = True
         self._members: tuple[str, ...] = ()
-        self._told: tuple[object, ...] = ()
+        self._notified_status: tuple[object, ...] = ()
         self._failed: Replaced | None = None
         self._why = "it can't be reached"
 
@@ -408,8 +408,8 @@ class EtcdStore:
     def _changed(self) -> None:
         status = self.status()
         seen = (status.role, status.leader, status.term, status.quorum)
-        if seen != self._told:
-            self._told = seen
+        if seen != self._notified_status:
+            self._notified_status = seen
             self._links.on_change()
 
     def _lost(self, error: Replaced) -> None:

@@ -25,7 +25,7 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Protocol, TypeVar
 
-from gd2raft.durable_files import sync_folder
+from gd2raft.durable_files import sync_directory
 from gd2raft.store.raft.errors import StorageError
 
 T = TypeVar("T")
@@ -165,7 +165,7 @@ class RealDisk:
             if isinstance(error, OSError) and error.errno in NO_WRITES:
                 raise DiskFull(str(error)) from error
             raise
-        sync_folder(self._directory)
+        sync_directory(self._directory)
 
     async def open_append(self, name: str, size: int) -> AppendFile:
         def opened() -> AppendFile:
@@ -186,15 +186,15 @@ class RealDisk:
         for name in names:
             with contextlib.suppress(FileNotFoundError, FileExistsError):
                 os.link(self._directory / name, target / name)
-        sync_folder(target)
-        sync_folder(self._directory)
+        sync_directory(target)
+        sync_directory(self._directory)
 
     async def remove(self, name: str) -> None:
         await self.compute(lambda: self._remove(name))
 
     def _remove(self, name: str) -> None:
         (self._directory / name).unlink(missing_ok=True)
-        sync_folder(self._directory)
+        sync_directory(self._directory)
 
     async def compute(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._slow_thread, work)

@@ -17,7 +17,7 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.glusterd import takeover
-from gd2raft.core.monitoring.observations import Facts, Seen, peer_name
+from gd2raft.core.monitoring.observations import Facts, PoolObservation, peer_name
 
 HISTORY_DIVERGED = Code(
     "HISTORY_DIVERGED",
@@ -155,7 +155,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_peers(view, seen)
 
 
-def _of_leadership(seen: Seen) -> Iterator[Finding]:
+def _of_leadership(seen: PoolObservation) -> Iterator[Finding]:
     if any(notice.code == HISTORY_DIVERGED.name for notice in seen.notices):
         return  # That finding explains why nobody leads, and the advice below would not help.
     if not seen.quorum:
@@ -169,7 +169,7 @@ def _of_leadership(seen: Seen) -> Iterator[Finding]:
         yield Finding(NO_LEADER.name, "no leader is known for the pool", About.POOL)
 
 
-def _of_peers(view: model.View, seen: Seen) -> Iterator[Finding]:
+def _of_peers(view: model.View, seen: PoolObservation) -> Iterator[Finding]:
     perhaps = (
         " is offline"
         if seen.quorum

@@ -13,7 +13,7 @@ from gd2raft.features.georep.commands.common import SESSION_PATH
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.records import Session
 from gd2raft.features.georep.stock.names import session_of
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process import installed
 
@@ -21,7 +21,7 @@ PRINT_TEXT = "0"
 """The type of answer whose text `gluster` prints itself."""
 
 
-async def config(call: Call) -> Values:
+async def config(call: GlusterCall) -> Values:
     session, operation = session_of(call), call.text("subop")
     if operation.startswith("get"):
         return await _get(call, session, call.values.get("op_name", ""))
@@ -37,7 +37,7 @@ async def config(call: Call) -> Values:
     return {}
 
 
-async def _get(call: Call, session: Session, name: str) -> Values:
+async def _get(call: GlusterCall, session: Session, name: str) -> Values:
     """Name a file from which `gluster` prints the settings by running GlusterFS's gsyncd.
 
     We print them ourselves if gsyncd cannot: it does not know the daemon's settings, and it does not

@@ -23,7 +23,7 @@ from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.programs.brick_files import first_name
 from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.features.georep.stock import names
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process.mount import MountFailed, MountPlace
 
@@ -118,7 +118,7 @@ class Secondary:
         return ran.output
 
 
-async def create(call: Call) -> Values:
+async def create(call: GlusterCall) -> Values:
     volume = lookup.started_volume(call.view(), call.text("volname"))
     url, force = names.parse(call.text("secondary")), bool(call.number("force"))
     sessions = records.sessions(call.view(), volume.name)
@@ -163,7 +163,7 @@ def _common_keys() -> bytes:
     )
 
 
-async def _check_volume(call: Call, volume: model.Volume, url: names.Url) -> None:
+async def _check_volume(call: GlusterCall, volume: model.Volume, url: names.Url) -> None:
     """Refuse a secondary volume that has files, or that is smaller than the primary."""
     here = call.context.mounts
     there = MountPlace(host=url.host, port=CLIENT_PORT, rundir=here.rundir, logdir=here.logdir)

@@ -7,7 +7,7 @@ from typing import NamedTuple, cast
 from gd2raft.core.plan import Refused, View
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.records import Session
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 
 
 class Url(NamedTuple):
@@ -37,7 +37,7 @@ def _is_valid(url: Url) -> bool:
     return all(names) and bool(common.HOST.fullmatch(url.host))
 
 
-def session_of(call: Call) -> Session:
+def session_of(call: GlusterCall) -> Session:
     """Return the session that the command names. As in glusterd, the user does not matter."""
     url = parse(call.text("secondary"))
     view = cast(View, call.view())

@@ -10,7 +10,7 @@ from gd2raft.core.plan import CommandError
 from gd2raft.features.georep.commands.common import SESSION_PATH
 from gd2raft.features.georep.stock import config, create, status
 from gd2raft.features.georep.stock.names import session_of
-from gd2raft.gluster_cli.call import NOT_SUPPORTED, Call, Refusal
+from gd2raft.gluster_cli.call import NOT_SUPPORTED, GlusterCall, Refusal
 from gd2raft.gluster_cli.procedure import Procedure
 from gd2raft.gluster_cli.wire import Values
 
@@ -27,20 +27,20 @@ WRONG_STATE = {
 }
 
 
-async def _change_state(action: str, call: Call) -> Values:
+async def _change_state(action: str, call: GlusterCall) -> Values:
     body = {"force": bool(call.number("force"))}
     secondary = session_of(call).secondary_id
     await call.change("POST", f"{SESSION_PATH}/{action}", body, secondary=secondary)
     return {}
 
 
-async def _delete(call: Call) -> Values:
+async def _delete(call: GlusterCall) -> Values:
     body = {"reset-sync-time": bool(call.number("reset-sync-time"))}
     await call.change("DELETE", SESSION_PATH, body, secondary=session_of(call).secondary_id)
     return {}
 
 
-HANDLERS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
+HANDLERS: Mapping[int, Callable[[GlusterCall], Awaitable[Values]]] = {
     START: partial(_change_state, "start"),
     STOP: partial(_change_state, "stop"),
     PAUSE: partial(_change_state, "pause"),
@@ -52,7 +52,7 @@ HANDLERS: Mapping[int, Callable[[Call], Awaitable[Values]]] = {
 }
 
 
-async def _run(call: Call) -> Values:
+async def _run(call: GlusterCall) -> Values:
     if (handler := HANDLERS.get(call.number("type"))) is None:
         raise Refusal(
             "gd2raft does not know this geo-replication command; see `gd2 georep --help` for an "
@@ -62,14 +62,14 @@ async def _run(call: Call) -> Values:
     return {"glusterd_workdir": WORKDIR, **await handler(call)}
 
 
-def _not_found(call: Call, error: CommandError) -> str:
+def _not_found(call: GlusterCall, error: CommandError) -> str:
     if call.number("type") == START:
         words = "Session between {primary} and {secondary} has not been created. Please create "
         return f"{words}session and retry.".format_map(call.values)
     return f"Geo-replication {_BETWEEN} does not exist.".format_map(call.values)
 
 
-def _wrong_state(call: Call, error: CommandError) -> str:
+def _wrong_state(call: GlusterCall, error: CommandError) -> str:
     state = session_of(call).state
     if state in ("Started", "Paused") and call.number("type") in (PAUSE, RESUME):
         problem = "already Paused" if state == "Paused" else "is not Paused"

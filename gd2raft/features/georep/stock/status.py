@@ -12,7 +12,7 @@ from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.records import Session
 from gd2raft.features.georep.status import BrickStatus, gather
 from gd2raft.features.georep.stock import names
-from gd2raft.gluster_cli.call import Call
+from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
 
 NONE = "N/A"
@@ -21,7 +21,7 @@ STATES = {"Initializing": "Initializing...", "Stalled": "Faulty", "Unknown": "Of
 """The states that GlusterFS's tools know under another name."""
 
 
-async def status(call: Call) -> Values:
+async def status(call: GlusterCall) -> Values:
     view, volume = call.view(), call.values.get("volname", "")
     sessions = records.sessions(view, lookup.volume(view, volume).name if volume else "")
     if text := call.values.get("secondary"):
