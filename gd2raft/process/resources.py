@@ -7,7 +7,7 @@ import os
 import signal
 from collections.abc import Awaitable, Callable, Collection
 from concurrent.futures import Executor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from structlog.typing import FilteringBoundLogger as Log
@@ -16,6 +16,7 @@ from gd2raft.process.command_line import Launch, Places
 from gd2raft.process.handle import Handle
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
+from gd2raft.process.recent_exits import RecentExits
 from gd2raft.process.spawn import Spawned, spawn
 from gd2raft.process.specs import Timing
 
@@ -42,6 +43,7 @@ class Resources:
     done: Callable[[str], None]
     executor: Executor | None = None
     admit: Callable[[str], Awaitable[int]] | None = None
+    exits: RecentExits = field(default_factory=RecentExits)
 
     def in_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.get_running_loop().run_in_executor(self.executor, work)

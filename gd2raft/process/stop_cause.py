@@ -11,13 +11,17 @@ import signal
 
 from gd2raft.process import log_errors
 from gd2raft.process.handle import Handle
+from gd2raft.process.recent_exits import RecentExits
 from gd2raft.process.shared_process import Member
 
 STOPPED = "it was stopped with a signal or gf_attach, and is not restarted automatically"
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 _SHUTTING_DOWN = r"received signum \((?:15|2)\), shutting down"
 _SHUTTING_DOWN_S = 5.0
-"""Older lines do not count, because another process may have written them to the same log."""
+"""Another process may have written older lines to the same log, so they are ignored.
+
+The same applies to lines from before the exit of another process with that log.
+"""
 _DISK_FAILED = "health-check failed, going down"
 _DISK_FAILED_S = (29.0, 70.0)
 """A brick sends itself SIGTERM 30 s after it has logged that its disk failed.
@@ -26,7 +30,9 @@ In a shared process it is detached at once instead.
 """
 
 
-def was_stopped(handle: Handle | Member, log_offset: int, *, signed_out: bool) -> bool:
+def was_stopped(
+    handle: Handle | Member, log_offset: int, exits: RecentExits, *, signed_out: bool
+) -> bool:
     """Return whether somebody asked the process to exit. Call this as soon as it has exited."""
     log_file, code = handle.line.log_file, handle.exit_code
     if handle.line.foreign:
@@ -36,7 +42,8 @@ def was_stopped(handle: Handle | Member, log_offset: int, *, signed_out: bool) -
         asked = True
     elif code is None:
         ages = log_errors.ages_of(_SHUTTING_DOWN, log_file, log_offset)
-        asked = signed_out or any(age_s <= _SHUTTING_DOWN_S for age_s in ages)
+        age_max_s = min(_SHUTTING_DOWN_S, exits.since_another_s(log_file, handle.pid))
+        asked = signed_out or any(age_s <= age_max_s for age_s in ages)
     else:
         # stop-all-gluster-processes.sh follows up with SIGKILL if a brick is slow to exit.
         asked = abs(code) in _SIGNALS or (signed_out and code == -signal.SIGKILL)

@@ -450,6 +450,8 @@ class Supervisor:
             self._died(handle)
             if handle.exit_code is None:
                 self._unexplained = handle
+        if not (isinstance(handle, Member) and handle.detached):
+            self._resources.exits.add(handle.line.log_file, handle.pid)
         # A stale pid file would make scripts signal whichever process gets that pid next.
         if isinstance(handle, Handle):
             with contextlib.suppress(OSError):
@@ -464,7 +466,9 @@ class Supervisor:
         # A process that fails to start can exit with 2 (ENOENT), which is also SIGINT's number.
         if self._online_at is None and handle.exit_code == signal.SIGINT:
             return False
-        return stop_cause.was_stopped(handle, self._log_offset, signed_out=self._signed_out)
+        return stop_cause.was_stopped(
+            handle, self._log_offset, self._resources.exits, signed_out=self._signed_out
+        )
 
     def _stay_down(self, handle: Running) -> None:
         self.stopped = True

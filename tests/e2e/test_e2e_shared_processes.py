@@ -181,8 +181,12 @@ def a_brick_stopped_by_hand_stays_down_alone(pool: Pool, pid: int) -> None:
 
 
 def a_process_has_one_log_and_one_statedump(peer: Peer, pid: int) -> None:
+    """The log is named after the brick that started the process, which is either brick of `a`."""
+    arguments = peer.machine.gluster_processes()[pid]
+    log = Path(arguments[arguments.index("-l") + 1])
+    assert log.name.endswith(("a-0.log", "a-1.log"))
     peer.gd2_done("volume", "log", "b", "rotate")
-    assert len(list(peer.directory.rglob("*a-0.log.*"))) == 1
+    assert [rotated.stem for rotated in log.parent.glob("*.log.*")] == [log.name]
     assert str(pid) in peer.gd2_done("volume", "statedump", "b").out
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from gd2raft.process.command_line import CommandLine
 from gd2raft.process.handle import Handle
+from gd2raft.process.recent_exits import RecentExits
 from gd2raft.process.stop_cause import was_stopped
 
 pytestmark = pytest.mark.fast
@@ -40,12 +41,28 @@ DISK = "M [MSGID: 113075] [posix-helpers.c:2161:f] 0-v-posix: health-check faile
 def test_only_a_request_to_exit_counts_as_a_manual_stop(
     tmp_path: Path, code: int | None, signed_out: bool, lines: list[tuple[int, str]], stopped: bool
 ) -> None:
-    log, now = tmp_path / "log", datetime.now(UTC)
+    handle = exited(tmp_path / "log", code, lines)
+    assert was_stopped(handle, 0, RecentExits(), signed_out=signed_out) is stopped
+
+
+def test_the_shutdown_of_another_process_with_the_same_log_is_not_a_manual_stop(
+    tmp_path: Path,
+) -> None:
+    handle, exits = exited(tmp_path / "log", None, [(1, SIGNAL)]), RecentExits()
+    exits.add(handle.line.log_file, handle.pid)  # An earlier member of the same process.
+    exits.add(str(tmp_path / "other log"), handle.pid + 1)
+    assert was_stopped(handle, 0, exits, signed_out=False)
+    exits.add(handle.line.log_file, handle.pid + 2)
+    assert not was_stopped(handle, 0, exits, signed_out=False)
+
+
+def exited(log: Path, code: int | None, lines: list[tuple[int, str]]) -> Handle:
+    """Return a process whose log has these lines, each with its age in seconds."""
+    now = datetime.now(UTC)
     log.write_text(
         "".join(
             f"[{now - timedelta(seconds=age_s):%Y-%m-%d %H:%M:%S.%f %z}] {text}\n"
             for age_s, text in lines
         )
     )
-    handle = SimpleNamespace(line=CommandLine(log_file=str(log)), exit_code=code)
-    assert was_stopped(cast(Handle, handle), 0, signed_out=signed_out) is stopped
+    return cast(Handle, SimpleNamespace(line=CommandLine(log_file=str(log)), exit_code=code, pid=7))
