@@ -9,7 +9,7 @@ from bench.integrity.cell import SETTLE_S, Cell, Refused
 from bench.integrity.changes import Effect
 from bench.rig.sides import NotDone, wait_for
 
-COMMIT_ATTEMPTS = 3
+COMMIT_ATTEMPTS = 4
 
 
 def grow(cell: Cell) -> None:
@@ -23,7 +23,7 @@ def grow(cell: Cell) -> None:
 
 
 def shrink(cell: Cell) -> None:
-    """Remove the last set. If the commit is refused, follow the manual and move the files again."""
+    """Remove the last set. If files remain, follow the manual and move the files again."""
     leaving = cell.pool.bricks_of(cell.volume)[-cell.kind.width :]
     command = ("volume", "remove-brick", cell.volume, *leaving)
     cell.workload.run()
@@ -32,7 +32,7 @@ def shrink(cell: Cell) -> None:
         try:
             cell.attempt(*command, "commit")
             break
-        except Refused:
+        except (Refused, NotDone):  # The commit's search for remaining files is not in a dry run.
             if not attempts_left:
                 raise
             cell.pool.gd2(*command, "stop")

@@ -414,7 +414,9 @@ COMPARE_BRICKS = StepKind(
     timeout_s=3600,
     left="directories that were meant for volume {volume} may still be marked as needing self-heal",
 )
-BRICK_EMPTIED = StepKind("brick.emptied", BrickEmptied, undoable=True, timeout_s=60, traceless=True)
+BRICK_EMPTIED = StepKind(
+    "brick.emptied", BrickEmptied, undoable=True, timeout_s=6 * 3600, traceless=True
+)
 CLAIM_DIRECTORIES = StepKind(
     "directories.claim",
     ClaimDirectories,

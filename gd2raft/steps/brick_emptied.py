@@ -11,18 +11,19 @@ import asyncio
 import filecmp
 import os
 import stat
-import time
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
+from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
-LOOK_S = 40.0
-"""Time limit for searching a brick. If no file is found by then, the brick is assumed empty."""
+PASSES_MAX = 5
+"""A file that this many passes cannot find by name is in the trash, or is being deleted."""
 MOUNT_S = 10.0
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from root-squash."""
@@ -33,7 +34,12 @@ LINK_MODE, BEING_MOVED = stat.S_ISVTX, stat.S_ISVTX | stat.S_ISGID
 
 
 async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
-    found, half_moved = await asyncio.to_thread(search, arguments.path, time.monotonic() + LOOK_S)
+    cancelled = threading.Event()
+    try:
+        with explained(arguments.path):
+            found, half_moved = await asyncio.to_thread(search, arguments.path, cancelled)
+    finally:
+        cancelled.set()
     if found is None and half_moved:
         found = await _first_only_here(context, arguments, half_moved)
     if found is not None:
@@ -47,28 +53,46 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     return {}
 
 
-def search(brick: str, deadline: float) -> tuple[str | None, list[str]]:
-    """Search a brick for remaining files until the deadline, ignoring link files.
+def search(brick: str, cancelled: threading.Event) -> tuple[str | None, list[str]]:
+    """Search the whole brick for remaining files, ignoring link files. Raises OSError.
 
-    Returns the first ordinary file found, or None, and the files seen before it whose migration was
+    Return the first ordinary file found, or None, and the files seen before it whose migration was
     interrupted.
+
+    A client can rename a directory so that a pass misses it. Each file also has a handle in
+    .glusterfs that no rename moves, so another pass follows if a handle belongs to an unseen file.
     """
-    half_moved: list[str] = []
-    for entry in _files(brick):
-        if time.monotonic() > deadline:
+    os.stat(brick)  # A brick whose disk is missing must not pass for an empty one.
+    for _ in range(PASSES_MAX):
+        half_moved: dict[int, str] = {}
+        for entry, info, linked in _data(_files([brick], cancelled, ignored_in=brick)):
+            name = os.path.relpath(entry.path, brick)
+            if not linked:
+                return name, list(half_moved.values())
+            half_moved[info.st_ino] = name
+        if not _has_other_handles(brick, half_moved, cancelled):
             break
+    return None, list(half_moved.values())
+
+
+def _has_other_handles(brick: str, inodes: Collection[int], cancelled: threading.Event) -> bool:
+    """Return whether a file other than these has a handle. A directory's handle has one link."""
+    handles = _files([f"{brick}/.glusterfs/{number:02x}" for number in range(256)], cancelled)
+    return any(info.st_nlink > 1 and info.st_ino not in inodes for _, info, _ in _data(handles))
+
+
+def _data(
+    entries: Iterator[os.DirEntry[str]],
+) -> Iterator[tuple[os.DirEntry[str], os.stat_result, bool]]:
+    """Yield each entry that is not a link file, its status, and whether it is being migrated."""
+    for entry in entries:
         try:
             info = entry.stat(follow_symlinks=False)
             linked = LINK_TO in os.listxattr(entry.path, follow_symlinks=False)
         except FileNotFoundError:
             continue
-        if info.st_mode == stat.S_IFREG | LINK_MODE and (linked or not info.st_size):
-            continue
-        name = os.path.relpath(entry.path, brick)
-        if not linked:
-            return name, half_moved
-        half_moved.append(name)
-    return None, half_moved
+        if not (info.st_mode == stat.S_IFREG | LINK_MODE and (linked or not info.st_size)):
+            yield entry, info, linked
 
 
 async def _first_only_here(
@@ -103,21 +127,24 @@ def _served_by(volume: model.Volume, in_mount: Path, left: Path) -> set[str]:
     return {b.id for b in volume.bricks() if b.peer_id in peers and f"<POSIX({b.path}):" in places}
 
 
-def _files(brick: str) -> Iterator[os.DirEntry[str]]:
-    """Yield every entry below the brick that is not a directory."""
-    directories = [brick]
+def _files(
+    directories: list[str], cancelled: threading.Event, ignored_in: str = ""
+) -> Iterator[os.DirEntry[str]]:
+    """Yield all entries below these that are not directories, except NOT_DATA in `ignored_in`."""
     while directories:
         directory = directories.pop()
         try:
             with os.scandir(directory) as entries:
                 for entry in entries:
-                    if directory == brick and entry.name in NOT_DATA:
+                    if cancelled.is_set():
+                        raise InterruptedError("the search was cancelled")
+                    if directory == ignored_in and entry.name in NOT_DATA:
                         continue
                     if entry.is_dir(follow_symlinks=False):
                         directories.append(entry.path)
                     else:
                         yield entry
-        except FileNotFoundError:
+        except (FileNotFoundError, NotADirectoryError):
             continue
 
 

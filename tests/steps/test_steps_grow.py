@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import struct
-import time
+import threading
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -33,8 +33,8 @@ def brick(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def look(brick: Path, seconds: float = 10.0) -> str | None:
-    return search(str(brick), time.monotonic() + seconds)[0]
+def look(brick: Path) -> str | None:
+    return search(str(brick), threading.Event())[0]
 
 
 def test_a_brick_of_empty_directories_is_empty(brick: Path) -> None:
@@ -69,12 +69,36 @@ def test_a_directory_with_a_glusterfs_internal_name_counts_below_the_top_level(b
     assert look(brick) == "dir/.glusterfs/mine"
 
 
-def test_the_search_has_a_time_limit(brick: Path) -> None:
-    for number in range(50):
-        (brick / f"pointer{number}").touch()
-        (brick / f"pointer{number}").chmod(0o1000)
-    (brick / "z").write_text("x")
-    assert look(brick, -1) is None
+def test_an_unfinished_search_does_not_call_a_brick_empty(brick: Path) -> None:
+    cancelled = threading.Event()
+    cancelled.set()
+    with pytest.raises(InterruptedError):
+        search(str(brick), cancelled)
+    with pytest.raises(FileNotFoundError):
+        look(brick / "unmounted")
+
+
+def test_a_file_is_found_although_its_directory_is_renamed_during_the_search(
+    brick: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (brick / "dir/below/left").write_text("data")
+    (brick / ".glusterfs/ab/cd").mkdir(parents=True)
+    os.link(brick / "dir/below/left", brick / ".glusterfs/ab/cd/abcd")
+    scandir = os.scandir
+
+    def rename_first(path):
+        if path == str(brick / "dir") and (brick / "dir/below").exists():
+            (brick / "dir/below").rename(brick / "moved")
+        return scandir(path)
+
+    monkeypatch.setattr(os, "scandir", rename_first)
+    assert look(brick) == "moved/left"
+
+
+def test_a_file_in_the_trash_does_not_block_the_removal(brick: Path) -> None:
+    (brick / ".trashcan").mkdir()
+    os.link(brick / ".glusterfs/00/gfid", brick / ".trashcan/deleted")
+    assert look(brick) is None
 
 
 def view_with_self_heal() -> SimpleNamespace:
