@@ -50,7 +50,7 @@ def file_of_the_install_page(pool: Pool) -> str:
 def test_three_fresh_hosts_reach_a_mounted_volume_and_are_managed_by_files(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(3).start()
+    pool = make_pool(3, "namespaces").start()
     first, text = pool[0], file_of_the_install_page(pool)
     revision = first.status["revision"]
     assert "7 commands" in with_file(first, "diff", text).out

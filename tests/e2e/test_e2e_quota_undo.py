@@ -14,7 +14,7 @@ pytestmark = pytest.mark.real
 def test_a_limit_that_fails_for_a_missing_brick_leaves_the_volume_unlocked(
     make_pool: MakePool,
 ) -> None:
-    pool = make_pool(1).start()
+    pool = make_pool(1, "namespaces").start()
     peer, limit = pool[0], "/v1/quota/v/limit"
     pool.made("v", peers=[0, 0])
     (pool.mount("v").path / "d").mkdir()

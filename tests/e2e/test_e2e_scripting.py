@@ -15,8 +15,9 @@ from pathlib import Path
 import pytest
 from docs_console import ROOT, blocks
 from docs_shell import Shell
+from kit.machine import run_well
 from kit.peer import BIN
-from kit.pool import Pool, open_pool
+from kit.pool import MakePool, Pool, open_pool
 from kit.waiting import until
 
 pytestmark = pytest.mark.real
@@ -127,11 +128,12 @@ def test_tab_completes_names(pool: Pool, line: str, offered: str) -> None:
     assert (done.stdout.split(), done.stderr) == ([wanted], "")
 
 
-def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
+def test_status_and_metrics_agree_with_df(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces").start()
     peer = pool[0]
     disk = peer.brick_directory("disk")
     disk.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "none", disk], check=True)
+    run_well(peer.machine, ["mount", "-t", "tmpfs", "-o", "size=200m", "none", disk])
     peer.gd2_done("volume", "create", "small", peer.brick("disk/a"), peer.brick("disk/b"), "force")
     for words in (("start", "small"), ("quota", "small", "enable"), ("profile", "small", "start")):
         peer.gd2_done("volume", *words)
@@ -164,14 +166,11 @@ def test_status_and_metrics_agree_with_df(pool: Pool) -> None:
     assert [(d["bricks"], d["size"]["capacity"]) for d in disks if d["path"] == str(disk)] == [
         (2, 200 << 20)
     ]
-    print(shown)
     peer.gd2_done("volume", "stop", "small")
     assert re.search(r"^small +stopped .* 35%", peer.gd2_done("status").out, re.M)
     peer.gd2_done("volume", "set", "small", "features.shard", "on")
     assert "cut off" in peer.gd2_done("volume", "reset", "small").err
     assert "cut off" not in peer.gd2_done("volume", "reset", "small").err
-    pool.remove("small")
-    subprocess.run(["umount", "--lazy", disk], check=True)
 
 
 def test_wait_follows_a_heal_and_a_rebalance(pool: Pool) -> None:
