@@ -17,6 +17,11 @@ if TYPE_CHECKING:
 
 ALL_VOLUMES = ("", "all")
 
+DISPERSED_RISK = (
+    "\nnote: GlusterFS can damage a dispersed file that is being written when all peers lose power."
+    "\nIt can also undo a time that is set back while a brick is offline."
+)
+
 
 def create(session: Session, words: Parsed) -> None:
     body = create_body(words)
@@ -41,7 +46,7 @@ def clone(session: Session, words: Parsed) -> None:
 def made_text(how: str, volume: dict[str, Any]) -> str:
     return (
         f"volume {how}: {volume['name']}: success\nstart it to use it: gd2 volume start "
-        f"{volume['name']}"
+        f"{volume['name']}{DISPERSED_RISK if 'Disperse' in volume['type'] else ''}"
     )
 
 

@@ -187,3 +187,12 @@ def test_process_details_are_shown_for_all_started_volumes(gd2, peer, what, line
         "v1",
         "v2",
     ]
+
+
+@pytest.mark.parametrize(("kind", "warns"), [("Disperse", True), ("Replicate", False)])
+def test_creating_a_dispersed_volume_warns_about_a_power_cut(gd2, peer, kind, warns):
+    bricks = [brick_info(host, "/b") for host in ("n1", "n2", "n3")]
+    peer.answers["POST /v1/volumes"] = (201, volume_info(kind, [subvol(kind, bricks)]))
+    layout = "disperse" if warns else "replica"
+    ran = gd2("volume", "create", "v1", layout, "3", "n1:/b", "n2:/b", "n3:/b", peers=peer)
+    assert ran.code == 0 and ("when all peers lose power" in ran.out) is warns
