@@ -6,11 +6,11 @@ This module must not depend on the purpose of any command.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import shlex
-import signal
 from collections.abc import Iterable, Sequence
+
+from gd2raft import subprocesses
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PACKAGES = {
@@ -25,7 +25,6 @@ PACKAGES = {
 COMMAND_S = 25.0
 OUTPUT_CHARS_MAX = 16 << 20
 SHOWN_CHARS_MAX = 400
-END_S = 5.0
 
 Words = tuple[str, ...]
 
@@ -82,16 +81,8 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
             "still waiting for its disk"
         )
     _blocked.pop(tuple(words), None)
-    pipe = asyncio.subprocess.PIPE
     try:
-        process = await asyncio.create_subprocess_exec(
-            *words,
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=pipe,
-            stderr=pipe,
-            env=system_environment(),
-            start_new_session=True,
-        )
+        process = await subprocesses.start(words, env=system_environment())
     except FileNotFoundError:
         package = PACKAGES.get(words[0])
         raise NotInstalled(
@@ -103,32 +94,19 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
             hint="check that the program is executable and that the peer has free memory",
         ) from error
     try:
-        async with asyncio.timeout(timeout_s):
-            out, err = await process.communicate()
-    except TimeoutError:
-        raise TimedOut(f"{shown(words)} did not finish within {timeout_s:g} s") from None
+        code, output, errors = await subprocesses.finish(process, timeout_s, kill=kill)
     finally:
-        if process.returncode is None and kill:
-            await _kill(process)
         if process.returncode is None:
             _blocked[tuple(words)] = process
-    if process.returncode:
-        complaint = (err or out).decode(errors="replace").strip()[-SHOWN_CHARS_MAX:]
+    if code is None:
+        raise TimedOut(f"{shown(words)} did not finish within {timeout_s:g} s")
+    if code:
+        complaint = (errors or output).strip()[-SHOWN_CHARS_MAX:]
         raise ProvisionFailed(
-            f"{shown(words)} failed with exit status {process.returncode}: "
-            f"{complaint or 'it printed no error'}",
+            f"{shown(words)} failed with exit status {code}: {complaint or 'it printed no error'}",
             hint=f"fix the cause that {words[0]} reports; dmesg shows whether a disk has errors",
         )
-    return out[:OUTPUT_CHARS_MAX].decode(errors="replace")
-
-
-async def _kill(process: asyncio.subprocess.Process) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    # A process that is blocked on a dead disk exits only when the disk releases it.
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(END_S):
-            await process.wait()
+    return output[:OUTPUT_CHARS_MAX]
 
 
 def shown(words: Sequence[str]) -> str:

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
-import os
 import shutil
-import signal
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
 
+from gd2raft import subprocesses
 from gd2raft.durable_files import write_durably
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process import installed
+from gd2raft.subprocesses import Outcome
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 PYTHON = "/usr/bin/python3"
@@ -31,20 +29,9 @@ PACKAGES = {
     "setpriv": "util-linux",
     PYTHON: "python3",
 }
+Ran = Outcome
 FOR_PRIMARY = ("rsync", "ssh", PYTHON)
 FOR_SECONDARY = ("rsync", "sshd", "ssh-keyscan", "gluster", "useradd", "setpriv", PYTHON)
-
-
-class Ran(NamedTuple):
-    """The outcome of a program. `code` is None if it was killed for taking too long."""
-
-    code: int | None
-    output: str
-    errors: str
-
-    @property
-    def last_error(self) -> str:
-        return self.errors.strip().rpartition("\n")[2].strip()[:300]
 
 
 def syncdaemon() -> Path:
@@ -73,25 +60,14 @@ def check_installed(context: FeatureContext, programs: Sequence[str]) -> None:
         )
 
 
-async def run(*command: str | Path, feed: bytes = b"", timeout_s: float = 30.0) -> Ran:
+async def run(*command: str | Path, feed: bytes = b"", timeout_s: float = 30.0) -> Outcome:
     """Run a program, and kill it with its children if it takes too long or the call is cancelled."""
-    pipe = asyncio.subprocess.PIPE
     try:
-        process = await asyncio.create_subprocess_exec(
-            *command, stdin=pipe, stdout=pipe, stderr=pipe, env={"PATH": PATH}, process_group=0
-        )
+        process = await subprocesses.start(command, env={"PATH": PATH}, has_input=True)
     except OSError as error:
-        return Ran(127, "", f"cannot run {command[0]}: {error.strerror}")
-    try:
-        output, errors = await asyncio.wait_for(process.communicate(feed), timeout_s)
-    except TimeoutError:
-        return Ran(None, "", f"timed out after {timeout_s:g} s")
-    finally:
-        if process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            await process.wait()
-    return Ran(process.returncode, output.decode(errors="replace"), errors.decode(errors="replace"))
+        return Outcome(127, "", f"cannot run {command[0]}: {error.strerror}")
+    ran = await subprocesses.finish(process, timeout_s, feed=feed)
+    return Outcome(None, "", f"timed out after {timeout_s:g} s") if ran.code is None else ran
 
 
 def keep_file(path: Path, text: str, mode: int = 0o600) -> bool:

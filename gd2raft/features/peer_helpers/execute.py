@@ -6,6 +6,7 @@ import os
 
 import msgspec
 
+from gd2raft import subprocesses
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.devices import run_command
 from gd2raft.feature_context import FeatureContext
@@ -39,7 +40,7 @@ async def execute(call: GlusterCall) -> Values:
         _program(invocation.helper)
     except QueryFailed as error:
         raise Refusal(str(error)) from None
-    outputs = await on_online_peers(call, RUN, invocation, HELPER_S + run_command.END_S)
+    outputs = await on_online_peers(call, RUN, invocation, HELPER_S + subprocesses.KILL_WAIT_S)
     lines = [line for output in outputs for line in output.lines]
     values = {f"output_{number}": line for number, line in enumerate(lines, 1)}
     # `gluster` reports success itself if the count is absent.

@@ -7,7 +7,6 @@ file and therefore needs neither glusterd nor its socket.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import shutil
@@ -17,6 +16,7 @@ from glob import glob
 
 import msgspec
 
+from gd2raft import subprocesses
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, report_of
@@ -126,36 +126,12 @@ def by_lines() -> list[str]:
 
 
 async def _run(command: list[str]) -> tuple[int | None, str]:
-    process = await asyncio.create_subprocess_exec(
-        *command,
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT,
-        start_new_session=True,
-    )
-    assert process.stdout is not None
-    parts: list[bytes] = []
-    code: int | None = None
+    process = await subprocesses.start(command, merge_errors=True)
     try:
-        async with asyncio.timeout(TIMEOUT_S):
-            await _read(process.stdout, parts)
-            code = await process.wait()
-    except TimeoutError:
-        pass
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
-    return code, b"".join(parts).decode(errors="replace")
-
-
-async def _read(stream: asyncio.StreamReader, parts: list[bytes]) -> None:
-    size = 0
-    while chunk := await stream.read(1 << 16):
-        size += len(chunk)
-        if size > OUTPUT_BYTES_MAX:
-            raise QueryFailed(
-                f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries; request the "
-                "summary instead"
-            )
-        parts.append(chunk)
+        outcome = await subprocesses.finish(process, TIMEOUT_S, bytes_max=OUTPUT_BYTES_MAX)
+    except subprocesses.TooMuchOutput:
+        raise QueryFailed(
+            f"glfsheal lists more than {OUTPUT_BYTES_MAX >> 20} MiB of entries; request the "
+            "summary instead"
+        ) from None
+    return outcome.code, outcome.output
