@@ -9,8 +9,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster_cli.wire import Values
-from gd2raft.queries.kind import Answered
-from gd2raft.rest.backend import Api
+from gd2raft.rest.backend import Api, ApiSender
 from gd2raft.rest.local import LocalRequest
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.schemas import ErrorBody
@@ -40,7 +39,7 @@ class Refusal(Exception):
         self.values = values or {}
 
 
-class GlusterCall:
+class GlusterCall(ApiSender):
     """A `gluster` command in progress.
 
     `values` is the request's dict. `key` is the idempotency key, which keeps a repeated command
@@ -70,18 +69,6 @@ class GlusterCall:
         self.warnings: list[str] = []
         self._requests = 0
         self._resolved: Mapping[str, Sequence[str]] = {}
-
-    async def query_peers(
-        self,
-        volume: model.Volume | None,
-        query: str,
-        arguments: Mapping[str, Any],
-        *,
-        peers: Sequence[str],
-        timeout_s: float,
-    ) -> Mapping[str, Answered]:
-        """Make this call a Sender of queries (gd2raft/queries/kind.py)."""
-        return await self.api.ask(volume, query, arguments, peers=peers, timeout_s=timeout_s)
 
     def view(self) -> model.View:
         view = self.api.view()

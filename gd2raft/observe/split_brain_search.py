@@ -22,9 +22,9 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
+from gd2raft.queries.kind import QueryKind
 from gd2raft.tasks import wait_event
 
-ASK = "file-marks"
 ASK_S = 10.0
 FIRST_S, INTERVAL_S_MAX = 2.0, 60.0
 """The interval doubles for as long as files are pending heal."""
@@ -44,6 +44,9 @@ class FileMarks(msgspec.Struct, frozen=True):
     """The marks of the wanted files, by brick id and gfid. Missing files are left out."""
 
     bricks: dict[str, dict[str, Blame]]
+
+
+QUERY = QueryKind("file-marks", Wanted, FileMarks)
 
 
 def is_split(copies: Mapping[str, Blame]) -> bool:
@@ -130,12 +133,15 @@ class SplitBrainSearch:
         if any(suspect_copies.find(view, each) is not None for each in subvol.bricks):
             return None  # The marks of a rolled-back brick describe the past.
         peers = sorted({each.peer_id for each in subvol.bricks})
-        wanted = {"subvolume": number, "gfids": list(gfids)}
-        replies = await self._context.query_peers(volume, ASK, wanted, peers=peers, timeout_s=ASK_S)
-        if any(reply.error for reply in replies.values()):  # An older peer lacks the query.
+        try:
+            wanted = Wanted(number, [uuid.UUID(gfid) for gfid in gfids])
+        except ValueError:  # Another program has put a file into the index.
+            return None
+        replies = await QUERY.send(self._context, volume, wanted, peers=peers, timeout_s=ASK_S)
+        if replies.failures:  # An older peer lacks the query.
             return None
         marks: dict[str, dict[str, Blame]] = {}
-        for reply in replies.values():
-            marks |= reply.read(FileMarks).bricks
+        for reply in replies.values.values():
+            marks |= reply.bricks
         everywhere = (g for g in gfids if all(g in marks.get(b.id, ()) for b in subvol.bricks))
         return frozenset(g for g in everywhere if is_split({b: marks[b][g] for b in marks}))

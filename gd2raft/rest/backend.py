@@ -377,3 +377,21 @@ class Limits(msgspec.Struct, frozen=True, kw_only=True):
     watches_max: int = 64
     watch_s_max: float = 3600.0
     heartbeat_s: float = 15.0
+
+
+class ApiSender:
+    """Lets a request that has an `api` send queries (see Sender in gd2raft/queries/kind.py)."""
+
+    __slots__ = ()
+    api: Api
+
+    async def query_peers(
+        self,
+        volume: model.Volume | None,
+        query: str,
+        arguments: Mapping[str, Any],
+        *,
+        peers: Sequence[str],
+        timeout_s: float,
+    ) -> Mapping[str, Answered]:
+        return await self.api.ask(volume, query, arguments, peers=peers, timeout_s=timeout_s)

@@ -15,8 +15,7 @@ from urllib.parse import parse_qsl, urlencode
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.users import EVERYTHING
-from gd2raft.queries.kind import Answered
-from gd2raft.rest.backend import Api, Limits
+from gd2raft.rest.backend import Api, ApiSender, Limits
 from gd2raft.rest.body import Q, decode_object, to_request
 from gd2raft.rest.reply import Late
 from gd2raft.tasks import loop_time
@@ -37,7 +36,7 @@ class MatchedRoute(Protocol):
     def parameters(self) -> Sequence[Any]: ...
 
 
-class Call:
+class Call(ApiSender):
     """A request in progress. `target` is the percent-encoded path and query string.
 
     The subclasses in http_call.py and local.py supply the request's origin and read its body.
@@ -77,18 +76,6 @@ class Call:
         self._resolved: Mapping[str, Sequence[str]] = {}
 
     # Reading the state
-
-    async def query_peers(
-        self,
-        volume: model.Volume | None,
-        query: str,
-        arguments: Mapping[str, Any],
-        *,
-        peers: Sequence[str],
-        timeout_s: float,
-    ) -> Mapping[str, Answered]:
-        """Make this call a Sender of queries (gd2raft/queries/kind.py)."""
-        return await self.api.ask(volume, query, arguments, peers=peers, timeout_s=timeout_s)
 
     def view(self) -> model.View:
         """Return this peer's state and record its revision for the reply."""

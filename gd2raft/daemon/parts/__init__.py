@@ -264,12 +264,7 @@ class Parts:
             context=self.local.context,
         )
         self.local.queries.add(
-            Query(
-                split_brain_search.ASK,
-                split_brain_search.answer,
-                split_brain_search.Wanted,
-                members_only=True,
-            )
+            Query.of(split_brain_search.QUERY, split_brain_search.answer, members_only=True)
         )
         self.local.queries.add(Query.of(HISTORY, self.observer.history.answer))
 

@@ -14,7 +14,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule
-from gd2raft.gluster.diagnostics.query import Answer, Query
+from gd2raft.gluster.diagnostics.query import Query
 
 QUERY_S = 12.0
 DANGER = "no room reserved for snapshots, and a full pool stops its bricks"
@@ -31,7 +31,9 @@ def _on_devices(view: model.View, request: SnapshotSchedule) -> list[str]:
     ]
 
 
-async def _without_reserve(context: FeatureContext, volume: model.Volume, _: object) -> Answer:
+async def _without_reserve(
+    context: FeatureContext, volume: model.Volume, _: object
+) -> dict[str, bool]:
     """Return the bricks of this peer that are in such a pool of the administrator's."""
     found = {}
     for brick in context.bricks(volume):
@@ -48,10 +50,8 @@ QUERY = Query("snapshot-reserve", _without_reserve)
 async def _on_own_pools(context: FeatureContext, request: SnapshotSchedule) -> list[str]:
     view = context.view()
     volume = lookup.volume(view, request.volume)
-    answers = await context.query_peers(
-        volume, QUERY.name, {}, peers=volume.peer_ids(), timeout_s=QUERY_S
-    )
-    names = [brick_name(view, b) for b in volume.bricks() if answers[b.peer_id].value.get(b.id)]
+    exposed = (await QUERY.send(context, volume, {}, timeout_s=QUERY_S)).merged()
+    names = [brick_name(view, b) for b in volume.bricks() if exposed.get(b.id)]
     if not names:
         return []
     return [
