@@ -16,19 +16,21 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
 from gd2cli import to_https, token
-from gd2cli.problems import OutcomeUnknown, Problem, of_answer
+from gd2cli.problems import NoPeerAnswered, OutcomeUnknown, Problem, of_answer
 from gd2cli.settings import Settings
-from gd2cli.tls_problems import NO_CACERT, OLD_AUTHORITY, UNTRUSTED, WHICH_CA
+from gd2cli.tls_problems import OLD_AUTHORITY, WHICH_CA
 from gd2cli.wire import (
     CLOSED,
     HANGS,
     RESET,
     Endpoint,
     Lost,
+    NeedsCacert,
     NoAnswer,
     NotSent,
     RawAnswer,
     Request,
+    Untrusted,
     exchange,
     look_alive,
 )
@@ -144,7 +146,7 @@ class _Attempt:
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
         self.key = str(uuid.uuid4())
-        self.notes: list[tuple[str, str]] = []
+        self.failures: dict[str, NoAnswer] = {}  # The last one of each endpoint, by its URL.
         self.maybe_done = False
         # Endpoints tried without TLS, each with the certificate error that caused it.
         self.in_clear: dict[Endpoint, str] = {}
@@ -160,7 +162,7 @@ class _Attempt:
                 waiting[:], again = again, []
                 time.sleep(min(AGAIN_AFTER_S, max(0.0, self.deadline - time.monotonic())))
             endpoint = waiting.pop(0)
-            first_time = endpoint.url not in dict(self.notes)
+            first_time = endpoint.url not in self.failures
             raw = self._ask(
                 endpoint, self._share(len(waiting)), again if first_time else [], alone=not waiting
             )
@@ -170,7 +172,7 @@ class _Attempt:
                 return endpoint, raw
             if raw.status != 503:
                 raise self._refused(endpoint, raw)
-            self.notes.append((endpoint.url, "HTTP 503"))
+            self.failures[endpoint.url] = NoAnswer("HTTP 503")
             unavailable = unavailable or (endpoint, raw)
         raise self._no_answer(unavailable)
 
@@ -198,12 +200,12 @@ class _Attempt:
             way, tls = to_https.way_for(self.path, endpoint, self.settings)
             guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
             if guarded and to_https.exposes(self.path, way):
-                raise NotSent(EXPOSED)
+                raise NeedsCacert(EXPOSED)
             if self.settings.api_token and to_https.readable_by_others(way):
-                raise NotSent(EXPOSED)
+                raise NeedsCacert(EXPOSED)
             https = way._replace(scheme="https").url
-            why = dict(self.notes).get(https, "")
-            if way.scheme == "http" and why.startswith(UNTRUSTED):
+            why = self.failures.get(https)
+            if way.scheme == "http" and isinstance(why, Untrusted):
                 self.in_clear[endpoint] = f"{https}: {why}"
             answer = exchange(way, self._request(way), tls, deadline, patience_s)
             if answer.gateway_error:  # The proxy may have forwarded the request.
@@ -222,7 +224,7 @@ class _Attempt:
         return None
 
     def _note(self, endpoint: Endpoint, error: NoAnswer) -> None:
-        self.notes.append((endpoint.url, str(error)))
+        self.failures[endpoint.url] = error
         if error.timed_out:
             self.client.silent.add(endpoint)
 
@@ -313,7 +315,8 @@ class _Attempt:
         return problem
 
     def _no_answer(self, unavailable: tuple[Endpoint, RawAnswer] | None) -> Problem:
-        lines, trail = [*dict(self.notes).items()], [("request id", self.client.request_id)]
+        lines = [(url, str(failure)) for url, failure in self.failures.items()]
+        trail = [("request id", self.client.request_id)]
         if self.maybe_done:
             return OutcomeUnknown(
                 "no answer was received, so the command may or may not have been executed",
@@ -336,11 +339,14 @@ class _Attempt:
                 "the daemon hangs; check whether its process is suspended or its disk is stuck, "
                 "or name other peers with --endpoints (or GD2_ENDPOINTS)"
             )
-        if lines and all(text.startswith(UNTRUSTED) for _, text in lines):
+        untrusted = [isinstance(failure, Untrusted) for failure in self.failures.values()]
+        if untrusted and all(untrusted):
             hint = "nothing was sent; bricks and clients are not affected"
-        if any(text.startswith((NO_CACERT, EXPOSED)) for _, text in lines):
+        if any(isinstance(failure, NeedsCacert) for failure in self.failures.values()):
             hint = f"give --cacert {WHICH_CA}"
-        return Problem(NOBODY, hint=hint, lines=lines, trail=trail)
+        problem = NoPeerAnswered(NOBODY, hint=hint, lines=lines, trail=trail)
+        problem.untrusted = any(untrusted)
+        return problem
 
 
 def has_secret(body: Any) -> bool:

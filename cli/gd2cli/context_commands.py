@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING, Any
 from gd2cli import contexts, to_https
 from gd2cli.client import Client
 from gd2cli.contexts import LOCAL, Context
-from gd2cli.problems import Problem
+from gd2cli.problems import NoPeerAnswered, Problem
 from gd2cli.session import read_answer
 from gd2cli.settings import DEFAULT_ENDPOINT, DEFAULT_SECRET_FILE, Settings
 from gd2cli.spec import Spec
 from gd2cli.tables import table
-from gd2cli.tls_problems import UNTRUSTED
 from gd2cli.wire import NoAnswer
 from gd2cli.words import Grammar, Parsed, WordError
 
@@ -74,7 +73,7 @@ def _verified(settings: Settings) -> tuple[dict[str, Any], bytes]:
         user = _whoami(settings)
         return user, Path(settings.tls.cacert).read_bytes() if settings.tls.cacert else b""
     except Problem as problem:
-        untrusted = any(text.startswith(UNTRUSTED) for _, text in problem.lines)
+        untrusted = isinstance(problem, NoPeerAnswered) and problem.untrusted
         if not untrusted or settings.tls.cacert or not (ca := _fetched_authority(settings)):
             raise
     with tempfile.NamedTemporaryFile() as file:

@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
+from gd2cli import older_daemons
 from gd2cli.client import Previewed
 from gd2cli.problems import USAGE, Problem, clean
 
@@ -44,7 +45,7 @@ def previewing(session: Session) -> Iterator[None]:
         session.warn(previewed.answer.warnings)
         session.show(previewed.answer, functools.partial(preview_text, session.what))
     except Problem as problem:
-        if problem.code == "unknown-parameter" and "dry-run" in problem.message:
+        if older_daemons.lacks_dry_run(problem.code, problem.message):
             problem.message = "this peer's daemon is too old for --dry-run, so nothing was done"
             problem.hint = "upgrade it to 0.7.0 or later, or name another peer with --endpoints"
         raise

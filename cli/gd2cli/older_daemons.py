@@ -22,5 +22,10 @@ def volume_state(volume: dict[str, Any], health: dict[str, Any]) -> str:
 
 
 def unauthorized_has_own_hint(message: str, hint: str) -> bool:
-    """Return whether a 401 has a cause other than the secret. No release has a field for that."""
+    """Return whether a 401 has a cause other than the secret. Up to 0.8.0, it has no `kind`."""
     return "clocks" in hint or "--user" in hint or "API token" in message
+
+
+def lacks_dry_run(code: str, message: str) -> bool:
+    """Return whether a daemon up to 0.6.0 has refused the parameter `dry-run`."""
+    return code == "unknown-parameter" and "dry-run" in message

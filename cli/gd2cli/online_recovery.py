@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from gd2cli.client import NOBODY, Response
-from gd2cli.problems import CONFLICT, OLDER_DAEMON, Problem, clean
+from gd2cli.client import Response
+from gd2cli.problems import CONFLICT, NoPeerAnswered, Problem, clean
 from gd2cli.progress import progress
 from gd2cli.session import Session
 
@@ -29,7 +29,7 @@ def _get(session: Session, *path: str) -> Response:
 
 def needs_files(problem: Problem) -> bool:
     """Return whether no daemon could answer, so that the command must work on the files."""
-    return problem.message == NOBODY or problem.hint == OLDER_DAEMON
+    return isinstance(problem, NoPeerAnswered) or problem.code == "no-such-route"
 
 
 def show(session: Session, answer: Response) -> None:

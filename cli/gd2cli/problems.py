@@ -17,7 +17,7 @@ INTERRUPTED, BROKEN_PIPE = 130, 141
 CODES = {404: NOT_FOUND, 409: CONFLICT, 412: CONFLICT, 503: NO_QUORUM, 504: OUTCOME_UNKNOWN}
 FIELD_CHARS_MAX = 2000
 OTHERS_MAX = 10
-FOR_PROGRAMS = ("devices", "kind", "waiting-helps")
+FOR_PROGRAMS = ("brick-path", "devices", "kind", "waiting-helps")
 """Fields that only repeat what the message or the hint says."""
 OLDER_DAEMON = (
     "that daemon is older than this gd2, or lacks the extension package for this command; "
@@ -74,6 +74,12 @@ class OutcomeUnknown(Problem):
         super().__init__(message, exit_code=OUTCOME_UNKNOWN, hint=hint, lines=lines, trail=trail)
 
 
+class NoPeerAnswered(Problem):
+    """No endpoint answered. `untrusted` is True if one of them had an untrusted certificate."""
+
+    untrusted = False
+
+
 class BadShape(Problem):
     """A response lacks the fields that are needed to display it."""
 
@@ -125,10 +131,10 @@ def _unauthorized(
         "(/var/lib/gd2raft/auth, readable by root); pass the file with --secret-file, or the "
         "secret in GD2_AUTH_SECRET; with --user, use the secret that `gd2 user add` printed"
     )
-    told = _field(items, "hint")
+    own_hint = _field(items, "hint")
     # In these cases the daemon knows the cause, and the pool's secret is not the answer.
-    if older_daemons.unauthorized_has_own_hint(reason, told):
-        hint = told
+    if _field(items, "kind") or older_daemons.unauthorized_has_own_hint(reason, own_hint):
+        hint = own_hint
     return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
 
 
@@ -152,11 +158,11 @@ def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
             fields = {name: value for name, value in fields.items() if name != "peer-id"} | {
                 "peer": f"{host} ({identity})"
             }
-        told = _text(item.get("message"))
+        message = _text(item.get("message"))
         lines += [
             (label, text)
             for name, label in labels.items()
-            if (text := _text(fields.get(name))) and not (name == "error" and text in told)
+            if (text := _text(fields.get(name))) and not (name == "error" and text in message)
         ]
         lines += [("obstacle", text) for text in _text(fields.get("obstacles")).splitlines()]
         lines += [("also", text) for text in _others(fields)]
@@ -171,10 +177,10 @@ def _others(fields: Mapping[str, Any]) -> list[str]:
     import json  # Imported late, because help does not need it.
 
     try:
-        told = json.loads(fields.get("all", ""))
+        texts = json.loads(fields.get("all", ""))
     except (TypeError, ValueError):
         return []
-    return [_text(text) for text in told[1 : 1 + OTHERS_MAX]] if isinstance(told, list) else []
+    return [_text(text) for text in texts[1 : 1 + OTHERS_MAX]] if isinstance(texts, list) else []
 
 
 def _fields(item: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from gd2cli.client import NOBODY
-from gd2cli.problems import NO_QUORUM, OUTCOME_UNKNOWN, Problem
+from gd2cli.problems import NO_QUORUM, OUTCOME_UNKNOWN, NoPeerAnswered, Problem
 from gd2cli.recovery_commands import CONFIG, become_daemon
 from gd2cli.spec import Spec
 from gd2cli.words import Grammar, Parsed
@@ -45,7 +44,9 @@ def undo(session: Session, words: Parsed) -> None:
     try:
         session.client.write("POST", "takeover", "back", body={})
     except Problem as problem:
-        if problem.exit_code not in (NO_QUORUM, OUTCOME_UNKNOWN) and problem.message != NOBODY:
+        if problem.exit_code not in (NO_QUORUM, OUTCOME_UNKNOWN) and not isinstance(
+            problem, NoPeerAnswered
+        ):
             raise
     become_daemon(session, words, ["takeover", "undo"])
 

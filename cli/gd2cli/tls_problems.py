@@ -6,8 +6,6 @@ import re
 import ssl
 import time
 
-UNTRUSTED = "its certificate "
-NO_CACERT = "--cacert "
 CA_FILE = "tls/services/ca.pem from the state directory of a peer"
 IF_OWN = "If the server has its own certificate (cert-file or a reverse proxy)"
 WHICH_CA = f"a copy of {CA_FILE}. {IF_OWN}, give the CA that issued it instead"
@@ -44,7 +42,7 @@ def untrusted(error: ssl.SSLCertVerificationError, host: str) -> str:
             f"was issued by an authority that is not trusted here ({error.verify_message}): give "
             f"--cacert {WHICH_CA}"
         )
-    return UNTRUSTED + why
+    return f"its certificate {why}"
 
 
 def by_old_authority(sock: object) -> bool:

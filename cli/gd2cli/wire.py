@@ -48,6 +48,14 @@ class NotSent(NoAnswer):
     """
 
 
+class Untrusted(NotSent):
+    """The peer's certificate could not be verified."""
+
+
+class NeedsCacert(NotSent):
+    """The request can be sent safely only with a usable --cacert."""
+
+
 class Lost(NoAnswer):
     """The request may have arrived, but no response was received.
 
@@ -204,7 +212,7 @@ def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPCo
         connection.connect()
     except ssl.SSLCertVerificationError as error:
         connection.close()
-        raise NotSent(tls_problems.untrusted(error, endpoint.host)) from None
+        raise Untrusted(tls_problems.untrusted(error, endpoint.host)) from None
     except (OSError, UnicodeError, ValueError) as error:
         connection.close()
         raise NotSent(reason_of(error), isinstance(error, TimeoutError)) from None
@@ -245,7 +253,7 @@ def _context(tls: Tls, _changed: tuple[int, ...]) -> ssl.SSLContext:
             cafile=tls.cacert or None, cadata=tls.proved_ca or None
         )
     except (OSError, ValueError) as error:
-        raise NotSent(f"{tls_problems.NO_CACERT}{tls.cacert}: {reason_of(error)}") from None
+        raise NeedsCacert(f"--cacert {tls.cacert}: {reason_of(error)}") from None
     if tls.pool_ca and not tls.cacert:
         with contextlib.suppress(OSError):
             context.load_verify_locations(tls.pool_ca)

@@ -37,6 +37,7 @@ class FoundPeer(msgspec.Struct, frozen=True, kw_only=True):
     tls_key: Annotated[str, ADDED] = ""
     instance: Annotated[str, ADDED] = ""
     awaited: Annotated[bool, ADDED] = True
+    refusal_kind: Annotated[str, ADDED] = ""  # A symbol for `refusal`, such as "in-pool".
 
     def record(self, zone: str, metadata: dict[str, str]) -> model.Peer:
         """Build the peer's record. If `zone` is "", use the zone that the daemon reported."""

@@ -10,13 +10,12 @@ different names, and a replica would then miss the heals that are pending for it
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 
 from gd2raft.commands.step_kinds import COPY_STORAGE
 from gd2raft.core import model
 from gd2raft.core.plan import Conflict, Refused, View
-from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool import feature_levels, older_messages
 from gd2raft.core.transactions.phases import Transaction
 
 CLONE = "volume-clone"
@@ -121,10 +120,10 @@ def explain_old_leader(leader: model.Peer | None, command: str, refusal: Refused
     """
     if leader is None or feature_levels.level_of(leader.steps) >= feature_levels.FEATURE_LEVEL:
         return refusal
-    field = re.search(r" is malformed: .*unknown field `([^`]+)`", refusal.message)
+    field = older_messages.unknown_field(refusal)
     if refusal.code != "unknown-command" and not field:
         return refusal
-    what = f"{field[1]} of {command}" if field else command
+    what = f"{field} of {command}" if field else command
     return Refused(
         f"peer {leader.hostname} leads the pool and runs gd2raft "
         f"{feature_levels.version_of(leader.steps)}, which does not support {what}",

@@ -141,6 +141,7 @@ def check_found(
             hint="a peer can join only if it has no volumes and is not in another pool; if it "
             "has joinneedstoken set, use `gd2 peer invite`",
             code="peer-refuses",
+            fields={"kind": found.refusal_kind} if found.refusal_kind else {},
         )
     wanted = set(map(canonical_address, (found.address, *found.other_addresses)))
     for peer in peers:

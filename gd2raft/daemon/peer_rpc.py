@@ -156,12 +156,11 @@ class PeerRpc:
         outcome = await self._steps.run(call)
         if outcome.problem and outcome.problem.unreachable:  # The step was not attempted.
             raise RpcRefusal(BUSY, outcome.problem.error)
-        error, hint, away = (
-            (outcome.problem.error, outcome.problem.hint, outcome.problem.away)
-            if outcome.problem
-            else ("", "", False)
-        )
-        return methods.StepReply(msgspec.json.encode(outcome.facts), cut(error), cut(hint), away)
+        facts, problem = msgspec.json.encode(outcome.facts), outcome.problem
+        if problem is None:
+            return methods.StepReply(facts, "", "")
+        error, hint, path = cut(problem.error), cut(problem.hint), cut(problem.path)
+        return methods.StepReply(facts, error, hint, problem.away, problem.kind[:255], path)
 
     async def on_state(self, connection: Connection, request: methods.Empty) -> methods.PeerState:
         """Return this peer's state. A joining peer first waits for it, to save the caller polling."""

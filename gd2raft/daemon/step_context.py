@@ -55,7 +55,10 @@ class StepDependencies:
                 self.steps[name], DaemonStepContext(self, transaction), arguments, undo=undo
             )
         except StepFailed as error:
-            raise StepError(str(error), error.hint, away=isinstance(error, DiskAway)) from error
+            away = isinstance(error, DiskAway)
+            raise StepError(
+                str(error), error.hint, away=away, kind=error.kind, path=error.path
+            ) from error
 
 
 class DaemonStepContext:

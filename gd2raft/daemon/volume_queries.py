@@ -160,7 +160,10 @@ class VolumeQueries:
 
     async def answer(self, name: str, ask: str, arguments: Mapping[str, Any]) -> Answered:
         if (query := self._queries.get(ask)) is None:
-            return Answered(error=f"this peer's daemon {UNSUPPORTED} {ask!r}; upgrade it")
+            return Answered(
+                value={"kind": UNSUPPORTED},
+                error=f"this peer's daemon does not support the query {ask!r}; upgrade it",
+            )
         try:
             decoded = msgspec.convert(arguments, query.arguments)
         except msgspec.ValidationError as error:

@@ -33,10 +33,11 @@ REFUSALS = {errno.EROFS: "is read-only", errno.EDQUOT: "is over its quota", errn
 
 
 class MachineNotice(NamedTuple):
-    """A notice. `code` is its `gd2 health` code."""
+    """A notice. `code` is its `gd2 health` code. `read_only` has the paths of such bricks."""
 
     code: str
     what: str
+    read_only: tuple[str, ...] = ()
 
 
 class Serving(NamedTuple):
@@ -61,13 +62,14 @@ def look(
         if (volume := view.volume(name)) and volume.state is model.VolumeState.STARTED
     ]
     names = _process_names(processes)
+    read_only = _read_only_bricks(volumes, peer.id if peer else "")
     found = {
         FOLDER_UNWRITABLE: [
             f"the disk of its {purpose}, {path}, {trouble}"
             for purpose, path in directories.items()
             if (trouble := unwritable(path))
         ]
-        + _read_only_bricks(volumes, peer.id if peer else ""),
+        + [READ_ONLY_BRICK.format(path) for path in read_only],
         SOCKET_LOST: [
             f"{names[pid]} has lost its socket"
             for pid in dict.fromkeys(p.pid for p in processes if not os.path.lexists(p.socket))
@@ -82,7 +84,11 @@ def look(
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
     return [
-        MachineNotice(code, f"peer {peer.name if peer else '(local)'}: {'; '.join(texts)}")
+        MachineNotice(
+            code,
+            f"peer {peer.name if peer else '(local)'}: {'; '.join(texts)}",
+            tuple(read_only) if code == FOLDER_UNWRITABLE else (),
+        )
         for code, texts in found.items()
         if texts
     ]
@@ -123,7 +129,7 @@ def unwritable(path: str) -> str:
 
 
 def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str]:
-    """Report bricks on read-only disks, which keep running but fail every write.
+    """Return the paths of bricks on read-only disks, which keep running but fail every write.
 
     The mount table is checked first, because accessing a brick's disk may hang.
     """
@@ -142,7 +148,7 @@ def _read_only_bricks(volumes: Sequence[model.Volume], peer_id: str) -> list[str
         mount[1].rstrip("/") + "/" for mount in mounts if READ_ONLY & set(mount[3].split(","))
     )
     return [
-        READ_ONLY_BRICK.format(path)
+        path
         for path in paths
         if f"{path}/".startswith(suspects) and unwritable(path) == REFUSALS[errno.EROFS]
     ]

@@ -23,6 +23,7 @@ OF_PATH = {
     "no-parent": "Failed to create brick directory for brick "
     "{host}:{path}. Reason : No such file or directory ",
     "in-use": "{path} is already part of a volume",
+    "in-use-not-empty": "{path} is already part of a volume",
     "parent-in-use": "parent directory {path} is already part of a volume",
 }
 """Maps the reason why a brick's peer has rejected a path to glusterd's message."""
@@ -60,10 +61,19 @@ def staged_on(call: GlusterCall, host: str, words: str) -> str:
     return f"Pre Validation failed on {host}. {words}"
 
 
+def _path_fault(error: CommandError) -> tuple[str, str]:
+    """Return why a brick's peer has rejected a path, and that path."""
+    if kind := error.fields.get("kind"):
+        return kind, error.fields.get("brick-path", "")
+    return older_messages.bad_brick_path(error)
+
+
 def bad_path(call: GlusterCall, error: CommandError) -> str:
     host = error.fields.get("peer", "")
-    kind, path = older_messages.bad_brick_path(error)
-    return staged_on(call, host, OF_PATH[kind].format(host=host, path=path)) if kind else ""
+    kind, path = _path_fault(error)
+    return (
+        staged_on(call, host, OF_PATH[kind].format(host=host, path=path)) if kind in OF_PATH else ""
+    )
 
 
 def still_running(call: GlusterCall, _error: CommandError) -> str:
@@ -72,7 +82,7 @@ def still_running(call: GlusterCall, _error: CommandError) -> str:
 
 
 def not_emptied(call: GlusterCall, error: CommandError) -> str:
-    if not older_messages.is_not_empty(error):
+    if _path_fault(error)[0] not in ("not-empty", "in-use-not-empty"):
         return bad_path(call, error)
     words = (
         "Brick not available.It may be containing or be contained by an existing brick."

@@ -38,7 +38,8 @@ Table = Mapping[str, Words | StatusMessage]
 
 
 def not_joining(call: GlusterCall, error: CommandError) -> str:
-    if not older_messages.has_pool_or_volumes(error):
+    kind = error.fields.get("kind") or older_messages.join_refusal_kind(error)
+    if kind not in ("in-pool", "has-volumes"):
         return ""
     host = call.text("hostname")
     return f"{host} is either already part of another cluster or having volumes configured"

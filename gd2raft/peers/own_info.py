@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import secrets
+from typing import NamedTuple
 
 import structlog
 
@@ -18,6 +19,13 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.hello import HelloInfo, key_id_of
 
 log = structlog.get_logger("joining")
+
+
+class JoinRefusal(NamedTuple):
+    """Why this peer will not join a pool. `kind` is a symbol for programs (see AskReply)."""
+
+    kind: str
+    text: str
 
 
 class OwnInfo:
@@ -45,8 +53,8 @@ class OwnInfo:
             feature_levels.FEATURE_LEVEL,
         )
 
-    def about(self, refusal: str) -> methods.AskReply:
-        """Build the reply to a probe. `refusal` is why this peer will not join, or ""."""
+    def about(self, refusal: JoinRefusal | None) -> methods.AskReply:
+        """Build the reply to a probe. `refusal` is why this peer will not join, if it will not."""
         return methods.AskReply(
             peer_id=self._pool.peer_id,
             pool_id=self._pool.pool_id,
@@ -55,7 +63,8 @@ class OwnInfo:
             op_version_min=model.OP_VERSION_MIN,
             op_version_max=installed.op_version(),
             steps=list(self._abilities),
-            refusal=refusal,
+            refusal=refusal.text if refusal else "",
+            refusal_kind=refusal.kind if refusal else "",
             client_host=self._config.client_host,
             peer_port=self._config.peer_port,
             store=self._config.store,

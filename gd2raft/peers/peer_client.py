@@ -201,7 +201,13 @@ class PeerClient:
             if not reply.error:
                 return StepOutcome(facts=facts)
             problem = StepProblem(
-                peer_id=peer_id, step=call.kind, error=reply.error, hint=reply.hint, away=reply.away
+                peer_id=peer_id,
+                step=call.kind,
+                error=reply.error,
+                hint=reply.hint,
+                away=reply.away,
+                kind=reply.kind,
+                path=reply.path,
             )
         return StepOutcome(problem=problem)
 

@@ -158,6 +158,7 @@ class PoolSwitch:
                 0,
                 "it is missing together with its directory, although this peer is a member of a "
                 "pool (its disk may have been replaced)",
+                "missing",
             )
         directory.mkdir(parents=True, exist_ok=True)
         if (directory / ADOPTED).exists():

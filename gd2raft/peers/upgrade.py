@@ -16,7 +16,7 @@ import structlog
 from gd2raft.commands.old_daemons import OP_VERSION_LOCK
 from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put
-from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool import feature_levels, older_messages
 from gd2raft.membership import Membership
 from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.rpc.hello import HelloInfo, Refusal
@@ -44,7 +44,7 @@ def too_old(feature_level: int, hello: HelloInfo) -> Refusal | None:
 
 def is_too_old(peer_id: str, code: str, message: str) -> bool:
     """Return whether a connection was refused because this daemon, not the other, is too old."""
-    return code == OLD_DAEMON and message.startswith(f"peer {peer_id} ")
+    return code == OLD_DAEMON and older_messages.names_as_too_old(message, peer_id)
 
 
 class PoolUpgrade:

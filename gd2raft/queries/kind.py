@@ -10,13 +10,14 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.plan import Failed
+from gd2raft.core.pool import older_messages
 
 A = TypeVar("A")
 R = TypeVar("R")
 T = TypeVar("T")
 QUERY_S = 15.0
-UNSUPPORTED = "does not support the query"
-"""Part of the error from a daemon that does not know a query. The message has no code for that."""
+UNSUPPORTED = "unsupported"
+"""The `kind` in the value of an error from a daemon that does not know a query."""
 
 
 class Answered(msgspec.Struct, frozen=True, kw_only=True):
@@ -32,7 +33,8 @@ class Answered(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def unsupported(self) -> bool:
         """Whether the peer's daemon is too old for the query."""
-        return UNSUPPORTED in self.error
+        marked = bool(self.error) and self.value.get("kind") == UNSUPPORTED
+        return marked or older_messages.is_unsupported_query(self.error)
 
     def read(self, type_: type[T]) -> T:
         """Return the answer as the struct that the query returned. Check `error` first."""

@@ -23,7 +23,7 @@ from gd2raft.recovery import recover
 from gd2raft.recovery.recover import RecoveryRefused
 from gd2raft.store.raft import offline_log
 from gd2raft.store.raft.disk import DiskFull
-from gd2raft.store.raft.errors import NEWER, SnapshotCorrupt, StorageError
+from gd2raft.store.raft.errors import SnapshotCorrupt, StorageError
 from gd2raft.store.raft.offline_log import Salvaged
 
 WARNING = """\
@@ -285,7 +285,7 @@ def export_in(file: Path) -> Salvaged:
     except SnapshotCorrupt as error:
         way_out = (
             "upgrade gd2raft on this machine"
-            if NEWER in error.trouble
+            if error.fault == "newer"
             else "it is not a complete export. Use another copy, or make a new one on a running "
             "peer: gd2 cluster export FILE"
         )

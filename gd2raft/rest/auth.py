@@ -175,11 +175,14 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
             token, secret, algorithms=list(ALGORITHMS), leeway=LEEWAY_S, options=options
         )
     except jwt.ExpiredSignatureError:
-        raise refusal("the token has expired", f"create a new token; {_clocks()}") from None
+        raise refusal(
+            "the token has expired", f"create a new token; {_clocks()}", "clock"
+        ) from None
     except jwt.ImmatureSignatureError:
         raise refusal(
             "the token is from the future: its time of issue is later than this peer's clock",
             _clocks(),
+            "clock",
         ) from None
     except jwt.InvalidSignatureError:
         raise refusal(
@@ -208,6 +211,7 @@ def _read(token: str, secret: Key) -> dict[str, Any]:
         raise refusal(
             f"the token's exp claim is more than {LIFE_S_MAX // 3600} hours in the future",
             f"create a short-lived token for each request; {_clocks()}",
+            "clock",
         )
     return claims
 
@@ -260,5 +264,7 @@ def _quotable(text: str) -> str:
     return "".join(c for c in text if c.isascii() and c.isprintable() and c not in '"\\')
 
 
-def refusal(reason: str, hint: str) -> Unauthorized:
-    return Unauthorized(f"unauthorized: {reason}", hint=hint, fields={"reason": reason})
+def refusal(reason: str, hint: str, kind: str = "") -> Unauthorized:
+    """Build a 401. `kind` is clock, user or api-token if the pool's secret is not the cause."""
+    fields = {"reason": reason} | ({"kind": kind} if kind else {})
+    return Unauthorized(f"unauthorized: {reason}", hint=hint, fields=fields)

@@ -271,17 +271,23 @@ class StepMessage(Message, frozen=True, array_like=True):
 
 class StepReply(Message, frozen=True, array_like=True):
     """The outcome of a step. `facts` is JSON. `error` is empty on success. `away` is true if the
-    work to undo is on a disk that is offline.
+    work to undo is on a disk that is offline. `kind` is a symbol for the cause, and `path` is the
+    directory at fault. Both may be empty.
     """
 
     facts: Payload
     error: Text
     hint: Text
     away: bool = False
+    kind: Name = ""
+    path: Text = ""
 
 
 class AskReply(Message, frozen=True, array_like=True):
-    """Describes the probed peer. `refusal` says why it will not join a pool, or is empty."""
+    """Describes the probed peer. `refusal` says why it will not join a pool, or is empty.
+    `refusal_kind` is a symbol for that reason: has-volumes, has-devices, in-pool, invited or
+    needs-token.
+    """
 
     peer_id: Name
     pool_id: Name
@@ -295,6 +301,7 @@ class AskReply(Message, frozen=True, array_like=True):
     peer_port: Port = 0
     store: Name = "raft"
     hooks: Names = []
+    refusal_kind: Name = ""
 
 
 class Invitation(Message, frozen=True, array_like=True):
@@ -358,12 +365,18 @@ class Moved(Message, frozen=True, array_like=True):
     address: Name
 
 
+NOTICE_PATHS_MAX = 64
+
+
 class Notice(Message, frozen=True, array_like=True):
-    """The leader's notice to the administrator about a peer. `code` is a `gd2 health` code."""
+    """The leader's notice to the administrator about a peer. `code` is a `gd2 health` code.
+    `read_only` holds the paths of the bricks that the notice reports as read-only.
+    """
 
     code: Name
     peer_id: Name
     what: Text
+    read_only: Annotated[list[Text], Meta(max_length=NOTICE_PATHS_MAX)] = []
 
 
 class PeerState(Message, frozen=True, array_like=True):

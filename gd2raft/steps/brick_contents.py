@@ -95,5 +95,8 @@ def _names(path: str) -> list[str]:
 def _not_empty(path: str, found: str, danger: str, hint: str) -> StepFailed:
     former = "is already part of a volume and " if mark_of(path) else ""
     return StepFailed(
-        f"brick path {path} {former}is not empty (it contains {found!r}), and {danger}", hint=hint
+        f"brick path {path} {former}is not empty (it contains {found!r}), and {danger}",
+        hint=hint,
+        kind="in-use-not-empty" if former else "not-empty",
+        path=path,
     )

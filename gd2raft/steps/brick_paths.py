@@ -207,6 +207,8 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
         raise StepFailed(
             f"brick path {path}: its parent directory {parent} does not exist",
             hint=f"create it with: mkdir -p {shlex.quote(parent)}",
+            kind="no-parent",
+            path=path,
         ) from None
     except OSError as error:
         raise explain(path, error) from error
@@ -230,13 +232,20 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
             hint="specify the directory that the link points to",
         )
     if not stat.S_ISDIR(found.st_mode):
-        raise StepFailed(f"brick path {path} is not a directory", hint="specify a directory")
+        raise StepFailed(
+            f"brick path {path} is not a directory",
+            hint="specify a directory",
+            kind="not-a-directory",
+            path=path,
+        )
     if not allow_root:
         _check_root(path, found.st_dev)
     if not allow_mount and found.st_dev != above.st_dev:
         raise StepFailed(
             f"brick path {path} is a mount point. Please create a sub-directory under it",
             hint="use a subdirectory, or add force to use the mount point anyway",
+            kind="mount-point",
+            path=path,
         )
     return False
 
@@ -247,6 +256,8 @@ def _check_root(path: str, device: int) -> None:
             f"brick path {path} is on the root partition, so a full brick would stop the machine",
             hint="use a separate file system, or add force; create and add-brick also accept "
             "--allow-root-dir (over REST: the flag allow-root-dir)",
+            kind="root-partition",
+            path=path,
         )
 
 
@@ -254,14 +265,15 @@ def check_free(path: str) -> None:
     """Raise StepFailed if the path or one of its ancestors is already a brick."""
     for directory in _upwards(path):
         if (mark := mark_of(str(directory))) is not None:
-            where = (
-                f"brick path {path}" if str(directory) == path else f"parent directory {directory}"
-            )
+            itself = str(directory) == path
+            where = f"brick path {path}" if itself else f"parent directory {directory}"
             raise StepFailed(
                 f"{where} is already part of a volume ({mark})",
                 hint="use a new directory, or to reuse this one add force, or --reuse-bricks "
                 "with create and add-brick (over REST: the flag reuse-bricks). For reset-brick, "
                 "empty the directory and commit without force.",
+                kind="in-use" if itself else "parent-in-use",
+                path=str(directory),
             )
 
 

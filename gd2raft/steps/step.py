@@ -30,11 +30,17 @@ class RunningBrick(msgspec.Struct, frozen=True):
 
 
 class StepFailed(Exception):
-    """A step failed for an external reason. It says what happened, where, and what to do."""
+    """A step failed for an external reason. It says what happened, where, and what to do.
 
-    def __init__(self, message: str, *, hint: str = "") -> None:
+    `kind` is a symbol for callers that must tell one cause from another, and `path` is the
+    directory at fault. They become the fields `kind` and `brick-path` of the command's error.
+    """
+
+    def __init__(self, message: str, *, hint: str = "", kind: str = "", path: str = "") -> None:
         super().__init__(message)
         self.hint = hint
+        self.kind = kind
+        self.path = path
 
 
 class DiskAway(StepFailed):

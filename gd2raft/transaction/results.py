@@ -39,8 +39,9 @@ def answer_of(ended: Remembered, revision: int, identity: str) -> Done:
     if (error := ended.error) is None:
         return Done(revision, ended.result, ended.warnings)
     fields = {name: error.get(name, "") for name in ("peer-id", "step", "error")}
-    if host := error.get("peer"):
-        fields["peer"] = host
+    for name, stored in (("peer", "peer"), ("kind", "error-kind"), ("brick-path", "brick-path")):
+        if value := error.get(stored):
+            fields[name] = value
     message = error.get("message") or error["error"]
     raise Failed(
         message,

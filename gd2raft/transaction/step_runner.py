@@ -29,12 +29,19 @@ Do = Callable[[str, str, Any, bool], Any]
 
 
 class StepError(Exception):
-    """A step failed. `away` is True if an undo needs a disk that is unavailable."""
+    """A step failed. `away` is True if an undo needs a disk that is unavailable.
 
-    def __init__(self, message: str, hint: str = "", *, away: bool = False) -> None:
+    `kind` and `path` are those of StepFailed.
+    """
+
+    def __init__(
+        self, message: str, hint: str = "", *, away: bool = False, kind: str = "", path: str = ""
+    ) -> None:
         super().__init__(message)
         self.hint = hint
         self.away = away
+        self.kind = kind
+        self.path = path
 
 
 class StepRunner:
@@ -133,7 +140,10 @@ class StepRunner:
                         return self._problem(call, refusal)
                     facts = await self._do(call.kind, call.transaction, arguments, call.undo)
         except StepError as error:
-            return self._problem(call, str(error), hint=error.hint, away=error.away and call.undo)
+            away = error.away and call.undo
+            return self._problem(
+                call, str(error), hint=error.hint, away=away, kind=error.kind, path=error.path
+            )
         except TimeoutError:
             return self._problem(
                 call,

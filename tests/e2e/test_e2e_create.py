@@ -165,7 +165,9 @@ def test_a_path_that_cannot_be_a_brick_is_refused_even_with_force(
     file.write_text("data")
     directory.mkdir()
     link.symlink_to(directory)
-    refused(pool, place(pool, file), 500, str(file), "is not a directory")
+    refused(pool, answer := place(pool, file), 500, str(file), "is not a directory")
+    fields = answer.body["errors"][0]["fields"]
+    assert (fields["kind"], fields["brick-path"]) == ("not-a-directory", str(file))
     refused(pool, place(pool, link), 500, str(link), "symbolic link")
     refused(pool, place(pool, file / "below"), 500, str(file))
     refused(pool, place(pool, peer.bricks / "no" / "parent"), 500, "parent directory", "mkdir -p")

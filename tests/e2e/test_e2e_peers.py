@@ -85,6 +85,8 @@ def test_many_peers_join_at_once_and_one_failure_keeps_all_of_them_out(make_pool
         and "1 of 4 peers cannot join, so none were added" in ran.err
         and "it has 1 volume (precious)" in ran.err
     )
+    answer = first.call("POST", "/v1/peers", {"addresses": [precious.address]})
+    assert answer.body["errors"][0]["fields"]["kind"] == "has-volumes"
     ran = first.gd2("peer", "probe", *newcomers, free, f"{first.address}:24007")
     assert (
         ran.code == 1

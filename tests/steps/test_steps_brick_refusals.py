@@ -42,6 +42,7 @@ def test_a_missing_parent_is_refused_even_with_force(place: Place) -> None:
         f"its parent directory {place.bricks}/no does not exist" in str(error)
         and "mkdir" in error.hint
     )
+    assert (error.kind, error.path) == ("no-parent", f"{place.bricks}/no/b1")
 
 
 def test_a_file_is_refused(place: Place) -> None:
@@ -127,6 +128,7 @@ def test_a_directory_inside_a_brick_is_refused(place: Place, name: str) -> None:
     mark(place.bricks / "old", name=name)
     error = place.refused(place.bricks / "old/sub/b")
     assert f"parent directory {place.bricks}/old is already part of a volume ({name})" in str(error)
+    assert (error.kind, error.path) == ("parent-in-use", f"{place.bricks}/old")
 
 
 def test_a_directory_inside_a_brick_is_refused_through_a_link_too(place: Place) -> None:

@@ -795,10 +795,26 @@ static bool complete_step_reply(struct gd2_step_reply *m, bool strict)
 	if (gd2_characters(&m->hint) > 8192)
 		return false;
 	if (!m->away_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->kind_present || m->path_present || m->unknown_count))
 			return false;
 		m->away = false;
 		m->away_present = true;
+	}
+	if (!m->kind_present) {
+		if (strict && (m->path_present || m->unknown_count))
+			return false;
+		m->kind = gd2_text("");
+		m->kind_present = true;
+	} else if (gd2_characters(&m->kind) > 255) {
+		return false;
+	}
+	if (!m->path_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->path = gd2_text("");
+		m->path_present = true;
+	} else if (gd2_characters(&m->path) > 8192) {
+		return false;
 	}
 	(void)strict;
 	m->unknown_count = 0;
@@ -912,7 +928,7 @@ static bool complete_ask_reply(struct gd2_ask_reply *m, bool strict)
 	if (gd2_characters(&m->refusal) > 8192)
 		return false;
 	if (!m->client_host_present) {
-		if (strict && (m->peer_port_present || m->store_present || m->hooks_present || m->unknown_count))
+		if (strict && (m->peer_port_present || m->store_present || m->hooks_present || m->refusal_kind_present || m->unknown_count))
 			return false;
 		m->client_host = gd2_text("");
 		m->client_host_present = true;
@@ -920,13 +936,13 @@ static bool complete_ask_reply(struct gd2_ask_reply *m, bool strict)
 		return false;
 	}
 	if (!m->peer_port_present) {
-		if (strict && (m->store_present || m->hooks_present || m->unknown_count))
+		if (strict && (m->store_present || m->hooks_present || m->refusal_kind_present || m->unknown_count))
 			return false;
 		m->peer_port = 0;
 		m->peer_port_present = true;
 	}
 	if (!m->store_present) {
-		if (strict && (m->hooks_present || m->unknown_count))
+		if (strict && (m->hooks_present || m->refusal_kind_present || m->unknown_count))
 			return false;
 		m->store = gd2_text("raft");
 		m->store_present = true;
@@ -934,10 +950,18 @@ static bool complete_ask_reply(struct gd2_ask_reply *m, bool strict)
 		return false;
 	}
 	if (!m->hooks_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->refusal_kind_present || m->unknown_count))
 			return false;
 		m->hooks.items_count = 0;
 		m->hooks_present = true;
+	}
+	if (!m->refusal_kind_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->refusal_kind = gd2_text("");
+		m->refusal_kind_present = true;
+	} else if (gd2_characters(&m->refusal_kind) > 255) {
+		return false;
 	}
 	for (size_t i = 0; i < m->steps.items_count; i++)
 		if (gd2_characters(&m->steps.items[i]) > 255)
@@ -1005,6 +1029,15 @@ static bool complete_notice(struct gd2_notice *m, bool strict)
 		return false;
 	if (gd2_characters(&m->what) > 8192)
 		return false;
+	if (!m->read_only_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->read_only.items_count = 0;
+		m->read_only_present = true;
+	}
+	for (size_t i = 0; i < m->read_only.items_count; i++)
+		if (gd2_characters(&m->read_only.items[i]) > 8192)
+			return false;
 	(void)strict;
 	m->unknown_count = 0;
 	return true;

@@ -41,6 +41,8 @@ static bool decode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, struct
 static bool decode_repeated_gd2_missed_term(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_missed_mark(zcbor_state_t *state, uint64_t *result);
 static bool decode_repeated_gd2_missed_checksum(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_step_reply_kind(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_step_reply_path(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_recovered_history(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_recovered_pool_key(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_recovered_secret(zcbor_state_t *state, struct zcbor_string *result);
@@ -80,6 +82,9 @@ static bool decode_repeated_gd2_ask_reply_peer_port(zcbor_state_t *state, uint64
 static bool decode_repeated_gd2_ask_reply_store(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_repeated_gd2_ask_reply_hooks_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_ask_reply_hooks(zcbor_state_t *state, struct gd2_ask_reply_hooks *result);
+static bool decode_repeated_gd2_ask_reply_refusal_kind(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_repeated_gd2_notice_read_only_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_notice_read_only(zcbor_state_t *state, struct gd2_notice_read_only *result);
 static bool decode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_reach_check_addresses(zcbor_state_t *state, struct gd2_reach_check_addresses *result);
 static bool decode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -87,9 +92,9 @@ static bool decode_gd2_reach_answer_problems(zcbor_state_t *state, struct gd2_re
 static bool decode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, uint64_t *result);
 static bool decode_gd2_frames_frames(zcbor_state_t *state, struct gd2_frames_frames *result);
 static bool decode_gd2_step_message_frames(zcbor_state_t *state, struct gd2_step_message_frames *result);
-static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_command_message_expect(zcbor_state_t *state, struct gd2_command_message_expect *result);
 static bool decode_gd2_command_message_resolved(zcbor_state_t *state, struct gd2_command_message_resolved *result);
+static bool decode_gd2_peer_state_notices(zcbor_state_t *state, struct gd2_peer_state_notices *result);
 static bool decode_gd2_reach_query_checks(zcbor_state_t *state, struct gd2_reach_query_checks *result);
 static bool decode_gd2_history_choice(zcbor_state_t *state, struct gd2_history_choice *result);
 static bool decode_gd2_history_answer(zcbor_state_t *state, struct gd2_history_answer *result);
@@ -331,6 +336,32 @@ static bool decode_repeated_gd2_missed_checksum(
 
 	bool res = (((zcbor_uint64_decode(state, (&(*result))))
 	&& ((((*result) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_step_reply_kind(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_step_reply_path(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -905,6 +936,50 @@ static bool decode_gd2_ask_reply_hooks(
 	return res;
 }
 
+static bool decode_repeated_gd2_ask_reply_refusal_kind(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_notice_read_only_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_notice_read_only(
+		zcbor_state_t *state, struct gd2_notice_read_only *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 64, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_notice_read_only_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_notice_read_only_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool decode_repeated_gd2_reach_check_addresses_items(
 		zcbor_state_t *state, struct zcbor_string *result)
 {
@@ -1015,24 +1090,6 @@ static bool decode_gd2_step_message_frames(
 	return res;
 }
 
-static bool decode_gd2_peer_state_notices(
-		zcbor_state_t *state, struct gd2_peer_state_notices *result)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 64, &(*result).items_count, (zcbor_decoder_t *)decode_gd2_notice, state, (*&(*result).items), sizeof(struct gd2_notice))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
-
-	if (false) {
-		/* For testing that the types of the arguments are correct.
-		 * A compiler error here means a bug in zcbor.
-		 */
-		decode_gd2_notice(state, (*&(*result).items));
-	}
-
-	log_result(state, res, __func__);
-	return res;
-}
-
 static bool decode_gd2_command_message_expect(
 		zcbor_state_t *state, struct gd2_command_message_expect *result)
 {
@@ -1063,6 +1120,24 @@ static bool decode_gd2_command_message_resolved(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		decode_gd2_host_message(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_peer_state_notices(
+		zcbor_state_t *state, struct gd2_peer_state_notices *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 64, &(*result).items_count, (zcbor_decoder_t *)decode_gd2_notice, state, (*&(*result).items), sizeof(struct gd2_notice))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_gd2_notice(state, (*&(*result).items));
 	}
 
 	log_result(state, res, __func__);
@@ -1494,6 +1569,7 @@ static bool decode_gd2_notice(
 	&& ((zcbor_tstr_decode(state, (&(*result).what)))
 	&& ((((*result).what.len >= 0)
 	&& ((*result).what.len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
+	&& ((*result).read_only_present = ((decode_gd2_notice_read_only(state, (&(*result).read_only)))), 1)
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1559,6 +1635,7 @@ static bool decode_gd2_ask_reply(
 	&& zcbor_present_decode(&((*result).peer_port_present), (zcbor_decoder_t *)decode_repeated_gd2_ask_reply_peer_port, state, (&(*result).peer_port))
 	&& zcbor_present_decode(&((*result).store_present), (zcbor_decoder_t *)decode_repeated_gd2_ask_reply_store, state, (&(*result).store))
 	&& ((*result).hooks_present = ((decode_gd2_ask_reply_hooks(state, (&(*result).hooks)))), 1)
+	&& zcbor_present_decode(&((*result).refusal_kind_present), (zcbor_decoder_t *)decode_repeated_gd2_ask_reply_refusal_kind, state, (&(*result).refusal_kind))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1569,6 +1646,7 @@ static bool decode_gd2_ask_reply(
 		decode_repeated_gd2_ask_reply_client_host(state, (&(*result).client_host));
 		decode_repeated_gd2_ask_reply_peer_port(state, (&(*result).peer_port));
 		decode_repeated_gd2_ask_reply_store(state, (&(*result).store));
+		decode_repeated_gd2_ask_reply_refusal_kind(state, (&(*result).refusal_kind));
 	}
 
 	log_result(state, res, __func__);
@@ -1648,6 +1726,8 @@ static bool decode_gd2_step_reply(
 	&& ((((*result).hint.len >= 0)
 	&& ((*result).hint.len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false)))
 	&& ((*result).away_present = ((zcbor_bool_decode(state, (&(*result).away)))), 1)
+	&& zcbor_present_decode(&((*result).kind_present), (zcbor_decoder_t *)decode_repeated_gd2_step_reply_kind, state, (&(*result).kind))
+	&& zcbor_present_decode(&((*result).path_present), (zcbor_decoder_t *)decode_repeated_gd2_step_reply_path, state, (&(*result).path))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -1655,6 +1735,8 @@ static bool decode_gd2_step_reply(
 		 * A compiler error here means a bug in zcbor.
 		 */
 		zcbor_any_skip(state, NULL);
+		decode_repeated_gd2_step_reply_kind(state, (&(*result).kind));
+		decode_repeated_gd2_step_reply_path(state, (&(*result).path));
 	}
 
 	log_result(state, res, __func__);
@@ -2549,7 +2631,7 @@ int cbor_decode_gd2_notice(
 		struct gd2_notice *result,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[3];
+	zcbor_state_t states[4];
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_notice, sizeof(states) / sizeof(zcbor_state_t), 1);
@@ -2561,7 +2643,7 @@ int cbor_decode_gd2_peer_state(
 		struct gd2_peer_state *result,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[5];
+	zcbor_state_t states[6];
 
 	return zcbor_entry_function(payload, payload_len, (void *)result, payload_len_out, states,
 		(zcbor_decoder_t *)decode_gd2_peer_state, sizeof(states) / sizeof(zcbor_state_t), 1);

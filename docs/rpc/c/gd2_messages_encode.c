@@ -41,6 +41,8 @@ static bool encode_repeated_gd2_snapshot_chunk_meta(zcbor_state_t *state, const 
 static bool encode_repeated_gd2_missed_term(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_missed_mark(zcbor_state_t *state, const uint64_t *input);
 static bool encode_repeated_gd2_missed_checksum(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_step_reply_kind(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_step_reply_path(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_recovered_history(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_recovered_pool_key(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_recovered_secret(zcbor_state_t *state, const struct zcbor_string *input);
@@ -80,6 +82,9 @@ static bool encode_repeated_gd2_ask_reply_peer_port(zcbor_state_t *state, const 
 static bool encode_repeated_gd2_ask_reply_store(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_repeated_gd2_ask_reply_hooks_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_ask_reply_hooks(zcbor_state_t *state, const struct gd2_ask_reply_hooks *input);
+static bool encode_repeated_gd2_ask_reply_refusal_kind(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_repeated_gd2_notice_read_only_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_notice_read_only(zcbor_state_t *state, const struct gd2_notice_read_only *input);
 static bool encode_repeated_gd2_reach_check_addresses_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_reach_check_addresses(zcbor_state_t *state, const struct gd2_reach_check_addresses *input);
 static bool encode_repeated_gd2_reach_answer_problems_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -87,9 +92,9 @@ static bool encode_gd2_reach_answer_problems(zcbor_state_t *state, const struct 
 static bool encode_repeated_gd2_reach_answer_time_s(zcbor_state_t *state, const uint64_t *input);
 static bool encode_gd2_frames_frames(zcbor_state_t *state, const struct gd2_frames_frames *input);
 static bool encode_gd2_step_message_frames(zcbor_state_t *state, const struct gd2_step_message_frames *input);
-static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_command_message_expect(zcbor_state_t *state, const struct gd2_command_message_expect *input);
 static bool encode_gd2_command_message_resolved(zcbor_state_t *state, const struct gd2_command_message_resolved *input);
+static bool encode_gd2_peer_state_notices(zcbor_state_t *state, const struct gd2_peer_state_notices *input);
 static bool encode_gd2_reach_query_checks(zcbor_state_t *state, const struct gd2_reach_query_checks *input);
 static bool encode_gd2_history_choice(zcbor_state_t *state, const struct gd2_history_choice *input);
 static bool encode_gd2_history_answer(zcbor_state_t *state, const struct gd2_history_answer *input);
@@ -331,6 +336,32 @@ static bool encode_repeated_gd2_missed_checksum(
 
 	bool res = ((((((*input) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_step_reply_kind(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_step_reply_path(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -814,6 +845,43 @@ static bool encode_gd2_ask_reply_hooks(
 	return res;
 }
 
+static bool encode_repeated_gd2_ask_reply_refusal_kind(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_notice_read_only_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_notice_read_only(
+		zcbor_state_t *state, const struct gd2_notice_read_only *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 64) && ((zcbor_multi_encode_minmax(0, 64, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_notice_read_only_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 64))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
 static bool encode_repeated_gd2_reach_check_addresses_items(
 		zcbor_state_t *state, const struct zcbor_string *input)
 {
@@ -896,17 +964,6 @@ static bool encode_gd2_step_message_frames(
 	return res;
 }
 
-static bool encode_gd2_peer_state_notices(
-		zcbor_state_t *state, const struct gd2_peer_state_notices *input)
-{
-	zcbor_log("%s\r\n", __func__);
-
-	bool res = (((zcbor_list_start_encode(state, 64) && ((zcbor_multi_encode_minmax(0, 64, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_notice, state, (*&(*input).items), sizeof(struct gd2_notice))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 64))));
-
-	log_result(state, res, __func__);
-	return res;
-}
-
 static bool encode_gd2_command_message_expect(
 		zcbor_state_t *state, const struct gd2_command_message_expect *input)
 {
@@ -924,6 +981,17 @@ static bool encode_gd2_command_message_resolved(
 	zcbor_log("%s\r\n", __func__);
 
 	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_host_message, state, (*&(*input).items), sizeof(struct gd2_host_message))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_peer_state_notices(
+		zcbor_state_t *state, const struct gd2_peer_state_notices *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 64) && ((zcbor_multi_encode_minmax(0, 64, &(*input).items_count, (zcbor_encoder_t *)encode_gd2_notice, state, (*&(*input).items), sizeof(struct gd2_notice))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 64))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1217,7 +1285,7 @@ static bool encode_gd2_notice(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 67) && (((((((*input).code.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 68) && (((((((*input).code.len >= 0)
 	&& ((*input).code.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).code))))
 	&& (((((*input).peer_id.len >= 0)
@@ -1226,7 +1294,8 @@ static bool encode_gd2_notice(
 	&& (((((*input).what.len >= 0)
 	&& ((*input).what.len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).what))))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 67))));
+	&& (!(*input).read_only_present || encode_gd2_notice_read_only(state, (&(*input).read_only)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 68))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1254,7 +1323,7 @@ static bool encode_gd2_ask_reply(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 76) && (((((((*input).peer_id.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 77) && (((((((*input).peer_id.len >= 0)
 	&& ((*input).peer_id.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).peer_id))))
 	&& (((((*input).pool_id.len >= 0)
@@ -1277,7 +1346,8 @@ static bool encode_gd2_ask_reply(
 	&& (!(*input).peer_port_present || encode_repeated_gd2_ask_reply_peer_port(state, (&(*input).peer_port)))
 	&& (!(*input).store_present || encode_repeated_gd2_ask_reply_store(state, (&(*input).store)))
 	&& (!(*input).hooks_present || encode_gd2_ask_reply_hooks(state, (&(*input).hooks)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 76))));
+	&& (!(*input).refusal_kind_present || encode_repeated_gd2_ask_reply_refusal_kind(state, (&(*input).refusal_kind)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 77))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1331,7 +1401,7 @@ static bool encode_gd2_step_reply(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 68) && (((((((*input).facts.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 70) && (((((((*input).facts.len >= 0)
 	&& ((*input).facts.len <= 3932160)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_bstr_encode(state, (&(*input).facts))))
 	&& (((((*input).error.len >= 0)
@@ -1341,7 +1411,9 @@ static bool encode_gd2_step_reply(
 	&& ((*input).hint.len <= 32768)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).hint))))
 	&& (!(*input).away_present || zcbor_bool_encode(state, (&(*input).away)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 68))));
+	&& (!(*input).kind_present || encode_repeated_gd2_step_reply_kind(state, (&(*input).kind)))
+	&& (!(*input).path_present || encode_repeated_gd2_step_reply_path(state, (&(*input).path)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 70))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -2064,7 +2136,7 @@ int cbor_encode_gd2_notice(
 		const struct gd2_notice *input,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[3];
+	zcbor_state_t states[4];
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_notice, sizeof(states) / sizeof(zcbor_state_t), 1);
@@ -2076,7 +2148,7 @@ int cbor_encode_gd2_peer_state(
 		const struct gd2_peer_state *input,
 		size_t *payload_len_out)
 {
-	zcbor_state_t states[5];
+	zcbor_state_t states[6];
 
 	return zcbor_entry_function(payload, payload_len, (void *)input, payload_len_out, states,
 		(zcbor_decoder_t *)encode_gd2_peer_state, sizeof(states) / sizeof(zcbor_state_t), 1);

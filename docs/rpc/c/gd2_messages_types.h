@@ -148,6 +148,10 @@ struct gd2_step_reply {
 	struct zcbor_string hint;
 	bool away;
 	bool away_present;
+	struct zcbor_string kind;
+	bool kind_present;
+	struct zcbor_string path;
+	bool path_present;
 	size_t unknown_count;
 };
 
@@ -159,13 +163,6 @@ struct gd2_takeover_shown {
 struct gd2_revocation {
 	struct zcbor_string pool_id;
 	struct zcbor_string peer_id;
-	size_t unknown_count;
-};
-
-struct gd2_notice {
-	struct zcbor_string code;
-	struct zcbor_string peer_id;
-	struct zcbor_string what;
 	size_t unknown_count;
 };
 
@@ -404,6 +401,22 @@ struct gd2_ask_reply {
 	bool store_present;
 	struct gd2_ask_reply_hooks hooks;
 	bool hooks_present;
+	struct zcbor_string refusal_kind;
+	bool refusal_kind_present;
+	size_t unknown_count;
+};
+
+struct gd2_notice_read_only {
+	struct zcbor_string items[64];
+	size_t items_count;
+};
+
+struct gd2_notice {
+	struct zcbor_string code;
+	struct zcbor_string peer_id;
+	struct zcbor_string what;
+	struct gd2_notice_read_only read_only;
+	bool read_only_present;
 	size_t unknown_count;
 };
 
@@ -460,23 +473,6 @@ struct gd2_step_message {
 	size_t unknown_count;
 };
 
-struct gd2_peer_state_notices {
-	struct gd2_notice items[64];
-	size_t items_count;
-};
-
-struct gd2_peer_state {
-	struct zcbor_string role;
-	uint64_t index;
-	uint64_t term;
-	uint64_t revision;
-	bool disk_full;
-	bool disk_full_present;
-	struct gd2_peer_state_notices notices;
-	bool notices_present;
-	size_t unknown_count;
-};
-
 struct gd2_command_message_expect {
 	struct gd2_expect_message items[8192];
 	size_t items_count;
@@ -500,6 +496,23 @@ struct gd2_command_message {
 	bool expect_present;
 	struct gd2_command_message_resolved resolved;
 	bool resolved_present;
+	size_t unknown_count;
+};
+
+struct gd2_peer_state_notices {
+	struct gd2_notice items[64];
+	size_t items_count;
+};
+
+struct gd2_peer_state {
+	struct zcbor_string role;
+	uint64_t index;
+	uint64_t term;
+	uint64_t revision;
+	bool disk_full;
+	bool disk_full_present;
+	struct gd2_peer_state_notices notices;
+	bool notices_present;
 	size_t unknown_count;
 };
 

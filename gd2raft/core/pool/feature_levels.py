@@ -64,6 +64,7 @@ Feature = Literal[
     "volume-check",
     "site-check",
     "directory-claims",
+    "refusal-kinds",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -118,6 +119,8 @@ FEATURES: Mapping[Feature, int] = {
     "site-check": 6,
     # A volume's directories are marked before it gets a second set. An older daemon lacks the step.
     "directory-claims": 6,
+    # A probe carries a symbol for the refusal. An older leader would reject the unknown field.
+    "refusal-kinds": 6,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

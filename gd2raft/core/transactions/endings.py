@@ -53,6 +53,7 @@ def error_of(
         "peer-id": cause["peer"],
         **({"peer": cause["host"]} if cause.get("host") else {}),
         **{name: cause[name] for name in ("step", "error", "hint")},
+        **{name: cause[name] for name in ("error-kind", "brick-path") if name in cause},
     }
 
 

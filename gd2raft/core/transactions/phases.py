@@ -203,6 +203,9 @@ class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
 
     `host` and `meaning` are for the user. They give the peer's name and describe its current state.
     `meaning` is empty if the error already makes the state clear.
+
+    `kind` and `path` are for programs. They name the cause and the directory at fault, if the step
+    reports them.
     """
 
     peer_id: str
@@ -214,6 +217,8 @@ class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
     away: bool = False
     host: str = ""
     meaning: str = ""
+    kind: str = ""
+    path: str = ""
 
 
 class StepOutcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -233,7 +238,8 @@ def details_of(problem: StepProblem) -> dict[str, str]:
         "hint": problem.hint,
         "kind": kind,
     }
-    return found | ({"host": problem.host} if problem.host else {})
+    optional = {"host": problem.host, "error-kind": problem.kind, "brick-path": problem.path}
+    return found | {name: value for name, value in optional.items() if value}
 
 
 def fence(item: Versioned | None, transaction: str, revision: int, *, undo: bool) -> str | None:

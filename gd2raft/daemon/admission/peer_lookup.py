@@ -98,7 +98,7 @@ class PeerLookup:
         answered = await self._find(request.addresses)
         if answered.id != self._pool.peer_id:
             await self._know_own_address(answered)
-        return msgspec.structs.replace(request, found=answered)
+        return msgspec.structs.replace(request, found=self._for_any_leader(answered))
 
     async def _prepare_add_many(self, _: FeatureContext, request: PeersAdd) -> Request:
         await self._check_quorum()
@@ -122,7 +122,7 @@ class PeerLookup:
                 answered[number] = await self._prober.renew(found)
         if others := [found for found in answered if found.id != self._pool.peer_id]:
             await self._know_own_address(others[0])
-        return msgspec.structs.replace(request, found=answered)
+        return msgspec.structs.replace(request, found=[*map(self._for_any_leader, answered)])
 
     async def _preview_add(self, context: FeatureContext, request: PeerAdd) -> Request:
         self._check_probing()
@@ -139,6 +139,13 @@ class PeerLookup:
         self._check_probing()
         found = [await self._inspect(context, each.addresses) for each in request.peers]
         return msgspec.structs.replace(request, found=found)
+
+    def _for_any_leader(self, found: FoundPeer) -> FoundPeer:
+        """Drop `refusal_kind` where an older leader would refuse the request because of it."""
+        view = self._pool.view()
+        if view.peer(found.id) is None and enabled(view, "refusal-kinds"):
+            return found
+        return msgspec.structs.replace(found, refusal_kind="")
 
     async def _inspect(self, context: FeatureContext, addresses: Sequence[str]) -> FoundPeer:
         """Return the daemon at these addresses without changing it. A clone's new id is assumed."""

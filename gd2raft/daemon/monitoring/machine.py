@@ -77,7 +77,10 @@ class Machine:
         if self._certificate_problem:
             text = f"peer {peer.name if peer else me}: {self._certificate_problem}"
             found.append(machine.MachineNotice(HTTPS_CERTIFICATE, text))
-        return [methods.Notice(notice.code, me, cut(notice.what)) for notice in found]
+        return [
+            methods.Notice(code, me, cut(what), [*map(cut, paths[: methods.NOTICE_PATHS_MAX])])
+            for code, what, paths in found
+        ]
 
     async def _check_certificate(self) -> None:
         """Check cert-file and key-file. If that is slow, the previous result remains."""

@@ -114,7 +114,10 @@ class NetworkChecks:
             f"brick {brick_name(view, b)} is on a read-only disk; writes to it fail until the "
             "disk is remounted read-write"
             for b in bricks
-            if any(older_messages.is_read_only_brick(n.what, b.path) for n in reports[b.peer_id])
+            if any(
+                b.path in n.read_only or older_messages.is_read_only_brick(n.what, b.path)
+                for n in reports[b.peer_id]
+            )
         ]
 
     async def _notices(self, peer_id: str) -> list[methods.Notice]:

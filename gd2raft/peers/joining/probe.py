@@ -341,6 +341,7 @@ def found_peer(
         steps=tuple(reply.steps),
         hooks=tuple(reply.hooks),
         refusal=reply.refusal or (refusal if reply.store != store else ""),
+        refusal_kind=reply.refusal_kind,
         other_addresses=(join_address(by, port),)
         if ip_address(by) is not None and identifies(by) and by != canonical(host)
         else (),

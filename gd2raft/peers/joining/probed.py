@@ -21,7 +21,7 @@ from gd2raft.peers import store_backend
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.joining.probe import NEW_KEY
 from gd2raft.peers.membership.pool_membership import PoolMembership
-from gd2raft.peers.own_info import OwnInfo
+from gd2raft.peers.own_info import JoinRefusal, OwnInfo
 from gd2raft.peers.pool_switch import PoolSwitch
 from gd2raft.peers.reach import why_no_seed
 from gd2raft.rpc import methods
@@ -83,7 +83,7 @@ class Probed:
                     "the address and probe again",
                 )
             if refusal := self._refusal(connection, invitation.pool_id):
-                raise RpcRefusal("refuses", refusal)
+                raise RpcRefusal("refuses", refusal.text)
             if identity.pool_id == invitation.pool_id:
                 return methods.Empty()  # This is a retry, and the peer already follows that pool.
             if (
@@ -96,8 +96,8 @@ class Probed:
                     "the join request lacks required fields; check that both peers run the "
                     "same gd2raft version and try again",
                 )
-            if refusal := await store_backend.unfit(self._config, invitation):
-                raise RpcRefusal("refuses", refusal)
+            if unfit := await store_backend.unfit(self._config, invitation):
+                raise RpcRefusal("refuses", unfit)
             if connection.token:
                 tls = await self._pool.tls_of(invitation.pool_id, invitation.pool_key.hex())
                 if not self._is_of_token(tls.authority):
@@ -134,7 +134,9 @@ class Probed:
             if revocation.peer_id == identity.peer_id:
                 if refusal := self._refusal(connection):
                     directory = self._config.localstatedir
-                    raise RpcRefusal("refuses", f"{refusal}; its state directory is {directory}")
+                    raise RpcRefusal(
+                        "refuses", f"{refusal.text}; its state directory is {directory}"
+                    )
                 log.warning(
                     "this peer is taking a new id because another peer has the same id, probably "
                     "because the machine was cloned; no action is needed",
@@ -147,19 +149,20 @@ class Probed:
         """Take a new id at the administrator's request. Return why that is refused, or ""."""
         async with self._lock:
             if why := why_not(self._pool):
-                return why
+                return why.text
             log.info("this peer is taking a new id on request", was=self._pool.peer_id)
             await self._switch.leave()
         return ""
 
-    def _refusal(self, connection: Connection, pool_id: str = "") -> str:
+    def _refusal(self, connection: Connection, pool_id: str = "") -> JoinRefusal | None:
         """Return the result of `why_not`, also refusing a connection that lacks a required token."""
         why = why_not(self._pool, pool_id)
         if why or not self._config.joinneedstoken or connection.token:
             return why
-        return (
+        return JoinRefusal(
+            "needs-token",
             "it can only join with a token (joinneedstoken); run `gd2 peer invite` here, then "
-            "`gd2 peer join TOKEN` on that peer"
+            "`gd2 peer join TOKEN` on that peer",
         )
 
     async def on_revoke(
@@ -189,25 +192,30 @@ class Probed:
         return methods.Empty()
 
 
-def why_not(pool: PoolMembership, pool_id: str = "") -> str:
-    """Return why this peer cannot join a pool, or "" if it can.
+def why_not(pool: PoolMembership, pool_id: str = "") -> JoinRefusal | None:
+    """Return why this peer cannot join a pool, or None if it can.
 
     A pool that has already invited this peer may repeat the invitation.
     """
     identity, view = pool.identity, pool.view()
     if identity.pool_id == pool_id and identity.role == "invited":
-        return ""
+        return None
     if volumes := view.reader.list(model.VOLUMES):
         names = ", ".join(key.removeprefix(model.VOLUMES) for key, _ in volumes[:3])
-        return f"it has {counted(len(volumes), 'volume')} ({names})"
+        return JoinRefusal("has-volumes", f"it has {counted(len(volumes), 'volume')} ({names})")
     if found := devices.all_devices(view):
-        return (
+        return JoinRefusal(
+            "has-devices",
             f"it has {counted(len(found), 'device')} ({', '.join(d.path for d in found[:3])}); "
-            "run `gd2 device remove` there first"
+            "run `gd2 device remove` there first",
         )
     if (peers := len(pool.member.members())) > 1:
-        return f"it is in another pool, which has {peers} peers ({identity.pool_id})"
+        return JoinRefusal(
+            "in-pool", f"it is in another pool, which has {peers} peers ({identity.pool_id})"
+        )
     last_member = identity.role == "member" and view.peer(identity.peer_id) is not None
     if identity.role != "founder" and not last_member:
-        return f"it has already been invited into another pool ({identity.pool_id})"
-    return ""
+        return JoinRefusal(
+            "invited", f"it has already been invited into another pool ({identity.pool_id})"
+        )
+    return None

@@ -101,7 +101,7 @@ class TokenJoin:
             )
         if refusal := why_not(self._pool):
             raise Conflict(
-                f"this peer cannot join: {refusal}",
+                f"this peer cannot join: {refusal.text}",
                 hint="a peer can only join if it has no volumes and is not in another pool",
                 code="peer-refuses",
             )

@@ -124,6 +124,7 @@ def _authenticate(call: Call, pool_secret: bytes) -> None:
             if name in auth.USERS
             else "the user does not exist, or this is not that user's secret",
             "give the name of the secret's user with `--user NAME`, or in the token's iss claim",
+            "user",
         )
     known = auth.USERS if account is None else (name,)
     secret = pool_secret if account is None else account.token_key(header, pool_secret)
@@ -151,11 +152,13 @@ def _authenticate_api_token(call: Call) -> bool:
             "this pool does not know the API token",
             "the token is incomplete, was revoked or belongs to another pool; create a new one "
             "with `gd2 token create USER`",
+            "api-token",
         )
     if time.time() >= token.expires:
         raise auth.refusal(
             f"API token {token.id} has expired",
             f"create a new one with `gd2 token create {user.name}`",
+            "api-token",
         )
     call.user, call.access, call.token_key = user.name, Access(user.role, user.volume), token.id
     return True

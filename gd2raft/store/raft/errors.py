@@ -9,11 +9,14 @@ BadMessage means that a peer sent an invalid message, which is dropped.
 
 from __future__ import annotations
 
+from typing import Literal
+
 from gd2raft.core.pool.lost_state import BEGIN_ANEW
 
 WAY_OUT = f"The other peers hold the same data: stop the daemon, {BEGIN_ANEW}."
-NEWER = "a newer gd2raft wrote it"
 UPGRADE = "Upgrade this daemon: its pool uses features that only newer versions support."
+
+Fault = Literal["damaged", "missing", "newer"]
 
 
 class StorageError(Exception):
@@ -26,9 +29,9 @@ class StorageError(Exception):
 class WalCorrupt(StorageError):
     """The log on disk is damaged. The message says where, and what to do."""
 
-    def __init__(self, path: str, offset: int, why: str) -> None:
+    def __init__(self, path: str, offset: int, why: str, fault: Fault = "damaged") -> None:
         super().__init__(
-            f"the log {path} {_trouble(offset, why)}. Nothing was changed. {_way_out(why)}"
+            f"the log {path} {_trouble(offset, why, fault)}. Nothing was changed. {_way_out(fault)}"
         )
         self.path = path
         self.offset = offset
@@ -37,13 +40,14 @@ class WalCorrupt(StorageError):
 class SnapshotCorrupt(StorageError):
     """The log snapshot on disk is damaged. The message says where, and what to do."""
 
-    def __init__(self, path: str, offset: int, why: str) -> None:
+    def __init__(self, path: str, offset: int, why: str, fault: Fault = "damaged") -> None:
         super().__init__(
-            f"the log snapshot {path} {_trouble(offset, why)}. Nothing was changed. {_way_out(why)}"
+            f"the log snapshot {path} {_trouble(offset, why, fault)}. Nothing was changed. {_way_out(fault)}"
         )
         self.path = path
         self.offset = offset
-        self.trouble = _trouble(offset, why)
+        self.fault = fault
+        self.trouble = _trouble(offset, why, fault)
 
 
 def newer_format(found: int, known: int) -> str:
@@ -52,24 +56,20 @@ def newer_format(found: int, known: int) -> str:
     >>> newer_format(3, 2)
     'a newer gd2raft wrote it, in format 3; this daemon reads formats up to 2'
     """
-    return f"{NEWER}, in format {found}; this daemon reads formats up to {known}"
+    return f"a newer gd2raft wrote it, in format {found}; this daemon reads formats up to {known}"
 
 
-def _way_out(why: str) -> str:
-    return UPGRADE if why.startswith(NEWER) else WAY_OUT
+def _way_out(fault: Fault) -> str:
+    return UPGRADE if fault == "newer" else WAY_OUT
 
 
-def _trouble(offset: int, why: str) -> str:
+def _trouble(offset: int, why: str, fault: Fault) -> str:
     """Describe the problem with a file, including the offset if the file is damaged.
 
-    >>> _trouble(7, "a broken record"), _trouble(0, "it is missing")
+    >>> _trouble(7, "a broken record", "damaged"), _trouble(0, "it is missing", "missing")
     ('is damaged at byte 7: a broken record', "can't be used: it is missing")
     """
-    return (
-        f"can't be used: {why}"
-        if why.startswith(("it is missing", NEWER))
-        else f"is damaged at byte {offset}: {why}"
-    )
+    return f"can't be used: {why}" if fault != "damaged" else f"is damaged at byte {offset}: {why}"
 
 
 class BadMessage(ValueError):

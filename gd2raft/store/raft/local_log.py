@@ -211,7 +211,7 @@ class LocalLog:
             await self.compact()  # The receiver must be able to continue with the entries after it.
         data = await self._disk.read_later(SNAPSHOT)
         if data is None:
-            raise SnapshotCorrupt(self._disk.path(SNAPSHOT), 0, "it is missing")
+            raise SnapshotCorrupt(self._disk.path(SNAPSHOT), 0, "it is missing", "missing")
         meta, _ = await self._disk.compute(lambda: snapshot.decode(self._disk.path(SNAPSHOT), data))
         return meta.index, meta.term, data
 

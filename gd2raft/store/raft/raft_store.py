@@ -143,6 +143,7 @@ class RaftStore:
                 disk.path(WAL),
                 0,
                 "it is missing, although this peer is a member of a pool (was its disk replaced?)",
+                "missing",
             )
         return store
 

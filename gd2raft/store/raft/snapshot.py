@@ -134,7 +134,7 @@ def decode(path: str, data: bytes) -> tuple[Meta, Frozen]:
     try:
         meta = msgspec.convert(reader.next(), type=Meta)
         if meta.format not in (FORMAT, FORMAT_ROWS):
-            raise SnapshotCorrupt(path, reader.at, newer_format(meta.format, FORMAT))
+            raise SnapshotCorrupt(path, reader.at, newer_format(meta.format, FORMAT), "newer")
         items: dict[str, Versioned] = {}
         while len(items) < meta.items:
             before, chunk = len(items), reader.next()

@@ -63,7 +63,9 @@ def load(disk: Disk, peer: str) -> Loaded | None:
     if data is None:
         if image is None:
             return None
-        raise WalCorrupt(disk.path(WAL), 0, "it is missing, although its snapshot exists")
+        raise WalCorrupt(
+            disk.path(WAL), 0, "it is missing, although its snapshot exists", "missing"
+        )
     log, header, size, torn = wal.recover(disk.path(WAL), data, peer)
     meta, frozen = (
         snapshot.decode(disk.path(SNAPSHOT), image) if image is not None else (None, None)
@@ -85,6 +87,7 @@ def _fit(disk: Disk, identity: wal.Identity, log: Log, meta: snapshot.Meta | Non
                 disk.path(SNAPSHOT),
                 0,
                 f"it is missing, and the log begins after entry {log.base_index}",
+                "missing",
             )
         return False
     if meta.pool != identity.pool and log.base_index == 0:

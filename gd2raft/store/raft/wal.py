@@ -272,7 +272,7 @@ def _read_header(path: str, data: bytes, peer: str) -> tuple[Header, int]:
     except (msgspec.ValidationError, cbor2.CBORDecodeError, ValueError) as error:
         raise WalCorrupt(path, begin, f"the header can't be read ({error})") from error
     if not FORMAT <= header.format <= FEATURE_LEVEL:
-        raise WalCorrupt(path, begin, newer_format(header.format, FEATURE_LEVEL))
+        raise WalCorrupt(path, begin, newer_format(header.format, FEATURE_LEVEL), "newer")
     if header.peer != peer:
         raise WalCorrupt(
             path,

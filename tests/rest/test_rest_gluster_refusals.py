@@ -1,0 +1,52 @@
+"""The stock `gluster` gets glusterd's message from an error's fields, or from an older peer's text."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from gd2raft.core.plan import Conflict, Failed
+from gd2raft.gluster_cli import brick_words, words
+
+pytestmark = pytest.mark.fast
+
+CALL: Any = SimpleNamespace(
+    api=SimpleNamespace(peer_id="me"),
+    view=lambda: SimpleNamespace(find_peers=lambda host: [SimpleNamespace(id="me")]),
+    text=lambda key: "n2",
+)
+MESSAGES_OF_0_8_0 = {
+    "mount-point": "brick path /b is a mount point. Please create a sub-directory under it",
+    "root-partition": "brick path /b is on the root partition, so a full brick would stop",
+    "not-a-directory": "brick path /b is not a directory",
+    "no-parent": "brick path /b: its parent directory / does not exist",
+    "in-use": "brick path /b is already part of a volume (v1)",
+    "in-use-not-empty": "brick path /b is already part of a volume and is not empty (it contains",
+    "parent-in-use": "parent directory /b is already part of a volume (v1)",
+}
+
+
+@pytest.mark.parametrize(("kind", "text"), MESSAGES_OF_0_8_0.items())
+def test_a_rejected_brick_path_is_explained_whatever_the_wording(kind: str, text: str) -> None:
+    reworded = Failed("reworded", fields={"peer": "n2", "kind": kind, "brick-path": "/b"})
+    older = Failed(text, fields={"peer": "n2", "error": text})
+    expected = brick_words.OF_PATH[kind].format(host="n2", path="/b")
+    assert brick_words.bad_path(CALL, reworded) == brick_words.bad_path(CALL, older) == expected
+
+
+@pytest.mark.parametrize(
+    ("text", "kind", "in_use"),
+    [
+        ("reworded", "has-volumes", True),
+        ("reworded", "in-pool", True),
+        ("reworded", "needs-token", False),
+        ("it has 2 volumes (a, b)", "", True),
+        ("it is in another pool, which has 3 peers", "", True),
+        ("it has 1 device (/dev/sdb)", "", False),
+    ],
+)
+def test_only_a_peer_in_use_gets_glusterds_refusal(text: str, kind: str, in_use: bool) -> None:
+    message = words.not_joining(CALL, Conflict(text, fields={"kind": kind} if kind else {}))
+    assert message.startswith("n2 is either already part of another cluster") == in_use
