@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
+
+from gd2raft.certificates.service_tls import DIRECTORY, ServiceTls, Shown
 
 pytestmark = pytest.mark.fast
 
@@ -91,3 +95,42 @@ def test_a_running_daemon_collects_garbage_but_skips_objects_from_startup(
         [sys.executable, "-c", UP, *words], capture_output=True, text=True, timeout=90
     )
     assert (done.returncode, done.stdout) == (0, "collects True True\n"), done.stderr
+
+
+HTTPS = """
+import gd2raft.daemon.lean_imports
+import asyncio, ssl, sys, aiohttp
+from gd2raft.daemon import event_loop
+async def answer(reader, writer):
+    await reader.readuntil(b"\\r\\n\\r\\n")
+    writer.write(b"HTTP/1.1 204 No Content\\r\\nConnection: close\\r\\n\\r\\n")
+async def request_twice():
+    own = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    own.load_cert_chain(sys.argv[1])
+    server = await asyncio.start_server(answer, "127.0.0.1", 0, ssl=own)
+    for _ in range(2):
+        try:
+            async with aiohttp.request("GET", f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/") as reply:
+                print(reply.status)
+        except aiohttp.ClientConnectorCertificateError:
+            print("untrusted")
+print(aiohttp.connector._SSL_CONTEXT_VERIFIED.cert_store_stats()["x509"])
+event_loop.run(request_twice())
+"""
+
+
+@pytest.mark.parametrize(("trusted", "result"), [("own", "204"), ("other", "untrusted")])
+def test_the_systems_authorities_are_read_for_the_first_https_request(
+    tmp_path: Path, trusted: str, result: str
+) -> None:
+    for name in ("own", "other"):
+        shown = Shown(name, (name, "secret"), "peer", ("node1", "127.0.0.1"))
+        asyncio.run(ServiceTls(tmp_path / name, lambda shown=shown: shown, time.time).renew())  # type: ignore[misc]
+    done = subprocess.run(
+        [sys.executable, "-c", HTTPS, tmp_path / "own" / DIRECTORY / "own.pem"],
+        env=os.environ | {"SSL_CERT_FILE": str(tmp_path / trusted / DIRECTORY / "ca.pem")},
+        capture_output=True,
+        text=True,
+        timeout=90,
+    )
+    assert done.stdout.split() == ["0", result, result], done.stderr
