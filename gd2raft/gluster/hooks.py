@@ -26,6 +26,7 @@ from gd2raft.core.glusterd import workdir
 from gd2raft.core.hooks import COUNTED, OPERATIONS, VERSION, Hook, When, words
 from gd2raft.core.kv import Event
 from gd2raft.core.transactions.phases import Remembered
+from gd2raft.durable_files import write_atomically
 from gd2raft.membership import Membership
 from gd2raft.process.file_watch import DirectoryWatch
 from gd2raft.process.script_runner import Scripts, may_be_script, trouble
@@ -44,7 +45,7 @@ system that is mounted over a directory.
 FRESH_NS = 2_000_000_000
 """A directory that changed this recently may change again without getting a new mtime."""
 ENVIRONMENT = "GLUSTERD_WORKDIR"
-VOLS, UNFINISHED = "vols", ".unfinished"
+VOLS = "vols"
 MARKER = "marker.tstamp"
 """The file in a volume's directory whose modification time the bricks read. It must be kept."""
 
@@ -280,9 +281,7 @@ def write_files(directory: Path, texts: Mapping[str, str]) -> None:
         return
     (directory / "bricks").mkdir(parents=True, exist_ok=True)
     for name, text in texts.items():
-        new = directory / f"{name}{UNFINISHED}"
-        new.write_text(text)
-        new.replace(directory / name)
+        write_atomically(directory / name, text.encode())
     for file in [path for path in directory.rglob("*") if not path.is_dir()]:
         if str(file.relative_to(directory)) not in (*texts, MARKER):
             file.unlink()

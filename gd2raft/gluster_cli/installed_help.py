@@ -1,5 +1,6 @@
 """Prints the options that the installed GlusterFS documents, as JSON.
 
+The argument is the directory of the xlators.
 Each entry is [name, default, description]. The texts come from the libraries of glusterfs-common.
 
 This is a separate program that uses only the standard library. It follows C pointers, so a
@@ -11,7 +12,6 @@ from __future__ import annotations
 import ctypes
 import itertools
 import json
-import subprocess
 import sys
 from collections.abc import Iterator
 from ctypes import byref, c_char_p, c_uint32, c_void_p
@@ -76,7 +76,7 @@ def described(core: ctypes.CDLL, entry: Entry) -> tuple[bytes | None, bytes | No
 
 
 def main() -> None:
-    directory = subprocess.check_output(["glusterfsd", "--print-xlatordir"], text=True).strip()
+    directory = sys.argv[1]
     core = ctypes.CDLL("libglusterfs.so.0", ctypes.RTLD_GLOBAL)
     # This sets up the allocator and does not connect.
     ctypes.CDLL("libgfapi.so.0").glfs_new(b"help")

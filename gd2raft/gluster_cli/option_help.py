@@ -12,6 +12,7 @@ import msgspec
 import structlog
 
 from gd2raft.gluster_cli.call import GlusterCall
+from gd2raft.process.installed import xlator_directory
 from gd2raft.rest.schemas import OptionHelp
 
 READER = Path(__file__).with_name("installed_help.py")
@@ -52,6 +53,6 @@ async def help_text(call: GlusterCall, *, as_xml: bool) -> str:
 
 @functools.cache
 def installed() -> Described:
-    command = [sys.executable, "-I", "-S", str(READER)]
+    command = [sys.executable, "-I", "-S", str(READER), str(xlator_directory() or "/")]
     done = subprocess.run(command, capture_output=True, check=True, timeout=READ_S)
     return msgspec.json.decode(done.stdout, type=Described)
