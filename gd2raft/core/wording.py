@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 
 def counted(number: int, noun: str) -> str:
@@ -38,3 +38,14 @@ def duration(seconds: float) -> str:
         if seconds >= 2 * length_s:
             return counted(round(seconds / length_s), unit)
     return counted(round(seconds), "second")
+
+
+def closest(text: str, known: Iterable[str], most: int = 1, cutoff: float = 0.6) -> list[str]:
+    """Return the known names that `text` may be a misspelling of, the best first.
+
+    >>> closest("replcia", ["replica", "arbiter"])
+    ['replica']
+    """
+    import difflib  # Imported late, because most daemons never need it.
+
+    return difflib.get_close_matches(text, list(known), most, cutoff)

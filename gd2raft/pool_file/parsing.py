@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Collection
 from typing import Any
@@ -17,6 +16,7 @@ from gd2raft.core.plan import Refused
 from gd2raft.core.pool_file import Invalid, Location
 from gd2raft.core.storage.sizes import SIZE_MAX, UNITS, bytes_of
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import closest
 
 SCALAR, LIST, MAPPING = "a single value", "a list", "a mapping of keys to values"
 """The API accepts numbers of up to 15 digits."""
@@ -104,7 +104,7 @@ def _scalar(text: str, kind: inspect.Type, at: Location) -> Any:
 
 
 def _choices(text: str, known: Collection[str]) -> str:
-    close = difflib.get_close_matches(text[:80].lower(), known, n=1)
+    close = closest(text[:80].lower(), known)
     return f"did you mean {close[0]!r}?" if close else "use one of " + ", ".join(known)
 
 

@@ -8,7 +8,6 @@ exception (see client_addresses.py).
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterable, Mapping
 from typing import Literal
@@ -26,6 +25,7 @@ from gd2raft.core.volumes.option_values import (
     integer,
     truth,
 )
+from gd2raft.core.wording import closest
 
 VALUE_BYTES_MAX = 4096
 NAME_CHARS_MAX = 255
@@ -363,12 +363,11 @@ def unsafe_in_volfile(text: str) -> str:
 
 
 def _suggestion(table: OptionTable, name: str) -> str:
-    near = difflib.get_close_matches(name[:NAME_CHARS_MAX], table.options, n=3, cutoff=0.75)
+    near = closest(name[:NAME_CHARS_MAX], table.options, most=3, cutoff=0.75)
     if not near and "." not in name:
         short = {full.split(".", 1)[-1]: full for full in table.options}
         near = [
-            short[match]
-            for match in difflib.get_close_matches(name[:NAME_CHARS_MAX], short, n=3, cutoff=0.75)
+            short[match] for match in closest(name[:NAME_CHARS_MAX], short, most=3, cutoff=0.75)
         ]
     return f"; did you mean {_listed(near)}?" if near else ""
 

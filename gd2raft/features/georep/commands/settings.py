@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Mapping
 from typing import Annotated, NamedTuple
 
 from gd2raft.core.plan import Refused
 from gd2raft.core.security.inputs import Reach, reaches
+from gd2raft.core.wording import closest
 from gd2raft.features.georep.records import Session
 
 LAG_LIMIT, KEEP_DAYS, CHECKPOINT = "lag-limit", "keep-changelogs-days", "checkpoint"
@@ -135,7 +135,7 @@ def known_name(text: str) -> str:
     """Return the name of a setting, which may be written with underscores. Raises Refused."""
     name = _usual_spelling(text)
     if name not in SETTINGS:
-        close = difflib.get_close_matches(name[:100], SETTINGS, n=1)
+        close = closest(name[:100], SETTINGS)
         raise Refused(
             f"geo-replication has no setting {text[:100]!r}",
             hint=f"did you mean {close[0]}?" if close else "`gd2 georep config VOLUME` lists them",

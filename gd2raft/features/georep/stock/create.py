@@ -10,7 +10,6 @@ import asyncio
 import os
 import re
 import shlex
-import xml.etree.ElementTree as ET
 from pathlib import Path
 
 from gd2raft.commands import lookup
@@ -69,6 +68,8 @@ class Secondary:
         ran = await tools.run("gluster", f"--remote-host={host}", *words, timeout_s=ASK_S)
         if not ran.output.startswith("<?xml"):
             ran = await self.ssh(shlex.join(["gluster", "--remote-host=localhost", *words]))
+        import xml.etree.ElementTree as ET  # Imported late, because most daemons never need it.
+
         try:
             answer = ET.fromstring(ran.output)
         except ET.ParseError:
