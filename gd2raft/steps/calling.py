@@ -42,7 +42,10 @@ async def call(
     except (StepFailed, ProvisionFailed) as error:
         # Do not reuse the exception's class, whose constructor may take other arguments.
         failed = DiskAway if isinstance(error, DiskAway | DeviceAway) else StepFailed
-        raise failed(printable(str(error)), hint=printable(error.hint)) from error
+        kind, path = (printable(str(getattr(error, field, ""))) for field in ("kind", "path"))
+        raise failed(
+            printable(str(error)), hint=printable(error.hint), kind=kind, path=path
+        ) from error
     except asyncio.CancelledError as error:
         if (task := asyncio.current_task()) is None or task.cancelling():
             raise
