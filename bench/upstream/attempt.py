@@ -11,18 +11,10 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.upstream import sandbox
+from bench.upstream import sandbox, suites
 
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child")
-LEFT_OUT = {
-    "marked bad upstream": r"^#G_TESTDEF_TEST_STATUS_CENTOS6=\S*(BAD_TEST|KNOWN_ISSUE)",
-    "needs LVM": r"^[^#]*(setup_lvm|init_n_bricks|verify_lvm_version|lvcreate)",
-    "needs gNFS": r"^#G_TESTDEF\S*=NFS_TEST|^[^#]*(mount_nfs|is_nfs_export_available|nfs_up_status)",
-    "needs loop devices": r"^[^#]*(SETUP_LOOP|MOUNT_LOOP|losetup|mkfs|-o loop)",
-    "compiles C": r"^[^#]*(build_tester|\$CC |gcc )",
-}
-"""The reasons to skip a test, each with the pattern of a line that reveals it."""
 CHECK = re.compile(r"^(ok|not ok) +\d+ \[.*?\] < *(\d+)> (.*)", re.MULTILINE)
 POLL_S = 0.5
 
@@ -99,22 +91,13 @@ class Tap:
         return "passed", 0, ""
 
 
-def why_left_out(script: str) -> str:
-    if sandbox.needs_geo_replication(script):  # These compile only a program that compares trees.
-        script = re.sub(r"build_tester \S*arequal-checksum\.c", "", script)
-    for reason, sign in LEFT_OUT.items():
-        if any(re.search(sign, line) for line in script.splitlines()):
-            return reason
-    return ""
-
-
 def run(test: str, settings: Settings, stop: threading.Event) -> Result:
     """Run a test. Its output, and its logs unless it passes, stay in a directory below `out`."""
-    script = (settings.source / test).read_text(errors="replace")
-    if reason := why_left_out(script):
+    script = suites.script_of(settings.source, test)
+    if reason := suites.why_left_out(script, settings.daemon):
         return Result(test, "skipped", settings.daemon, settings.commit, detail=reason)
     limit_s = max([settings.limit_s, *map(int, re.findall(r"SCRIPT_TIMEOUT=(\d+)", script))])
-    directory = settings.out / test.removesuffix(".t")
+    directory = settings.out / settings.daemon / test.removesuffix(".t")
     _remove(directory)
     directory.mkdir(parents=True)
     began = time.monotonic()
@@ -126,7 +109,7 @@ def run(test: str, settings: Settings, stop: threading.Event) -> Result:
         timed_out, wall_s = process.poll() is None, int(time.monotonic() - began)
     finally:
         _kill(process)
-        _remove(directory / "disk", directory / "layers")
+        _remove(directory / "disk", directory / sandbox.IMAGE, directory / "layers")
     tap, cpu_s = _tap(directory), _cpu_s(directory / "log/ticks")
     outcome, line, detail = tap.verdict(timed_out=timed_out)
     if outcome == "passed":

@@ -1,8 +1,9 @@
-"""Runs GlusterFS's own regression tests, unmodified, each in a disposable machine.
+"""Runs GlusterFS's own regression tests, each in a disposable machine.
 
 SOURCE is a Git checkout of the installed GlusterFS version, because the release archive lacks a
-script that one test needs. Nothing is built.
-The exit status is 0 if every failure is listed in bench/upstream/known.toml.
+script that one test needs. GlusterFS is not built.
+A test that fails with gd2raft is then run with glusterd. The exit status is 0 if every failure is
+listed in bench/upstream/known.toml, or if glusterd fails at the same check.
 """
 
 from __future__ import annotations
@@ -11,19 +12,19 @@ import argparse
 import compileall
 import json
 import os
-import re
 import shutil
 import threading
 import tomllib
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from bench.common import arguments, report
-from bench.upstream import attempt
+from bench.upstream import attempt, suites
 from bench.upstream.attempt import Result, Settings
+from bench.upstream.summary import History, show, summarize
 
 HERE = Path(__file__).parent
 RESULTS = "results.jsonl"
@@ -32,6 +33,7 @@ TOOLS = {
     "getfattr": "attr",
     "setfacl": "acl",
     "bc": "bc",
+    "gawk": "gawk",
     "killall": "psmisc",
     "netstat": "net-tools",
     "uuidgen": "uuid-runtime",
@@ -39,21 +41,20 @@ TOOLS = {
     "json_verify": "yajl-tools",
 }
 """The programs that the tests need, with their Debian packages."""
-
-History = Mapping[str, Sequence[Result]]
-
-
-@dataclass
-class Summary:
-    """The tests by their last result. `passed_on_rerun` is a part of `passed`."""
-
-    passed: list[str] = field(default_factory=list)
-    passed_on_rerun: list[str] = field(default_factory=list)
-    known_failures: dict[str, str] = field(default_factory=dict)
-    unexpected_failures: list[str] = field(default_factory=list)
-    skipped: list[str] = field(default_factory=list)
-    not_run: list[str] = field(default_factory=list)
-    commits: dict[str, int] = field(default_factory=dict)
+FILES = {
+    suites.GEO_REPLICATION: {
+        "/usr/sbin/sshd": "openssh-server",
+        "/usr/bin/rsync": "rsync",
+        "/usr/bin/gcc": "gcc",
+    },
+    suites.SNAPSHOTS: {"/sbin/mkfs.btrfs": "btrfs-progs", "/sbin/lvcreate": "lvm2"},
+    suites.COMPILED: {
+        "/usr/bin/gcc": "gcc",
+        "/usr/bin/pkg-config": "pkgconf",
+        "/usr/include/glusterfs/api/glfs.h": "libglusterfs-dev",
+    },
+}
+"""The files that only one suite needs, with their Debian packages."""
 
 
 def main(words: list[str]) -> int:
@@ -68,19 +69,25 @@ def main(words: list[str]) -> int:
     )
     known = known_failures() if asked.daemon == "gd2raft" else {}
     settings.out.mkdir(parents=True, exist_ok=True)
-    earlier = read_history(settings)
-    history = earlier if asked.resume or asked.summary else defaultdict(list)
+    keep, reference = asked.resume or asked.summary, replace(settings, daemon="glusterd")
+    history = read_history(settings) if keep else defaultdict(list)
+    compares = asked.daemon == "gd2raft"
+    of_glusterd = read_history(reference) if keep and compares else defaultdict(list)
     if not asked.summary:
         for package in ("gd2raft", "volgen"):  # A sandbox forgets the bytecode that it compiles.
             compileall.compile_dir(report.ROOT / package, quiet=1)
-        tests_by_length = longest_first(tests, earlier)
+        tests_by_length = longest_first(tests, read_history(settings))
         for _ in range(1 + asked.reruns):
             due = [t for t in tests_by_length if is_due(history[t], settings, asked.reruns, known)]
-            for result in run_all(due, settings, asked.jobs):
-                history[result.test].append(result)
-                print(result, flush=True)
-    summary = summarize(tests, history, known)
-    show(summary, history)
+            run_all(due, settings, asked.jobs, history)
+        if compares and not asked.no_glusterd:
+            failed = [t for t in tests_by_length if history[t][-1].failed and not of_glusterd[t]]
+            run_all(failed, reference, asked.jobs, of_glusterd)
+    summary = summarize(tests, history, known, of_glusterd)
+    show(summary, history, of_glusterd)
+    for suite in suites.NAMES:
+        if own := [test for test in tests if suites.suite_of(settings.source, test) == suite]:
+            print(f"{suite}, {len(own)} tests: {summarize(own, history, known, of_glusterd)}")
     if asked.json:
         print(json.dumps(asdict(summary)))
     return 1 if summary.unexpected_failures or summary.not_run else 0
@@ -91,7 +98,10 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, list[str]]:
     add, count = parser.add_argument, arguments.count
     add("source", metavar="SOURCE", type=arguments.directory, help="GlusterFS's unpacked source")
     add("tests", metavar="TEST", nargs="*", help="a test or directory, such as tests/bugs/cli")
-    add("--list", type=Path, help="a file with one test per line (default: the published list)")
+    add("--list", type=Path, help="a file with one test per line")
+    add("--suite", choices=suites.NAMES, action="append", help="a suite to run (default: all)")
+    add("--sample", type=count, help="run only this many tests of each suite")
+    add("--no-glusterd", action="store_true", help="do not run the failed tests with glusterd")
     add("--daemon", choices=("gd2raft", "glusterd"), default="gd2raft", help="the daemon to test")
     add("--jobs", type=count, default=4, help="tests that run at the same time (default: 4)")
     add("--reruns", type=int, choices=range(4), default=1, help="reruns of a failure (default: 1)")
@@ -106,30 +116,29 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, list[str]]:
         parser.error(f"{asked.source} has no tests/include.rc; name GlusterFS's unpacked source")
     if os.geteuid() != 0:
         parser.error("bricks and mounts need root; run this command with sudo")
-    path = attempt.ENVIRONMENT["PATH"]
-    if missing := [package for tool, package in TOOLS.items() if not shutil.which(tool, path=path)]:
-        parser.error(f"the tests need more programs; run `apt-get install {' '.join(missing)}`")
     try:
-        listed = asked.list or (None if asked.tests else HERE / "tests.txt")
-        return asked, find_tests(asked.source, [*asked.tests, *read_list(listed)])
+        tests = choose_tests(asked)
     except (OSError, ValueError) as error:
         parser.error(str(error))
+    if missing := missing_packages({suites.suite_of(asked.source, test) for test in tests}):
+        parser.error(f"the tests need more programs; run `apt-get install {' '.join(missing)}`")
+    return asked, tests
 
 
-def read_list(file: Path | None) -> list[str]:
-    return re.findall(r"^[^#\s]+", file.read_text(), re.MULTILINE) if file else []
+def choose_tests(asked: argparse.Namespace) -> list[str]:
+    names = [*asked.tests, *suites.read_list(asked.list)]
+    chosen = asked.suite or (() if asked.tests or asked.list else suites.NAMES)
+    if asked.sample and not chosen:
+        raise ValueError("--sample applies only to suites; add --suite, or leave out the tests")
+    for suite in chosen:
+        names += suites.sample(suites.members(asked.source, suite), asked.sample)
+    return suites.find_tests(asked.source, names)
 
 
-def find_tests(source: Path, names: Iterable[str]) -> list[str]:
-    """Return the tests' paths relative to the source. Raises ValueError."""
-    source, found = source.resolve(), list[Path]()
-    for name in names:
-        path = (source / name).resolve()
-        is_test = path.is_dir() or (path.is_file() and path.suffix == ".t")
-        if not is_test or not path.is_relative_to(source):
-            raise ValueError(f"{name} is not a test or a directory of tests in {source}")
-        found += sorted(path.rglob("*.t")) if path.is_dir() else [path]
-    return list(dict.fromkeys(str(path.relative_to(source)) for path in found))
+def missing_packages(chosen: Iterable[str]) -> list[str]:
+    needed = TOOLS | {file: name for suite in chosen for file, name in FILES.get(suite, {}).items()}
+    path = attempt.ENVIRONMENT["PATH"]
+    return sorted({name for file, name in needed.items() if not shutil.which(file, os.F_OK, path)})
 
 
 def known_failures() -> dict[str, str]:
@@ -166,54 +175,19 @@ def is_due(
     return results[-1].failed and attempts <= (0 if results[-1].test in known else reruns)
 
 
-def run_all(tests: Sequence[str], settings: Settings, jobs: int) -> Iterable[Result]:
-    """Yield each result after saving it, so that an interrupted run can be resumed."""
+def run_all(
+    tests: Sequence[str], settings: Settings, jobs: int, history: Mapping[str, list[Result]]
+) -> None:
+    """Add each result to the history and save it, so that an interrupted run can be resumed."""
     stop = threading.Event()
     pool = ThreadPoolExecutor(jobs)
     try:
         for future in as_completed([pool.submit(attempt.run, t, settings, stop) for t in tests]):
+            result = future.result()
             with open(settings.out / RESULTS, "a") as file:
-                file.write(json.dumps(asdict(future.result())) + "\n")
-            yield future.result()
+                file.write(json.dumps(asdict(result)) + "\n")
+            history[result.test].append(result)
+            print(f"{result.daemon:9}{result}", flush=True)
     finally:
         stop.set()
         pool.shutdown(cancel_futures=True)
-
-
-def summarize(tests: Sequence[str], history: History, known: Mapping[str, str]) -> Summary:
-    summary = Summary()
-    for test in tests:
-        if not (results := history.get(test)):
-            summary.not_run.append(test)
-            continue
-        last = results[-1]
-        summary.commits[last.commit] = summary.commits.get(last.commit, 0) + 1
-        if last.outcome == "skipped":
-            summary.skipped.append(test)
-        elif not last.failed:
-            summary.passed.append(test)
-            if any(result.failed and result.commit == last.commit for result in results):
-                summary.passed_on_rerun.append(test)
-        elif test in known:
-            summary.known_failures[test] = known[test]
-        else:
-            summary.unexpected_failures.append(test)
-    return summary
-
-
-def show(summary: Summary, history: History) -> None:
-    sections = {
-        "Passed on a rerun": summary.passed_on_rerun,
-        "Known failures": [f"{test}  {why}" for test, why in summary.known_failures.items()],
-        "Unexpected failures": [str(history[test][-1]) for test in summary.unexpected_failures],
-    }
-    for title, lines in sections.items():
-        if lines:
-            print(f"\n{title}:", *lines, sep="\n  ")
-    failed = len(summary.known_failures) + len(summary.unexpected_failures)
-    print(
-        f"\n{len(summary.passed)} passed ({len(summary.passed_on_rerun)} on a rerun), {failed} failed "
-        f"({len(summary.unexpected_failures)} unexpectedly), {len(summary.skipped)} skipped, "
-        f"{len(summary.not_run)} not run"
-    )
-    print("Commits:", "; ".join(f"{commit} ({n} tests)" for commit, n in summary.commits.items()))

@@ -1,7 +1,7 @@
 """The first process of a test's sandbox. It builds a disposable machine and runs the test there.
 
-The machine has its own namespaces, an overlay of the root file system in memory, no disks, no route
-to other machines and no means to change the kernel. Only the bricks and logs reach the real disk.
+The machine has its own namespaces, an overlay of the root file system in memory, no real disks, no
+route to other machines and no means to change the kernel. Only the bricks and logs reach the real disk.
 This guards against the habits of the tests, not against malice, because they run as root.
 
 This file runs as a script and imports only the standard library.
@@ -35,20 +35,31 @@ sys.exit(main())
 """The installed `gd2raft-glusterd`, except that it always runs the code of this checkout."""
 TICKS = "cut -d ' ' -f 16,17 /proc/1/stat > /var/log/ticks"
 """Records the CPU time of all processes that have ended."""
+IMAGE, IMAGE_SIZE = "btrfs.img", "8G"
+SUBVOLUMES_FOR_LVM = """
+function _setup_lvm() {
+    local i l
+    for i in $(seq $LVM_COUNT); do l=L$i; rmdir ${!l}; btrfs subvolume create ${!l} >&2; done
+}
+function cleanup_lvm() { :; }
+"""
+"""Replaces two functions of tests/snapshot.rc, because LVM would change the real machine."""
 
 
 def enter(source: Path, directory: Path, test: str, daemon: str) -> None:
     if os.getpid() != 1:
         sys.exit("this script is started by `./dev bench upstream`, in new namespaces")
+    script = (source / test).read_text(errors="replace")
     root = make_root(source, directory)
-    make_kernel_directories(root)
+    disks = [make_btrfs(root, directory / IMAGE)] if needs_snapshots(script) else []
+    make_kernel_directories(root, disks)
     os.chdir(root)
     call("pivot_root", ".", "mnt")
     call("umount", "--lazy", "/mnt")
     os.chdir("/src")
     make_network()
     configure()
-    if needs_geo_replication(Path(test).read_text(errors="replace")):
+    if needs_geo_replication(script):
         start_sshd()
     else:  # With geo-replication's package installed, glusterd takes seconds longer to start.
         Path(LIBDIR, "glusterfs/gsyncd").unlink(missing_ok=True)
@@ -81,7 +92,21 @@ def make_root(source: Path, directory: Path) -> Path:
     return root
 
 
-def make_kernel_directories(root: Path) -> None:
+def make_btrfs(root: Path, image: Path) -> str:
+    """Put the bricks on btrfs, and return the name of its loop device.
+
+    The kernel releases the device when the sandbox ends.
+    """
+    call("truncate", "--size", IMAGE_SIZE, image)
+    call("mkfs.btrfs", "--quiet", image)
+    mount(root / "d", "-o", "loop,nodev", image)
+    with open(root / "src/tests/snapshot.rc", "a") as helpers:
+        helpers.write(SUBVOLUMES_FOR_LVM)
+    device = call("losetup", "--noheadings", "--output=NAME", "--associated", image)
+    return Path(device.strip()).name
+
+
+def make_kernel_directories(root: Path, disks: list[str]) -> None:
     mount(root / "sys", "-t", "sysfs", "-o", "ro", "sysfs")
     mount(root / "proc", "-t", "proc", "proc")
     for name in ("sys", "sysrq-trigger", "irq", "bus"):
@@ -89,9 +114,10 @@ def make_kernel_directories(root: Path) -> None:
             call("mount", "--bind", "-o", "ro", path, path)
     dev = root / "dev"
     mount(dev, "-t", "tmpfs", "-o", "mode=755", "dev")
-    for name in DEVICES:
-        os.mknod(dev / name, stat.S_IFCHR, Path("/dev", name).stat().st_rdev)
-        (dev / name).chmod(0o666)
+    for name in (*DEVICES, *disks):
+        real = Path("/dev", name).stat()
+        os.mknod(dev / name, stat.S_IFMT(real.st_mode), real.st_rdev)
+        (dev / name).chmod(0o600 if name in disks else 0o666)
     for name, target in (("fd", ""), ("stdin", "0"), ("stdout", "1"), ("stderr", "2")):
         (dev / name).symlink_to(f"/proc/self/fd/{target}")
     mount(dev / "shm", "-t", "tmpfs", "-o", "nodev,size=256m", "shm")
@@ -124,6 +150,10 @@ def needs_geo_replication(script: str) -> bool:
     return bool(re.search(r"^[^#\n]*(geo-rep\.rc|volume geo-rep)", script, re.MULTILINE))
 
 
+def needs_snapshots(script: str) -> bool:
+    return bool(re.search(r"^[^#\n]*setup_lvm", script, re.MULTILINE))
+
+
 def start_sshd() -> None:
     """Let root log in to the sandbox itself, with keys that exist only there."""
     for private in ("/root/.ssh", "/etc/ssh"):
@@ -132,9 +162,11 @@ def start_sshd() -> None:
         Path(directory).mkdir(exist_ok=True)
     for directory in ("geo-replication", "geo-replication-secondaries"):
         Path("/var/log/glusterfs", directory).mkdir()
-    for key in ("/etc/ssh/ssh_host_ed25519_key", "/root/.ssh/id_ed25519"):
-        call("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key)
-    Path("/root/.ssh/authorized_keys").write_text(Path("/root/.ssh/id_ed25519.pub").read_text())
+    for kind, key in (("ed25519", "/etc/ssh/ssh_host_ed25519_key"), ("rsa", "/root/.ssh/id_rsa")):
+        call("ssh-keygen", "-q", "-t", kind, "-N", "", "-f", key)
+    with open("/etc/login.defs", "a") as settings:  # The tests expect Red Hat's default.
+        settings.write("CREATE_HOME yes\n")
+    Path("/root/.ssh/authorized_keys").write_text(Path("/root/.ssh/id_rsa.pub").read_text())
     Path("/etc/ssh/ssh_config").write_text("StrictHostKeyChecking no\n")
     call("cp", "/usr/share/openssh/sshd_config", "/etc/ssh/")
     call("/usr/sbin/sshd", "-E", "/var/log/sshd.log")

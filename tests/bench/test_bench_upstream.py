@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from bench.upstream import attempt, run
+from bench.upstream import attempt, run, suites
 from bench.upstream.attempt import Result, Settings, Tap
+from bench.upstream.summary import summarize
 
 OK = "ok   1 [  1/  2] <  10> 'first'\n"
 
@@ -41,22 +42,59 @@ def test_a_rerun_is_reported_and_a_fix_is_not_a_rerun() -> None:
         "broken": results("broken", "passed old", "timeout new"),
     }
     known = {"known": "why"}
-    summary = run.summarize([*history, "missing"], history, known)
+    summary = summarize([*history, "missing"], history, known, {})
     assert (summary.passed, summary.passed_on_rerun) == (["flaky", "fixed"], ["flaky"])
     assert (summary.unexpected_failures, summary.not_run) == (["broken"], ["missing"])
     settings = Settings(Path(), Path(), "gd2raft", "new", 1, 1)
     assert [test for test in history if run.is_due(history[test], settings, 1, known)] == ["broken"]
 
 
-def test_every_known_failure_is_in_the_published_list() -> None:
-    assert set(run.known_failures()) <= set(run.read_list(run.HERE / "tests.txt"))
+@pytest.mark.parametrize(
+    ("outcome", "line", "excused"),
+    [
+        ("failed", 20, True),
+        ("failed", 10, False),
+        ("failed", 30, False),
+        ("passed", 0, False),
+        ("skipped", 0, False),
+    ],
+)
+def test_a_failure_is_excused_only_if_glusterd_fails_at_the_same_check(
+    outcome: str, line: int, excused: bool
+) -> None:
+    ours = {"a": [Result("a", "failed", "gd2raft", "new", line=20)]}
+    theirs = {"a": [Result("a", outcome, "glusterd", "new", line=line)]}
+    summary = summarize(["a"], ours, {}, theirs)
+    assert (summary.failures_of_both, summary.unexpected_failures) == (
+        (["a"], []) if excused else ([], ["a"])
+    )
+
+
+def test_every_known_failure_is_explained_in_the_design_notes() -> None:
+    notes = (run.HERE.parents[1] / "docs/design/compatibility-tests.md").read_text()
+    names = [test.removeprefix("tests/") for test in run.known_failures()]
+    assert [name for name in names if f"`{name}`" not in notes] == []
+
+
+def test_each_test_counts_in_one_suite(tmp_path: Path) -> None:
+    scripts = {
+        "tests/00-geo-rep/a.t": "build_tester a.c",
+        "tests/b.t": "TEST setup_lvm 2\nbuild_tester b.c",
+        "tests/c.t": "# setup_lvm\nbuild_tester c.c",
+        "tests/nfs.t": "build_tester d.c\nTEST mount_nfs",
+    }
+    (tmp_path / "tests/00-geo-rep").mkdir(parents=True)
+    for name, text in scripts.items():
+        (tmp_path / name).write_text(text)
+    found = [suites.members(tmp_path, suite) for suite in ("georep", "snapshots", "c")]
+    assert found == [["tests/00-geo-rep/a.t"], ["tests/b.t"], ["tests/c.t"]]
 
 
 def test_only_tests_inside_the_source_are_run(tmp_path: Path) -> None:
     (tmp_path / "source").mkdir()
     (tmp_path / "outside.t").touch()
     with pytest.raises(ValueError, match="is not a test"):
-        run.find_tests(tmp_path / "source", ["../outside.t"])
+        suites.find_tests(tmp_path / "source", ["../outside.t"])
 
 
 @pytest.mark.real
