@@ -114,6 +114,7 @@ def test_a_session_works_through_its_whole_lifecycle() -> None:
         ]
 
         session.gluster("stop")
+        session.gluster("stop")  # glusterd accepts this for a stopped session too.
         assert [row["status"] for row in rows(session, at=1)] == ["Stopped", "Stopped"]
         session.gluster("delete", "reset-sync-time")
         listed = primary.gluster("volume", "geo-replication", "status", check=False)

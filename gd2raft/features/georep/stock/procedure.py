@@ -21,14 +21,14 @@ _BETWEEN = "session between {primary} and {secondary}"
 _NOT_RUNNING = "geo-replication session b/w {primary} & {secondary} is not running on this node."
 WRONG_STATE = {
     START: "geo-replication session between {primary} & {secondary} already started",
-    STOP: _NOT_RUNNING,
     DELETE: "geo-replication session between {primary} & {secondary} is still active. Please stop "
     "the session and retry.",
 }
 
 
 async def _change_state(action: str, call: GlusterCall) -> Values:
-    body = {"force": bool(call.number("force"))}
+    # glusterd accepts `stop` for a session that is not running, and scripts rely on that.
+    body = {"force": action == "stop" or bool(call.number("force"))}
     secondary = session_of(call).secondary_id
     await call.change("POST", f"{SESSION_PATH}/{action}", body, secondary=secondary)
     return {}
