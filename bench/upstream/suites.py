@@ -15,6 +15,7 @@ GEO_REPLICATION_DIRECTORY = "tests/00-geo-rep/"
 COMPILES = r"^[^#\n]*(build_tester|\$CC |gcc )"
 LEFT_OUT = {
     "marked bad upstream": r"^#G_TESTDEF_TEST_STATUS_CENTOS6=\S*(BAD_TEST|KNOWN_ISSUE)",
+    "needs LVM itself": r"^[^#\n]*(_u?mount_lv|lvcreate)",
     "needs gNFS": r"^#G_TESTDEF\S*=NFS_TEST|^[^#\n]*(mount_nfs|is_nfs_export_available|nfs_up_status)",
     "needs loop devices": r"^[^#\n]*(SETUP_LOOP|MOUNT_LOOP|losetup|mkfs|-o loop)",
 }
