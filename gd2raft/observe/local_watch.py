@@ -18,6 +18,7 @@ from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.heal_blockers import STALLED
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
@@ -25,6 +26,7 @@ from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
+from gd2raft.observe.stalled_files import StalledFiles
 from gd2raft.process import ProcessManager, heal_index
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
@@ -51,6 +53,7 @@ class LocalWatch:
     ) -> None:
         self._files = DiskWatch(certificate_ends, notices, self.changed)
         self._search = SplitBrainSearch(context, self.changed)
+        self._context = context
         self._membership = membership
         self._processes = processes
         self._notebook = notebook
@@ -64,6 +67,7 @@ class LocalWatch:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
+        self._context.instance(StalledFiles).on_change = self.changed
         self._tasks = [
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
@@ -197,6 +201,9 @@ class LocalWatch:
                 if heals and disk.nameless:
                     files = ", ".join(f"<gfid:{gfid}>" for gfid in disk.nameless)
                     yield msgspec.structs.replace(plain, code="HEAL_STUCK", why=files), True
+                elif heals and (files := self._context.instance(StalledFiles).names.get(key, "")):
+                    stuck = msgspec.structs.replace(plain, code="HEAL_STUCK", reason=STALLED)
+                    yield msgspec.structs.replace(stuck, why=files), True
                 if disk.split:
                     yield msgspec.structs.replace(plain, code="SPLIT_BRAIN"), True
         for notice in self._files.notices:

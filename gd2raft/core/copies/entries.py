@@ -74,6 +74,8 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     indexed: Whether self-heal has the file on its list.
     served: Whether the file shows traces of GlusterFS, even if it has no gfid.
     signed: Whether the copy has a bitrot signature, which may be outdated.
+    immutable: Whether the file, or its directory if it is missing, has the immutable or the
+        append-only flag.
     shards: How many further pieces a sharded file can have.
     """
 
@@ -85,6 +87,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     indexed: bool = False
     served: bool = False
     signed: bool = False
+    immutable: bool = False
     owner: str = ""
     inode: int = 0
     modified: float = 0.0
@@ -150,6 +153,15 @@ def readable(path: str) -> str:
     ('/é', '/\\xff')
     """
     return path.encode("latin-1").decode(errors="backslashreplace")
+
+
+def unescaped(path: str) -> str:
+    r"""Restore the bytes that `readable` shows as escapes.
+
+    >>> unescaped(exchanged(readable("/\xff\\x41"))) == "/\xff\\x41"
+    True
+    """
+    return re.sub(r"\\x([89a-f][0-9a-f])", lambda match: chr(int(match[1], 16)), path)
 
 
 def exchanged(text: str) -> str:

@@ -29,9 +29,10 @@ from gd2raft.core.copies.entries import (
     SetShape,
 )
 
-Remedy = Literal["", "link", "rebuild", "remove", "data", "metadata", "index"]
+Remedy = Literal["", "link", "rebuild", "remove", "data", "metadata", "index", "unprotect"]
 """link: restore the handle. rebuild: set the bad copy aside, if any, and create it again. remove:
 set it aside. data, metadata: mark it for self-heal. index: put existing marks on self-heal's list.
+unprotect: clear the flags that keep self-heal from writing.
 """
 CHOSEN = "you chose it"
 UNSIGNED = "the contents do not match their bitrot signature"
@@ -116,6 +117,10 @@ class _Judge:
                 if not damaged and self.result.verdicts and self._is_interrupted_change():
                     self._leave_to_self_heal(sound)
             self._require_source()
+        if self.result.healing and (bad := [b for b, k in self.looks.items() if k.immutable]):
+            self.result = Judgement(verdicts=[])
+            detail = "self-heal cannot change it, because of an immutable or append-only flag"
+            self._add("immutable", detail, bad, "unprotect")
         verdicts = self.result.verdicts
         if not all(verdict.remedy for verdict in verdicts):
             # Rebuilding from copies that disagree would give one of them a false majority.

@@ -19,12 +19,14 @@ SELF_HEAL_OPTIONS = {
 }
 NO_ROOM_PERCENT = 99
 """By default, a brick refuses writes once only 1 % of its space is free (storage.reserve)."""
+STALLED = "stalled"
+"""The reason of a HEAL_STUCK condition whose files have survived several passes of self-heal."""
 
 
 class HealBlocker(msgspec.Struct, frozen=True):
     """A reason why self-heal cannot finish. `do` says what an administrator must do."""
 
-    cause: Literal["disabled", "brick-full", "orphan", "split-brain", "stale-copy"]
+    cause: Literal["disabled", "brick-full", "orphan", "split-brain", "stale-copy", "stalled"]
     what: str
     do: str
 
@@ -52,6 +54,22 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
     return list(dict.fromkeys(found))
 
 
+def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
+    """Return whether a set has all its bricks, and no known cause keeps self-heal from finishing."""
+    if conditions.lost_bricks(view, subvol.bricks) or any(brick.reset for brick in subvol.bricks):
+        return False
+    alone = msgspec.structs.replace(volume, subvols=(subvol,))
+    return all(blocker.cause == STALLED for blocker in of_volume(view, alone))
+
+
+def last_resort(volume: str) -> str:
+    """Return the advice for files that neither self-heal nor a repair can heal."""
+    return (
+        "look for the error in glustershd.log, or refill the outdated brick with "
+        f"`gd2 volume reset-brick {volume} BRICK refill`"
+    )
+
+
 def _of_set(
     view: model.View,
     volume: model.Volume,
@@ -70,7 +88,11 @@ def _of_set(
             do = "Delete files or enlarge the brick's file system, or move the brick with "
             do += "`gd2 volume replace-brick`."
             yield HealBlocker("brick-full", f"brick {name} has no free {lacking} ({full.why})", do)
-        if files := reported.get(("HEAL_STUCK", brick.id)):
+        if (files := reported.get(("HEAL_STUCK", brick.id))) and files.reason == STALLED:
+            what = f"self-heal keeps failing on {files.why}"
+            do = f"Run {repair}. If the files remain, {last_resort(volume.name)}."
+            yield HealBlocker("stalled", what, do)
+        elif files:
             what = f"brick {name} lists files for healing that have no name any more: {files.why}"
             yield HealBlocker("orphan", what, f"Run {repair}.")
         if ("SPLIT_BRAIN", brick.id) in reported:

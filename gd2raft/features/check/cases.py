@@ -22,6 +22,7 @@ PLANS = {
     "data": "Back up the differing ranges and let self-heal copy them from {good}, because {proof}.",
     "metadata": "Record the attributes and let self-heal copy them from {good}, because {proof}.",
     "index": "Put it on self-heal's list, which then follows the existing marks.",
+    "unprotect": "Clear the flag, as `chattr -ia` does, so that self-heal can finish.",
     "remove": "Move it aside, because no client can reach it.",
     "foreign": "Move it aside, because it is not part of the volume. To add it to the volume, "
     "copy it in through a mount.",

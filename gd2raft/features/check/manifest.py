@@ -14,6 +14,7 @@ from gd2raft.features.check import (
     records,
     rest,
     runner,
+    stalled_heals,
     upkeep,
 )
 
@@ -33,6 +34,7 @@ FEATURE = Feature(
         upkeep.CHECKS.controller(),
         upkeep.EXPIRY,
         after_crash.CONTROLLER,
+        stalled_heals.CONTROLLER,
     ),
     metrics=(monitoring.collect,),
 )

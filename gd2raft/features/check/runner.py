@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from gd2raft.core import model, plan
 from gd2raft.core.kv import Expect
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
@@ -175,7 +175,9 @@ class Execution:
             self._written = count
 
     async def _end(self) -> None:
-        run = _ended(self._stages.run, time.time())
+        blockers = heal_blockers.of_volume(self._context.view(), self._volume)
+        stalled = any(blocker.cause == heal_blockers.STALLED for blocker in blockers)
+        run = _ended(self._stages.run, time.time(), stalled=stalled)
         successor = None
         if run.then_repair and run.progress.counts and (run.progress.repairable or run.source):
             successor = _repair_after(run)
@@ -187,12 +189,14 @@ class Execution:
         log.info(f"the {progress.action} has ended", volume=run.volume, result=progress.result)
 
 
-def _ended(run: Run, now: float) -> Run:
+def _ended(run: Run, now: float, *, stalled: bool) -> Run:
     progress = run.progress
     if run.healing:
+        advice = f"wait for it with `gd2 volume heal {run.volume} --wait`"
+        if stalled:
+            advice = f"if it keeps failing, {heal_blockers.last_resort(run.volume)}"
         progress = progress.with_gap(
-            f"{HEALING} {counted(run.healing, 'file')}, such as {run.healing_path}; wait for it "
-            f"with `gd2 volume heal {run.volume} --wait`"
+            f"{HEALING} {counted(run.healing, 'file')}, such as {run.healing_path}; {advice}"
         )
     if progress.action == "repair" and run.earlier is not None and not run.paths:
         for reason in run.earlier.progress.incomplete:

@@ -8,8 +8,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies.entries import exchanged, is_within, readable
-from gd2raft.features.check.bricks import Bricks
+from gd2raft.core.copies.entries import exchanged, is_within, readable, unescaped
+from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.examiner import Examiner
@@ -23,7 +23,8 @@ PROBLEMS_MAX = 20_000
 TOO_MANY = f"it ended after {PROBLEMS_MAX} problems; repair them and check again"
 DEEP_KINDS = ("contents", "fragment", "unreadable", "orphan")
 """A quick check can miss these, so it examines the earlier problems of these kinds again."""
-LAST_KINDS = ("orphan", "shard")
+LAST_KINDS = ("metadata", "orphan", "shard")
+"""The repair of these can depend on that of others, such as the files within a directory."""
 
 
 class Stages:
@@ -90,6 +91,8 @@ class Stages:
         if (match := GFID_PATH.fullmatch(top)) and not (path := await bricks.path_of(match[1])):
             yield Stretch(await examiner.lasting(examiner.probes(top, Options(deep=False))), "", 1)
             return
+        if unescaped(path) != path and not await _sets_with(bricks, path):
+            path = unescaped(path)
         files = 0
         async for stretch in walk.files(path, self.run.after):
             files += stretch.files
@@ -190,15 +193,17 @@ class Stages:
 
 async def _is_reachable(examiner: Examiner, place: str) -> bool:
     """Return whether a path exists only in sets that have all their bricks online."""
-    bricks = examiner.bricks
     if GFID_PATH.fullmatch(place):
         return False
-    present = {
-        subvol.is_whole
+    return {subvol.is_whole for subvol in await _sets_with(examiner.bricks, place)} == {True}
+
+
+async def _sets_with(bricks: Bricks, path: str) -> list[BrickSet]:
+    return [
+        subvol
         for subvol in bricks.sets
-        if any(look.entry for look in (await bricks.look(subvol, place, deep=False)).values())
-    }
-    return present == {True}
+        if any(look.entry for look in (await bricks.look(subvol, path, deep=False)).values())
+    ]
 
 
 def _failed(finding: Finding, why: str) -> Finding:

@@ -17,7 +17,7 @@ from typing import Any
 
 from gd2raft.core.copies.entries import RANGE_BYTES, readable
 from gd2raft.core.volumes.brick_layout import KEPT
-from gd2raft.gluster.scan import digests, handles
+from gd2raft.gluster.scan import digests, flags, handles
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Change, Impossible, Setup
 from gd2raft.gluster.scan.tree import GFID, Tree, attribute, directory_link, gfid_of, status_of
 
@@ -42,6 +42,10 @@ class Changes:
                 raise Busy(CHANGED)
             if change.action == "make-room":
                 return self._make_room(change, name, status)
+            if change.action == "unprotect":
+                self._note(change, "flags", {"flags": flags.protecting(name if status else b".")})
+                flags.unprotect(name if status else b".")
+                return []
             assert status is not None
             if change.action == "keep-range":
                 self._keep_range(change, name)

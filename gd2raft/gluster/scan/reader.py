@@ -15,7 +15,7 @@ import xxhash
 from gd2raft.core.copies.entries import DIRTY, RANGE_BYTES, Entry, Fault, Look, Marks, readable
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.gluster.scan import digests, handles
+from gd2raft.gluster.scan import digests, flags, handles
 from gd2raft.gluster.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 from gd2raft.gluster.scan.tree import (
     GONE,
@@ -206,6 +206,7 @@ class Reader:
             return Look(
                 entry=entry,
                 parent=parent,
+                immutable=bool(flags.protecting(name if entry else b".")),
                 parent_version=attribute(directory, "trusted.ec.version")[:8].hex().lstrip("0"),
                 parent_marks=marks_of(b"."),
                 **details,

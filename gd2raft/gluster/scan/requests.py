@@ -138,7 +138,13 @@ class Change(Request, frozen=True, kw_only=True):
     """Changes the brick's disk (see changes.py). `kept` names the directory for what it replaces."""
 
     action: Literal[
-        "keep-range", "keep-attributes", "link", "remove", "make-room", "remove-nameless"
+        "keep-range",
+        "keep-attributes",
+        "link",
+        "remove",
+        "make-room",
+        "remove-nameless",
+        "unprotect",
     ]
     kept: str
     path: str = ""

@@ -1,6 +1,6 @@
 """Finds files on a brick without following users' symbolic links or changing access times.
 
-Everything here runs in the worker, which has one thread and so may change its working directory.
+`Tree.parent_of` changes the working directory, so only the worker may call it, which has one thread.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Iterator
 
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.gluster.inside_volume import inside
 
 NAMES_IN_MEMORY = 50_000
 """A larger directory is read several times, so that memory does not grow with its size."""
@@ -92,6 +93,9 @@ class Tree:
         self.path = os.fsencode(path)
         self.root = os.open(path, _DIRECTORY & ~os.O_NOFOLLOW)
 
+    def close(self) -> None:
+        os.close(self.root)
+
     def handle(self, gfid: str) -> bytes:
         return self.path + b"/" + handle_of(gfid).encode()
 
@@ -106,14 +110,19 @@ class Tree:
         if {b"", b".", b".."}.intersection(parts) or is_internal(parts[0].decode("latin-1")):
             yield None, name
             return
-        with contextlib.ExitStack() as stack:
-            directory: int | None = self.root
-            for part in above:
-                if directory is not None:
-                    directory = stack.enter_context(opened(directory, part))
-            if directory is not None:
-                os.fchdir(directory)
+        try:
+            with inside(f"/proc/self/fd/{self.root}", os.fsdecode(b"/".join(above))) as place:
+                directory = os.open(place, _DIRECTORY & ~os.O_NOFOLLOW)
+        except OSError as error:
+            if error.errno not in GONE:
+                raise
+            yield None, name
+            return
+        try:
+            os.fchdir(directory)
             yield directory, name
+        finally:
+            os.close(directory)
 
     def directory_path(self, gfid: str) -> str | None:
         """Follow a directory's handle up to the root, and return None if the chain is broken."""

@@ -55,8 +55,8 @@ SPLIT_BRAIN = Code(
 HEAL_STUCK = Code(
     "HEAL_STUCK",
     Severity.WARNING,
-    "Self-heal cannot finish, and waiting will not help. A brick has no free space or inodes, or "
-    "it lists a file that no longer exists "
+    "Self-heal cannot finish, and waiting will not help. A brick has no free space or inodes, "
+    "it lists a file that no longer exists, or several passes have failed on the same files "
     "([my heal does not finish](../operate/check.md#my-heal-does-not-finish)).",
     "Make room on a full brick. For any other cause, repair the volume.",
     "gd2 volume repair {volume} --wait",
@@ -111,7 +111,8 @@ def _of_split_brains(facts: Facts) -> Iterator[Finding]:
 def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     """Yield one finding for the blockers of self-heal that have no code of their own."""
     blockers = heal_blockers.of_volume(view, volume)
-    if blockers := [each for each in blockers if each.cause in ("brick-full", "orphan")][:3]:
+    own = ("brick-full", "orphan", "stalled")
+    if blockers := [each for each in blockers if each.cause in own][:3]:
         causes = "; ".join(each.what for each in blockers)
         what = f"self-heal of volume {volume.name} cannot finish: {causes}"
         do = " ".join(dict.fromkeys(("Waiting will not help.", *(each.do for each in blockers))))

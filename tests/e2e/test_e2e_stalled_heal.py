@@ -1,0 +1,66 @@
+"""A heal that fails for a cause that gd2raft does not watch for is reported, and can be ended."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from kit import damage
+from kit.checks import listed, make, run, settle, through_fresh_mount
+from kit.pool import MakePool
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+SOONER = """
+from gd2raft.features.check import stalled_heals
+stalled_heals.INTERVAL_S, stalled_heals.JITTER_S = 1.0, 0.3
+"""
+
+
+def chattr(change: str, *files: Path) -> bool:
+    return subprocess.run(["chattr", change, *files], check=False).returncode == 0
+
+
+@pytest.mark.parametrize("layout", ["replica3", pytest.param("disperse21", marks=pytest.mark.long)])
+def test_a_file_that_survives_several_passes_is_named_and_the_advice_heals_it(
+    make_pool: MakePool, layout: str
+) -> None:
+    pool = make_pool(3)
+    for peer in pool.peers:
+        peer.altered(SOONER, after_imports=True)
+    vandal, mount = make(pool.start().form(), layout, "v"), pool.mount("v")
+    for name in ("frozen", "healable"):
+        (mount.path / name).write_bytes(b"old")
+    settle(vandal, mount)
+    stale, pids = vandal.sets[0][2], pool.online("v")
+    stale.root.rename(away := stale.root.with_name("away"))
+    pool[2].kill_process(pids[stale.name])
+    mount = pool.mount("v")
+    for name in ("frozen", "healable"):
+        with (mount.path / name).open("ab") as file:
+            file.write(os.urandom(5000))
+            os.fsync(file.fileno())
+    original = damage.contents_of(mount.path)
+    mount.detach()
+    frozen = chattr("+i", away / "frozen")
+    away.rename(stale.root)
+    if not frozen:
+        pytest.skip("the file system of the bricks has no immutable flag")
+    try:
+        pool[2].must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
+        until(lambda: "/frozen" in str(pool[1].get("/v1/health")), "health names it", 90, every=0.5)
+        for words in ("health", "volume heal v --wait", f"peer ok-to-stop {pool[0].address}"):
+            ran = pool[1].gd2(*words.split())
+            assert ran.code and "/healable" not in ran.prose, ran.prose
+            assert all(t in ran.prose for t in ("/frozen", "will not help", "gd2 volume repair v"))
+        assert listed(run(pool, "check", "v")) == [("immutable", "/frozen", [stale.name], True)]
+        assert listed(run(pool, "repair", "v")) == []
+    finally:
+        chattr("-i", stale / "frozen")
+    pool[1].gd2_done("volume", "heal", "v", "--wait")
+    damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
+    assert through_fresh_mount(pool, "v") == original
+    until(lambda: "HEAL_STUCK" not in pool[1].gd2("health").out, "the finding ends", every=0.5)
