@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 import random
+import re
+import struct
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 from kit import damage
-from kit.checks import LAYOUTS, listed, make, run, through_fresh_mount
+from kit.checks import LAYOUTS, listed, make, run, settle, through_fresh_mount
 from kit.damage import Vandal
 from kit.pool import Pool
-from kit.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -48,7 +50,7 @@ def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> 
     mount = pool.mount(layout)
     vandal.fill(mount.path, sharded=sharded)
     original = damage.contents_of(mount.path)
-    mount.detach()
+    settle(vandal, mount)
     assert run(pool, "check", layout, "--deep")["result"] == "consistent"
 
     expected = vandal.everything(sharded=sharded)
@@ -96,20 +98,58 @@ def damaged(
 
 def filled(pool: Pool, layout: str, *names: str) -> tuple[Vandal, dict[str, Any]]:
     vandal, mount = make(pool, layout), pool.mount(layout)
-    (mount.path / "lost").mkdir()
     for name in (*names, "lost/file"):
+        (mount.path / name).parent.mkdir(exist_ok=True)
         (mount.path / name).write_bytes(random.Random(name).randbytes(200_000))
     original = damage.contents_of(mount.path)
-    mount.detach()
-
-    def is_settled() -> bool:
-        pool[0].gd2("volume", "heal", layout)
-        lists = (brick / ".glusterfs/indices/xattrop" for brick in vandal.sets[0])
-        return all(name.startswith("xattrop-") for each in lists for name in os.listdir(each))
-
-    # Unmounting can leave files on self-heal's list, and it would rebuild them without any proof.
-    until(is_settled, "self-heal's list is empty", every=0.5)
+    settle(vandal, mount)
     return vandal, original
+
+
+def test_fragments_are_rebuilt_only_from_verified_data(pool: Pool) -> None:
+    unproven = ("emptied", "heads", "listed", "tails", "open/file")
+    vandal, original = filled(pool, "disperse42", *unproven, "long", "proven")
+    (bricks,), volume = vandal.sets, vandal.volume
+    damaged(bricks, "emptied", {0: 0, 1: 0}, flipped=2)
+    damaged(bricks, "heads", {0: 40960, 1: 40960}, flipped=2)
+    damaged(bricks, "tails", {0: 40960, 1: 40960})
+    damaged(bricks, "proven", {0: 40960}, flipped=2)
+    damaged(bricks, "long", {0: 60000})
+    damaged(bricks, "lost/file", {}, flipped=2)
+    vandal.remove(bricks[0], "lost")
+    # A heal of the directory would create the file again.
+    (bricks[3] / "open").chmod(0o777)
+    damaged(bricks, "open/file", {}, flipped=2)
+    vandal.remove(bricks[0], "open/file")
+    # A pass of the self-heal daemon would rebuild this one, as after a power cut during a write.
+    damaged(bricks, "listed", {0: 0, 1: 0}, flipped=2)
+    for brick in bricks:
+        os.setxattr(brick / "listed", "trusted.ec.dirty", struct.pack(">QQ", 1, 1))
+        (brick / f".glusterfs/indices/xattrop/{damage.gfid_of(brick / 'listed')}").touch()
+    before = [damage.contents_of(brick.root) for brick in bricks]
+
+    plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
+    assert plans.keys() == {"/lost", "/open", *(f"/{name}" for name in unproven)}
+    assert "could not be verified" in plans["/emptied"]
+    assert "--source" not in plans["/heads"]
+    assert f"--source {bricks[2].name}" in plans["/tails"]
+    run(pool, "repair", volume, "/tails", "--source", bricks[2].name)
+    left = {path for _, path, _, _ in listed(run(pool, "check", volume, "--deep"))}
+    assert left == plans.keys() - {"/tails"} | {"/lost/file"}
+    for brick, old in zip(bricks, before, strict=True):
+        now = damage.contents_of(brick.root)
+        for name in left:
+            assert now.get(name[1:]) == old.get(name[1:]), (brick.name, name)
+
+    # The rebuilt fragments must hold the data, so read it without two of the others.
+    pids = pool.online(volume)
+    for at in (4, 5):
+        bricks[at].root.rename(f"{bricks[at].root}-away")
+        pool[at % 3].kill_process(pids[bricks[at].name])
+    mount = pool.mount(volume, 2)
+    for name in ("tails", "proven", "long"):
+        assert (mount.path / name).read_bytes() == original[name][1]
+    mount.detach()
 
 
 def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(pool: Pool) -> None:
@@ -131,3 +171,19 @@ def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(poo
     assert listed(run(pool, "repair", volume, *plans, "--source", bricks[2].name)) == []
     damage.assert_bricks_agree(vandal.sets, dispersed=False)
     assert through_fresh_mount(pool, volume) == original
+
+
+def test_the_advised_command_works_for_any_file_name(pool: Pool) -> None:
+    names = ("new\nline", "it's \x1b[0m $HOME", os.fsdecode(b"not utf-8 \xff"), "literal \\xff")
+    vandal, original = filled(pool, "replica2", *names)
+    (bricks,) = vandal.sets
+    for name in names:
+        damage.flip(bricks[0] / name, 10)
+    run(pool, "check", "replica2", "--deep")
+    shown = pool[0].gd2_done("volume", "check", "replica2", "status").out
+    advised = re.findall(r"`gd2 volume (repair .*? --source) BRICK`", shown)
+    assert len(advised) == len(names), shown
+    for command in advised:
+        split = subprocess.check_output(["bash", "-c", f"printf '%s\\0' {command}"], text=True)
+        assert run(pool, *split.split("\0")[:-1], bricks[1].name)["repaired-count"] == 1
+    assert damage.contents_of(bricks[0].root) == original

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import posixpath
 import time
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -58,6 +59,7 @@ class Repairer:
                 return cases, failure
             try:
                 if case.subvol is None:
+                    _require_sound_fragments(cases)
                     await self._across(case, looked_up=looked_up, shards=shards)
                     looked_up = True
                 elif case.exam is None:
@@ -89,19 +91,24 @@ class Repairer:
     async def _require_sound_contents(self, exam: FileExam) -> None:
         """Raise Impossible if a directory would be filled from copies that disagree.
 
-        Self-heal copies from any of them, which would give a wrong one the majority.
+        Self-heal copies from any of them, which would give a wrong one the majority. Any heal of a
+        dispersed directory also creates the files that are missing in it.
         """
-        good = [v.good[0] for v in exam.judgement.verdicts if v.remedy == "rebuild"]
+        verdicts, dispersed = exam.judgement.verdicts, exam.subvol.shape.kind == "disperse"
+        healed = ("rebuild", "metadata") if dispersed else ("rebuild",)
+        good = [v.good[0] for v in verdicts if v.remedy in healed]
         entry = exam.looks[good[0]].entry if good else None
         if entry is None or not entry.is_directory or exam.is_chosen:
             return
-        unread: list[str] = []
-        walk = Walk(self._examiner, deep=True, offsets={}, unreadable=unread.append)
+        filled, unread = any(v.remedy == "rebuild" for v in verdicts), list[str]()
+        walk = Walk(self._examiner, deep=filled, offsets={}, unreadable=unread.append)
         async with contextlib.aclosing(walk.files(exam.path)) as stretches:
             async for stretch in stretches:
                 for case in stretch.cases:
                     inside = case.subvol is exam.subvol and case.place != exam.path
-                    if inside and any(verdict.kind in DATA_KINDS for verdict in case.verdicts):
+                    child = posixpath.dirname(case.place) == exam.path
+                    kinds = DATA_KINDS if filled else ("missing",) * child
+                    if inside and any(verdict.kind in kinds for verdict in case.verdicts):
                         raise Impossible(
                             f"the remaining copies of {readable(case.place)} disagree; repair or "
                             "restore that file first"
@@ -128,7 +135,7 @@ class Repairer:
 
     async def _apply(self, exam: FileExam, verdict: Verdict) -> list[str]:
         subvol, looks, path = exam.subvol, exam.looks, exam.path
-        if verdict.remedy in ("link", "remove"):
+        if verdict.remedy in ("link", "remove", "unprotect"):
             for at in verdict.bad:
                 await self._change(subvol, at, verdict.remedy, path, looks[at])
             return []
@@ -195,7 +202,15 @@ class Repairer:
     async def _look_up(self, xlator: str, paths: Iterable[str]) -> None:
         await lookups.look_up(self._bricks.context, self._bricks.volume, xlator, paths)
 
-    async def _launch_heal(self, subvol: BrickSet) -> None:
+    async def _heal(self, subvol: BrickSet, paths: Iterable[str]) -> None:
+        """Start self-heal for these paths.
+
+        A pass of the self-heal daemon would also rebuild the short fragments of every other file on
+        its list, without verifying them. So dispersed files are healed one by one.
+        """
+        if subvol.shape.kind == "disperse":
+            await self._look_up(subvol.xlator, paths)
+            return
         sets = {brick.peer_id: [subvol.number] for brick in subvol.bricks}
         wanted, context = HealWanted(type="index", sets=sets), self._bricks.context
         await HEAL_LAUNCH.send(context, self._bricks.volume, wanted, peers=list(sets))
@@ -208,7 +223,7 @@ class Repairer:
                 again = FileExam(self._bricks, exam.subvol, exam.path, Options(deep=False))
                 if not (await again.run()).judgement.healing:
                     return True
-            await self._launch_heal(exam.subvol)
+            await self._heal(exam.subvol, [exam.path])
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, POLL_S[1])
         return False
@@ -219,15 +234,23 @@ class Repairer:
         before: set[str] = set()
         changed_at = time.monotonic()
         while time.monotonic() < changed_at + HEAL_S:
-            await self._launch_heal(exam.subvol)
+            healing: set[str] = set()
             async with contextlib.aclosing(walk.files(exam.path)) as stretches:
                 async for stretch in stretches:
-                    if healing := {case.place for case in stretch.cases if case.healing}:
-                        break
+                    own = (case for case in stretch.cases if case.subvol is exam.subvol)
+                    if places := [case.place for case in own if case.healing]:
+                        healing = healing or set(places)
+                        await self._heal(exam.subvol, places)
             if not healing:
                 return
             if healing != before:
                 before, changed_at = healing, time.monotonic()
+
+
+def _require_sound_fragments(cases: Iterable[Case]) -> None:
+    """Raise Impossible if a lookup could make self-heal rebuild fragments without proof."""
+    if any(case.subvol and case.subvol.shape.kind == "disperse" for case in cases):
+        raise Impossible("its fragments are damaged too; repair or restore the file first")
 
 
 def _gfid(look: Look) -> str:

@@ -8,7 +8,8 @@ from typing import Any
 
 from kit import damage
 from kit.damage import Vandal
-from kit.pool import Pool
+from kit.pool import Mount, Pool
+from kit.waiting import until
 
 SEED = int(os.environ.get("GD2_SEED", "1"))
 SIX = (0, 1, 2, 0, 1, 2)
@@ -32,8 +33,24 @@ def make(pool: Pool, layout: str, name: str = "") -> Vandal:
         pool[0].gd2_done("volume", "set", name, "features.shard", "on")
         pool[0].gd2_done("volume", "set", name, "features.shard-block-size", "4MB")
     pool.online(name)
+    if "distribute" not in layout:  # The daemon's first pass must not meet the test's damage.
+        until(lambda: pool[0].gd2("volume", "heal", name).code == 0, "self-heal runs", every=0.3)
     fragments = LAYOUTS[layout].get("disperse", 1) - LAYOUTS[layout].get("disperse_redundancy", 0)
     return Vandal(name, damage.sets_of(pool, name), fragments, SEED)
+
+
+def settle(vandal: Vandal, mount: Mount) -> None:
+    """Unmount after the client has finished its writes.
+
+    Otherwise the files stay on self-heal's list, and a pass that is under way repairs the test's
+    damage without any proof.
+    """
+    lists = [brick / ".glusterfs/indices/xattrop" for bricks in vandal.sets for brick in bricks]
+    until(
+        lambda: all(name.startswith("xattrop-") for each in lists for name in os.listdir(each)),
+        "self-heal's list is empty",
+    )
+    mount.detach()
 
 
 def run(pool: Pool, *words: str) -> dict[str, Any]:
