@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-import ssl
 import sys
 from collections.abc import AsyncIterator, Mapping
 
@@ -17,10 +16,11 @@ from gd2raft.core import model
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import tls_files
-from gd2raft.sunrpc.inode_locks import InodeLocks
+from gd2raft.sunrpc import brick_locks
+from gd2raft.sunrpc.brick_access import Login
+from gd2raft.sunrpc.brick_locks import BrickLocks
 
 CONNECT_S = 5.0
-PRIVILEGED_PORTS = range(1023, 511, -1)
 TIMER = """
 import select, socket, sys
 select.select([0], [], [], float(sys.argv[2]))
@@ -31,28 +31,31 @@ socket.socket(fileno=int(sys.argv[1])).shutdown(socket.SHUT_RDWR)
 @contextlib.asynccontextmanager
 async def connected(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, lifetime_s: float
-) -> AsyncIterator[InodeLocks]:
+) -> AsyncIterator[BrickLocks]:
     """Yield a connection that ends after `lifetime_s` at the latest. Raises OSError."""
-    options = _client_options(context.volfile(volume), brick)
-    host, port = (
-        context.bind_address or options["remote-host"],
-        context.processes.status(brick.path).port,
-    )
-    privileged = not truth(volume.options.get("server.allow-insecure", "on"))
     async with contextlib.AsyncExitStack() as stack:
         async with asyncio.timeout(CONNECT_S):
-            connection = stack.enter_context(await _connect(host, port, privileged))
+            login = await login_of(context, volume, brick)
+            connection = stack.enter_context(await brick_locks.connect(login))
             await stack.enter_async_context(_timer(connection, lifetime_s))
-            tls = await asyncio.to_thread(_tls, options)
-            streams = await asyncio.open_connection(
-                sock=connection.dup(), ssl=tls, server_hostname="" if tls else None
-            )
-            locks = InodeLocks(*streams)
+            locks = await BrickLocks.log_in(connection, login, delay_removal=False)
             stack.push_async_callback(locks.close)
-            login = {name: options[name] for name in ("remote-subvolume", "username", "password")}
-            own = {"process-name": "gd2raft", "opversion": str(_op_version(context))}
-            await locks.log_in({**login, **own, "volume-id": volume.id})
         yield locks
+
+
+async def login_of(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> Login:
+    """Return the login that the volume's trusted clients on this peer use."""
+    options = _client_options(context.volfile(volume), brick)
+    return Login(
+        host=context.bind_address or options["remote-host"],
+        port=context.processes.status(brick.path).port,
+        brick=options["remote-subvolume"],
+        username=options["username"],
+        password=options["password"],
+        op_version=_op_version(context),
+        privileged=not truth(volume.options.get("server.allow-insecure", "on")),
+        tls=await asyncio.to_thread(_tls_files, options),
+    )
 
 
 def _op_version(context: FeatureContext) -> int:
@@ -65,32 +68,6 @@ def _client_options(volfile: str, brick: model.Brick) -> dict[str, str]:
     block = volfile.partition(f"-client-{brick.index}\n    type protocol/client\n")[2]
     lines = (line.split(maxsplit=2) for line in block.partition("\nend-volume")[0].splitlines())
     return {words[1]: words[2] for words in lines if len(words) == 3 and words[0] == "option"}
-
-
-async def _connect(host: str, port: int, privileged: bool) -> socket.socket:
-    loop, failure = asyncio.get_running_loop(), OSError(f"{host} has no address")
-    for family, kind, _, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
-        with contextlib.ExitStack() as unless_connected:
-            connection = unless_connected.enter_context(socket.socket(family, kind))
-            connection.setblocking(False)
-            if privileged:
-                _bind_privileged(connection)
-            try:
-                await loop.sock_connect(connection, address)
-            except OSError as error:
-                failure = error
-                continue
-            unless_connected.pop_all()
-            return connection
-    raise failure
-
-
-def _bind_privileged(connection: socket.socket) -> None:
-    for port in PRIVILEGED_PORTS:
-        with contextlib.suppress(OSError):
-            connection.bind(("", port))
-            return
-    raise OSError("server.allow-insecure is off, and no privileged port is free")
 
 
 @contextlib.asynccontextmanager
@@ -113,16 +90,11 @@ async def _timer(connection: socket.socket, lifetime_s: float) -> AsyncIterator[
         await timer.communicate(b"")
 
 
-def _tls(options: Mapping[str, str]) -> ssl.SSLContext | None:
+def _tls_files(options: Mapping[str, str]) -> tuple[str, ...]:
     if not truth(options.get("transport.socket.ssl-enabled", "off")):
-        return None
+        return ()
     files = {
         name: options.get(f"transport.socket.{name.replace('.', '-')}", "")
         for name in tls_files.FILES
     }
-    certificate, key, authority = tls_files.paths_of(files).values()
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    tls.check_hostname = False  # GlusterFS checks only who signed a certificate.
-    tls.load_cert_chain(certificate, key, password="")
-    tls.load_verify_locations(authority)
-    return tls
+    return tuple(tls_files.paths_of(files).values())

@@ -34,8 +34,8 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 from gd2raft.process.heal_index import file_of
-from gd2raft.sunrpc.inode_locks import InodeLocks
-from gd2raft.sunrpc.xdr import XdrError
+from gd2raft.sunrpc.brick_access import Lock
+from gd2raft.sunrpc.brick_locks import BrickLocks, Rejected
 
 DRAIN_S = 15.0
 """How long the bricks of a volume may take to settle. The copy is then given up."""
@@ -78,7 +78,7 @@ class BrickDrain:
         number = next(n for n, subvol in enumerate(volume.subvols) if brick in subvol.bricks)
         self._domain = f"{volume.name}-disperse-{number}"  # The name of the clients' xlator.
         self._opened = contextlib.AsyncExitStack()
-        self._locks: InodeLocks | None = None
+        self._locks: BrickLocks | None = None
         self._requests: dict[str, asyncio.Task[bool]] = {}
         self._held: dict[str, bytes | None] = {}  # The counters at the time of locking, by gfid.
         self._turn = asyncio.Lock()
@@ -131,7 +131,8 @@ class BrickDrain:
             )
             self._blocking_since = time.monotonic()
         for gfid in gfids:
-            self._requests[gfid] = asyncio.create_task(self._locks.lock(gfid, self._domain))
+            request = _is_granted(self._locks, Lock(self._domain, gfid))
+            self._requests[gfid] = asyncio.create_task(request)
 
     async def _unlock(self) -> None:
         requests, self._requests, self._held = self._requests, {}, {}
@@ -176,6 +177,14 @@ class BrickDrain:
         return {gfid: _counter(self._brick.path, gfid) for gfid in gfids}
 
 
+async def _is_granted(locks: BrickLocks, lock: Lock) -> bool:
+    try:
+        await locks.lock(lock)
+    except Rejected:
+        return False
+    return True
+
+
 def _counter(brick: str, gfid: str) -> bytes | None:
     """Return an inode's trusted.ec.dirty, or None if the inode has been deleted."""
     try:
@@ -210,7 +219,7 @@ async def _answer(context: FeatureContext, volume: model.Volume, order: Order) -
         return Report(await drain.obey(order))
     except ProvisionFailed as error:
         raise QueryFailed(str(error), error.hint) from error
-    except (OSError, XdrError) as error:
+    except OSError as error:
         raise QueryFailed(
             f"the files that are being changed cannot be locked: {str(error) or 'no answer'}",
             hint=f"check `gd2 volume status {volume.name}` and the brick's log, and try again",

@@ -1,13 +1,14 @@
 """A minimal client of a brick, which takes GlusterFS's own locks and changes pending marks.
 
 Clients of a replicated or dispersed volume lock a file on its bricks for every change. While we
-hold that lock, no change is half done and none begins. The brick releases the locks when the
-connection closes. All calls block, and raise OSError.
+hold that lock, no change is half done and none begins. The brick releases all locks and cancels all
+waiting requests when the connection closes. All calls raise OSError.
 """
 
 from __future__ import annotations
 
-import errno
+import asyncio
+import contextlib
 import itertools
 import os
 import socket
@@ -16,69 +17,66 @@ import struct
 import uuid
 from collections.abc import Mapping, Sequence
 
-import msgspec
-
-from gd2raft.core.model import OP_VERSION
 from gd2raft.sunrpc import oncrpc
-from gd2raft.sunrpc.dict_codec import encode_dict
-from gd2raft.sunrpc.records import RecordAssembler, RecordError, frame
+from gd2raft.sunrpc.brick_access import Lock, Login
+from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
+from gd2raft.sunrpc.records import REQUEST_BYTES_MAX, RecordAssembler, RecordError, frame
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 HANDSHAKE, SETVOLUME = (14398633, 2), 1
 FOPS, INODELK, ENTRYLK, XATTROP = (1298437, 400), 29, 31, 33
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
 BYTES_VALUE = 6
-CALLER = bytes(Writer().raw(bytes(32)).opaque(b"gd2check"))
-"""The credential of root, with a lock owner."""
+OWNER = b"gd2raft\0"
 NO_DICT = struct.pack(">IiI", 0, -1, 0)
+PRIVILEGED_PORTS = range(1023, 511, -1)
 
 
-class Login(msgspec.Struct, frozen=True, kw_only=True):
-    """How to reach a brick. `tls` is empty, or names the certificate, key and authority files."""
-
-    host: str
-    port: int
-    brick: str
-    username: str
-    password: str
-    tls: tuple[str, ...] = ()
-
-
-class Lock(msgspec.Struct, frozen=True):
-    """A lock on the whole file `gfid`, or on one `name` in the directory `gfid`.
-
-    `domain` is the name of the client xlator whose operations are to be excluded.
-    """
-
-    domain: str
-    gfid: str
-    name: bytes = b""
+class Rejected(OSError):
+    """The brick has answered a request with an error."""
 
 
 class BrickLocks:
-    def __init__(self, login: Login, timeout_s: float) -> None:
-        self._socket = socket.create_connection((login.host, login.port), timeout_s)
-        self._records, self._xids = RecordAssembler(), itertools.count(1)
-        try:
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if login.tls:
-                self._socket = _tls_context(*login.tls).wrap_socket(self._socket)
-            self._call(HANDSHAKE, SETVOLUME, Writer().opaque(encode_dict(_greeting(login))))
-        except OSError:
-            self.close()
-            raise
+    """A connection to a brick. Calls can overlap, and raise ConnectionError once it is closed."""
 
-    def close(self) -> None:
-        self._socket.close()
+    def __init__(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, delay_removal: bool
+    ) -> None:
+        self._writer = writer
+        # A brick delays the removal of a locked file, unless the lock's holder has a negative pid.
+        self._caller = bytes(Writer().i32(0 if delay_removal else -1).raw(bytes(28)).opaque(OWNER))
+        self._xids = itertools.count(1)
+        self._waiting: dict[int, asyncio.Future[bytes | None]] = {}
+        self._reading = asyncio.create_task(self._read(reader))
 
-    def lock(self, lock: Lock) -> None:
-        """Wait for a lock. After a TimeoutError, only `close` withdraws the request."""
-        self._change(lock, release=False)
+    @classmethod
+    async def log_in(
+        cls, connection: socket.socket, login: Login, *, delay_removal: bool
+    ) -> BrickLocks:
+        """Log in through a duplicate of a connected socket."""
+        tls = await asyncio.to_thread(_tls_context, *login.tls) if login.tls else None
+        streams = await asyncio.open_connection(
+            sock=connection.dup(), ssl=tls, server_hostname="" if tls else None
+        )
+        async with contextlib.AsyncExitStack() as unless_accepted:
+            locks = cls(*streams, delay_removal=delay_removal)
+            unless_accepted.push_async_callback(locks.close)
+            await locks._greet(login)
+            unless_accepted.pop_all()
+        return locks
 
-    def unlock(self, lock: Lock) -> None:
-        self._change(lock, release=True)
+    async def close(self) -> None:
+        self._writer.transport.abort()
+        await self._reading
 
-    def add_to_counters(
+    async def lock(self, lock: Lock) -> None:
+        """Wait for a lock. After a cancellation, only `close` withdraws the request."""
+        await self._change(lock, release=False)
+
+    async def unlock(self, lock: Lock) -> None:
+        await self._change(lock, release=True)
+
+    async def add_to_counters(
         self, gfid: str, deltas: Mapping[str, Sequence[int]], *, wide: bool
     ) -> None:
         """Add to the 32-bit or `wide` counters in extended attributes, and update the heal index."""
@@ -87,62 +85,110 @@ class BrickLocks:
         for name, numbers in deltas.items():
             value = struct.pack(f">{len(numbers)}{'q' if wide else 'i'}", *numbers)
             request.opaque(name.encode() + b"\0").u32(BYTES_VALUE).opaque(value)
-        self._call(FOPS, XATTROP, request.raw(NO_DICT))
+        await self._operate(XATTROP, request)
 
-    def _change(self, lock: Lock, *, release: bool) -> None:
+    async def _greet(self, login: Login) -> None:
+        values = {
+            "remote-subvolume": login.brick,
+            "process-uuid": f"CTX_ID:{uuid.uuid4()}-GRAPH_ID:0-PID:{os.getpid()}-HOST:gd2raft"
+            "-PC_NAME:locks-RECON_NO:-0",
+            "process-name": "gd2raft",
+            "username": login.username,
+            "password": login.password,
+            "fops-version": str(FOPS[0]),
+            "mgmt-version": "0",
+            "opversion": str(login.op_version),
+        }
+        result, _, rest = await self._call(
+            HANDSHAKE, SETVOLUME, Writer().opaque(encode_dict(values))
+        )
+        if result < 0:
+            why = "see its log"
+            with contextlib.suppress(XdrError):
+                why = decode_text_dict(rest.opaque(REQUEST_BYTES_MAX)).get("ERROR", why)
+            raise ConnectionRefusedError(f"the brick refused the connection: {why}")
+
+    async def _change(self, lock: Lock, *, release: bool) -> None:
         request = Writer().raw(uuid.UUID(lock.gfid).bytes)
         if lock.name:
             request.u32(int(release)).u32(WRITE_LOCK).u64(1).opaque(lock.name)
         else:
             kind = UNLOCK if release else WRITE_LOCK
             request.u32(SETLK if release else SETLKW).u32(kind)
-            request.u32(kind).u32(0).u64(0).u64(0).u32(0).opaque(b"")
-        self._call(
-            FOPS, ENTRYLK if lock.name else INODELK, request.string(lock.domain).raw(NO_DICT)
-        )
+            request.u32(kind).u32(0).u64(0).u64(0).u32(0).opaque(OWNER)
+        await self._operate(ENTRYLK if lock.name else INODELK, request.string(lock.domain))
 
-    def _call(self, program: tuple[int, int], procedure: int, arguments: Writer) -> None:
-        xid = next(self._xids)
-        call = oncrpc.encode_call(
-            xid, *program, procedure, bytes(arguments), credential=True, caller=CALLER
-        )
-        self._socket.sendall(frame(call))
-        try:
-            results = Reader(self._reply(xid).results)
-            if results.i32() < 0:
-                raise OSError(number := results.i32(), os.strerror(number))
-        except (XdrError, RecordError) as error:
-            raise OSError(errno.EPROTO, str(error)) from error
+    async def _operate(self, procedure: int, arguments: Writer) -> None:
+        result, number, _ = await self._call(FOPS, procedure, arguments.raw(NO_DICT))
+        if result < 0:
+            raise Rejected(number, os.strerror(number))
 
-    def _reply(self, xid: int) -> oncrpc.Reply:
-        while True:
-            while (record := self._records.pop()) is not None:
-                # The brick also sends notifications, which need no answer.
-                is_reply = oncrpc.message_type(record) == oncrpc.REPLY
-                if is_reply and (reply := oncrpc.decode_reply(record)).xid == xid:
-                    return reply
-            if not (data := self._socket.recv(65536)):
-                raise OSError(errno.ECONNRESET, "the brick closed the connection")
-            self._records.feed(data)
+    async def _call(
+        self, program: tuple[int, int], procedure: int, arguments: Writer
+    ) -> tuple[int, int, Reader]:
+        """Return the result of a call, its error number and the rest of the reply."""
+        results = None
+        if not (self._reading.done() or self._writer.is_closing()):
+            xid = next(self._xids)
+            self._waiting[xid] = reply = asyncio.get_running_loop().create_future()
+            call = oncrpc.encode_call(
+                xid, *program, procedure, bytes(arguments), credential=True, caller=self._caller
+            )
+            self._writer.write(frame(call))
+            results = await reply
+        if not results or len(results) < 8:
+            raise ConnectionError("the brick closed the connection or rejected the request")
+        reader = Reader(results)
+        return reader.i32(), reader.i32(), reader
+
+    async def _read(self, reader: asyncio.StreamReader) -> None:
+        assembler = RecordAssembler()
+        with contextlib.suppress(OSError, RecordError, XdrError):
+            while data := await reader.read(65536):
+                assembler.feed(data)
+                while (record := assembler.pop()) is not None:
+                    # The brick also sends calls, to report that clients are waiting for a lock.
+                    if oncrpc.message_type(record) == oncrpc.REPLY:
+                        reply = oncrpc.decode_reply(record)
+                        self._answer(reply.xid, reply.results)
+        for xid in list(self._waiting):
+            self._answer(xid, None)
+
+    def _answer(self, xid: int, results: bytes | None) -> None:
+        if (waiting := self._waiting.pop(xid, None)) is not None and not waiting.done():
+            waiting.set_result(results)
 
 
-def _greeting(login: Login) -> dict[str, str]:
-    return {
-        "remote-subvolume": login.brick,
-        "process-uuid": f"CTX_ID:{uuid.uuid4()}-GRAPH_ID:0-PID:{os.getpid()}-HOST:gd2raft"
-        "-PC_NAME:check-RECON_NO:-0",
-        "process-name": "gd2-check",
-        "username": login.username,
-        "password": login.password,
-        "fops-version": str(FOPS[0]),
-        "mgmt-version": "0",
-        "opversion": str(OP_VERSION),
-    }
+async def connect(login: Login) -> socket.socket:
+    loop, failure = asyncio.get_running_loop(), OSError(f"{login.host} has no address")
+    addresses = await loop.getaddrinfo(login.host, login.port, type=socket.SOCK_STREAM)
+    for family, kind, protocol, _, address in addresses:
+        with contextlib.ExitStack() as unless_connected:
+            connection = unless_connected.enter_context(socket.socket(family, kind, protocol))
+            connection.setblocking(False)
+            if login.privileged:
+                _bind_privileged(connection)
+            try:
+                await loop.sock_connect(connection, address)
+            except OSError as error:
+                failure = error
+                continue
+            unless_connected.pop_all()
+            return connection
+    raise failure
+
+
+def _bind_privileged(connection: socket.socket) -> None:
+    for port in PRIVILEGED_PORTS:
+        with contextlib.suppress(OSError):
+            connection.bind(("", port))
+            return
+    raise OSError("server.allow-insecure is off, and no privileged port is free")
 
 
 def _tls_context(certificate: str, key: str, authority: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False  # GlusterFS's certificates do not name addresses.
-    context.load_cert_chain(certificate, key)
+    context.check_hostname = False  # GlusterFS checks only who signed a certificate.
+    context.load_cert_chain(certificate, key, password="")
     context.load_verify_locations(authority)
     return context

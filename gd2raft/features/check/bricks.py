@@ -19,7 +19,7 @@ from gd2raft.features.check.records import Run
 from gd2raft.gluster.scan import requests, workers
 from gd2raft.gluster.scan.merge import all_of
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible, Reply
-from gd2raft.sunrpc.brick_locks import Lock
+from gd2raft.sunrpc.brick_access import Lock
 
 T = TypeVar("T")
 QUERY_S, CLOSE_S = workers.ANSWER_S + 10, 10.0

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
-import re
-
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster import tls_files
+from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.scan import workers
 from gd2raft.gluster.scan.requests import Setup
-from gd2raft.sunrpc.brick_locks import Login
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -50,30 +45,11 @@ class LocalBricks:
             setup = Setup(
                 path=brick.path,
                 dispersed=volume.kind == "disperse",
-                login=await self._login(volume, brick, status.port),
+                login=await brick_connection.login_of(self._context, volume, brick),
                 pid=status.pid,
             )
             self._workers.setdefault(key, workers.Worker(setup))
         return WorkerReply(await self._workers[key].ask(question.request))
-
-    async def _login(self, volume: model.Volume, brick: model.Brick, port: int) -> Login:
-        """Log in as the volume's trusted clients on this peer do."""
-        block = self._context.volfile(volume).partition(f"-client-{brick.index}\n")[2]
-        found = re.findall(
-            r"option transport\.socket\.ssl-(\S+) (.*)", block.partition("end-volume")[0]
-        )
-        options = {f"ssl.{name}": value for name, value in found}
-        tls = {}
-        if truth(options.get("ssl.enabled", "")):
-            tls = await asyncio.to_thread(tls_files.paths_of, options)
-        return Login(
-            host=self._context.bind_address or self._context.mounts.host,
-            port=port,
-            brick=brick.path,
-            username=volume.username,
-            password=volume.password,
-            tls=tuple(tls.values()),
-        )
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> WorkerReply:

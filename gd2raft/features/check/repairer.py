@@ -24,7 +24,7 @@ from gd2raft.features.check.walk import Walk
 from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible
 from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
-from gd2raft.sunrpc.brick_locks import Lock
+from gd2raft.sunrpc.brick_access import Lock
 
 ROUNDS = 6
 BUSY_PAUSE_S = 0.5

@@ -7,7 +7,7 @@ from typing import Literal
 import msgspec
 
 from gd2raft.core.copies.entries import Entry
-from gd2raft.sunrpc.brick_locks import Lock, Login
+from gd2raft.sunrpc.brick_access import Lock, Login
 
 CHANGED = "the file was renamed or replaced while it was being examined"
 

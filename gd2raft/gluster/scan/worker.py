@@ -12,6 +12,7 @@ import os
 import select
 import sys
 import time
+from typing import TYPE_CHECKING
 
 import msgspec
 import psutil
@@ -22,7 +23,10 @@ from gd2raft.gluster.scan.changes import Changes
 from gd2raft.gluster.scan.reader import Reader
 from gd2raft.gluster.scan.requests import Busy, Impossible, Reply, Setup
 from gd2raft.gluster.scan.tree import Tree
-from gd2raft.sunrpc.brick_locks import BrickLocks, Lock
+from gd2raft.sunrpc.brick_access import Lock
+
+if TYPE_CHECKING:
+    from gd2raft.gluster.scan.connection import Connection
 
 IDLE_S = 60.0
 LOCK_WAIT_S, LOCK_HOLD_S = 6.0, 15.0
@@ -39,23 +43,27 @@ class Session:
 
     def __init__(self, setup: Setup) -> None:
         self._login = setup.login
-        self._connection: BrickLocks | None = None
+        self._connection: Connection | None = None
         self._held: list[Lock] = []
         self.deadline = 0.0
         """When the locks expire on the monotonic clock, or 0 if none was requested."""
 
-    def connection(self) -> BrickLocks:
+    def connection(self) -> Connection:
+        # Most checks need no lock, and the client's imports would slow down every start.
+        from gd2raft.gluster.scan.connection import Connection
+
         if self._login is None:
             raise Offline("its process is not running")
         try:
-            self._connection = self._connection or BrickLocks(self._login, LOCK_WAIT_S)
+            self._connection = self._connection or Connection(self._login, LOCK_WAIT_S)
         except OSError as error:
             raise Offline(f"its process does not accept the connection ({error})") from error
         return self._connection
 
     def acquire(self, lock: Lock) -> None:
         try:
-            self.connection().lock(lock)
+            connection = self.connection()
+            connection.wait(connection.brick.lock(lock))
             self._held.append(lock)
         except OSError as error:
             # If the brick cannot find the file, no client can lock or change it there either.
@@ -66,8 +74,8 @@ class Session:
 
     def release(self) -> None:
         try:
-            while self._held:
-                self.connection().unlock(self._held.pop())
+            while self._connection and self._held:
+                self._connection.wait(self._connection.brick.unlock(self._held.pop()))
         except OSError:
             self.drop()
         self.deadline = 0.0
@@ -127,8 +135,10 @@ class Worker:
             case requests.Release():
                 self.session.release()
             case requests.Mark():
-                wide = self._setup.dispersed
-                self.session.connection().add_to_counters(request.gfid, request.deltas, wide=wide)
+                connection, wide = self.session.connection(), self._setup.dispersed
+                connection.wait(
+                    connection.brick.add_to_counters(request.gfid, request.deltas, wide=wide)
+                )
             case requests.Change():
                 return self._changes.apply(request)
         return None
