@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -23,6 +23,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process.mount import MountFailed, MountPlace
+from gd2raft.queries.kind import Answered
 from gd2raft.rpc import methods
 from gd2raft.steps import calling
 from gd2raft.steps.step import DiskAway, RunningBrick, StepCode, StepFailed
@@ -154,13 +155,18 @@ class DaemonStepContext:
         )
         return {k: v for one in found.values() if not one.error for k, v in one.value.items()}
 
-    async def ask_peer(
-        self, peer_id: str, volume: str, ask: str, arguments: dict[str, Any]
-    ) -> Mapping[str, Any]:
-        answer = await self._daemon.queries.ask_peer(peer_id, volume, ask, arguments, HEAL_S)
-        if answer.error:
-            raise StepFailed(answer.error)
-        return answer.value
+    async def query_peers(
+        self,
+        volume: model.Volume | None,
+        query: str,
+        arguments: Mapping[str, Any],
+        /,
+        *,
+        peers: Sequence[str],
+        timeout_s: float,
+    ) -> Mapping[str, Answered]:
+        name, ask = volume.name if volume else "", self._daemon.queries.ask_peer
+        return {peer: await ask(peer, name, query, arguments, timeout_s) for peer in peers}
 
     async def job_ended(self, volume: str, job: str, timeout_s: float) -> bool:
         return await self._daemon.gluster.rebalances.ended(job, timeout_s)

@@ -2,6 +2,9 @@
 
 The step compares the bricks page by page (core/volumes/copy_comparison.py) to their last file. If
 that takes longer than the step may, the command fails, so no brick is accepted on a partial look.
+
+The volume check cannot do this. It needs the bricks' processes for its locks, and these directories
+have none, because they are not bricks yet.
 """
 
 from __future__ import annotations
@@ -12,11 +15,10 @@ from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from typing import Any
 
-import msgspec
-
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
 from gd2raft.core.volumes import copy_comparison
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
+from gd2raft.gluster.diagnostics import brick_listing
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 CONFIRM_PATHS_MAX = 100
@@ -26,34 +28,34 @@ Read = Callable[..., Awaitable[Listings]]
 
 
 async def do(context: StepContext, arguments: CompareBricks) -> Facts:
-    pages = await _read(context, arguments, arguments.members)
+    pages = await _read(context, arguments.members)
     blank = [member for member, page in pages.items() if page.blank and member.returning]
     filled = {member: page for member, page in pages.items() if not page.blank}
     if all(member.arbiter for member in filled):  # An arbiter cannot fill the other bricks.
         blank, filled = [], pages
-    if (difference := await _first_difference(context, arguments, filled)) is not None:
+    if (difference := await _first_difference(context, filled)) is not None:
         raise _refusal(arguments, difference)
     if blank and arguments.fill_blank:
         for source in filled:
-            await _mark(context, arguments, source, blank)
+            await _mark(context, source, blank)
     return {}
 
 
 async def undo(context: StepContext, arguments: CompareBricks) -> Facts:
     if arguments.fill_blank and context.view().volume(arguments.volume) is None:
         with contextlib.suppress(StepFailed):  # Marks against a blank brick endanger no data.
-            pages = await _read(context, arguments, arguments.members, all_needed=False)
+            pages = await _read(context, arguments.members, all_needed=False)
             blank = [m for m in arguments.members if m not in pages or pages[m].blank]
             for source in (member for member in pages if member not in blank):
-                await _mark(context, arguments, source, blank, remove=True)
+                await _mark(context, source, blank, remove=True)
     return {}
 
 
 async def _first_difference(
-    context: StepContext, arguments: CompareBricks, pages: dict[Member, Listing]
+    context: StepContext, pages: dict[Member, Listing]
 ) -> Difference | None:
     while len(pages) > 1 and any(member.returning for member in pages):
-        read = partial(_read, context, arguments, pages)
+        read = partial(_read, context, pages)
         if (difference := await difference_in(read, pages)) is not None:
             return difference
         end = copy_comparison.common_end(pages)
@@ -84,7 +86,6 @@ async def confirm(read: Read, paths: list[str]) -> Difference | None:
 
 async def _read(
     context: StepContext,
-    arguments: CompareBricks,
     members: Iterable[Member],
     *,
     all_needed: bool = True,
@@ -94,17 +95,15 @@ async def _read(
     found = {}
 
     async def one(member: Member) -> None:
-        try:
-            answer = await context.ask_peer(
-                member.peer_id, arguments.volume, "brick-listing", {"brick": member.path, **wanted}
+        request, peer = brick_listing.Wanted(brick=member.path, **wanted), member.peer_id
+        replies = await brick_listing.LIST.send(context, None, request, peers=[peer])
+        if peer in replies.values:
+            found[member] = replies.values[peer]
+        elif member.returning and all_needed:
+            raise StepFailed(
+                f"cannot compare brick {member.name} with the other copies: {replies.errors[peer]}",
+                hint="check its peer and its disk, then repeat the command",
             )
-            found[member] = msgspec.convert(answer, Listing)
-        except StepFailed as error:
-            if member.returning and all_needed:
-                raise StepFailed(
-                    f"cannot compare brick {member.name} with the other copies: {error}",
-                    hint="check its peer and its disk, then repeat the command",
-                ) from error
 
     members = list(members)
     await asyncio.gather(*map(one, members))
@@ -113,14 +112,16 @@ async def _read(
 
 async def _mark(
     context: StepContext,
-    arguments: CompareBricks,
     source: Member,
     blank: list[Member],
     *,
     remove: bool = False,
 ) -> None:
-    marking = {"brick": source.path, "clients": [m.client for m in blank], "remove": remove}
-    await context.ask_peer(source.peer_id, arguments.volume, "brick-mark", marking)
+    clients = [member.client for member in blank]
+    marking = brick_listing.Marking(brick=source.path, clients=clients, remove=remove)
+    replies = await brick_listing.MARK.send(context, None, marking, peers=[source.peer_id])
+    for error in replies.errors.values():
+        raise StepFailed(error)
 
 
 def _refusal(arguments: CompareBricks, difference: Difference) -> StepFailed:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
@@ -14,6 +14,7 @@ from gd2raft.core.hooks import Hook
 from gd2raft.core.plan import Arguments, StepKind
 from gd2raft.devices.manager import Storage
 from gd2raft.feature_context import FeatureContext
+from gd2raft.queries.kind import Answered
 
 Facts = dict[str, Any]
 
@@ -144,10 +145,20 @@ class StepContext(Protocol):
         """Query the peers (see gluster/diagnostics) and merge the replies of those that respond."""
         ...
 
-    async def ask_peer(
-        self, peer_id: str, volume: str, ask: str, arguments: dict[str, Any]
-    ) -> Mapping[str, Any]:
-        """Query one peer on behalf of a volume that need not exist yet. Raises StepFailed."""
+    async def query_peers(
+        self,
+        volume: model.Volume | None,
+        query: str,
+        arguments: Mapping[str, Any],
+        /,
+        *,
+        peers: Sequence[str],
+        timeout_s: float,
+    ) -> Mapping[str, Answered]:
+        """Like `features.query_peers`, but also try the peers that are not known to be online.
+
+        A peer that the running command has just admitted does not know that yet.
+        """
         ...
 
     async def run_hooks(self, hook: Hook) -> None:

@@ -15,6 +15,7 @@ from gd2raft.commands.step_kinds import CompareBricks
 from gd2raft.core.volumes.copy_comparison import Member
 from gd2raft.gluster.diagnostics import brick_listing
 from gd2raft.gluster.pending_marks import PENDING
+from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_compare
 from gd2raft.steps.step import StepFailed
 
@@ -24,9 +25,9 @@ FILES = ("a/b/c", "a/b-c", "a.b", "a/z", "m", "z/y/x", os.fsdecode(b"z/\xff"))
 
 
 class Context:
-    async def ask_peer(self, peer_id: str, volume: str, ask: str, arguments: Any) -> Any:
+    async def query_peers(self, volume: None, query: str, arguments: Any, **_: Any) -> Any:
         listing = await brick_listing.read(msgspec.convert(arguments, brick_listing.Wanted))
-        return msgspec.json.decode(msgspec.json.encode(listing))
+        return {"p": Answered(value=msgspec.json.decode(msgspec.json.encode(listing)))}
 
 
 @pytest.fixture

@@ -22,7 +22,7 @@ from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.copy_comparison import DIRTY, Entry, Listing, position
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster import pending_marks
-from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 
 PAGE_ENTRIES_MAX = 2000
 PAGE_PATH_BYTES_MAX = 100_000
@@ -68,6 +68,10 @@ async def mark(marking: Marking) -> dict[str, str]:
             f"cannot mark brick {marking.brick} for self-heal: {error.strerror}; check its disk"
         ) from error
     return {}
+
+
+LIST = DiskQuery("brick-listing", read, Wanted)
+MARK = DiskQuery("brick-mark", mark, Marking)
 
 
 def _page(wanted: Wanted) -> Listing:

@@ -17,7 +17,7 @@ from gd2raft.gluster.diagnostics import (
     statedump,
     xlators,
 )
-from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, Query
+from gd2raft.gluster.diagnostics.query import AnyQuery, Query
 from gd2raft.queries import built_in
 
 QUERIES: tuple[AnyQuery, ...] = (
@@ -39,7 +39,4 @@ QUERIES: tuple[AnyQuery, ...] = (
     xlators.MISSING,
     brick_drain.QUERY,
 )
-DISK_QUERIES = (
-    DiskQuery("brick-listing", brick_listing.read, brick_listing.Wanted),
-    DiskQuery("brick-mark", brick_listing.mark, brick_listing.Marking),
-)
+DISK_QUERIES = (brick_listing.LIST, brick_listing.MARK)
