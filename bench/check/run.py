@@ -12,10 +12,10 @@ import random
 import shutil
 import statistics
 import subprocess
-import threading
 import time
 import uuid
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -132,6 +132,7 @@ class Bench:
         return [brick.path for brick in bricks]
 
     def _check(self, volume: str, body: dict[str, ours.Json]) -> float:
+        self._peer.status()  # This drops a connection that the daemon has closed as idle.
         path, began = f"/v1/volumes/{volume}/check", time.monotonic()
         self._peer.call("POST", path, body)
         wait_for("the check ends", lambda: self._peer.call("GET", path)["ended"], CHECK_S, POLL_S)
@@ -175,10 +176,11 @@ class Bench:
 
     def _latencies(self, file: Path) -> tuple[float, float]:
         """Return the p99 of writes during a check with the default limit, and for as long without."""
-        check = threading.Thread(target=self._check, args=("large", {"deep": True}))
         began = time.monotonic()
-        check.start()
-        during = self._p99_ms(file, check.is_alive)
+        with ThreadPoolExecutor() as threads:
+            check = threads.submit(self._check, "large", {"deep": True})
+            during = self._p99_ms(file, lambda: not check.done())
+        check.result()
         end = 2 * time.monotonic() - began
         return during, self._p99_ms(file, lambda: time.monotonic() < end)
 
@@ -208,13 +210,13 @@ class Bench:
         self.outcome.rows.append(Row(what, "MiB", measured, baseline, f"{few} files", 1.5))
 
     def _peak_mib(self, work: Callable[[], object]) -> float:
-        thread, peak = threading.Thread(target=work), 0
         daemons = [p for p in psutil.Process().children(recursive=True) if _runs(p, "gd2raft.toml")]
-        thread.start()
-        while thread.is_alive():
-            readers = [c for d in daemons for c in d.children() if _runs(c, "gluster.scan.worker")]
-            peak = max(peak, sum(map(_resident, (*daemons, *readers))))
-            thread.join(0.1)
+        with ThreadPoolExecutor() as threads:
+            check, peak = threads.submit(work), 0
+            while wait([check], 0.1).not_done:
+                readers = [c for d in daemons for c in d.children() if _runs(c, "scan.worker")]
+                peak = max(peak, sum(map(_resident, (*daemons, *readers))))
+        check.result()
         return peak / MIB
 
 
