@@ -41,6 +41,13 @@ def times_of(root: Path) -> dict[Path, tuple[int, int, int]]:
     return {file: (s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns) for file, s in found.items()}
 
 
+def restore(pool: Pool, vandal: Vandal, path: str, data: bytes) -> None:
+    mount = pool.mount(vandal.volume)
+    (mount.path / path).unlink()
+    (mount.path / path).write_bytes(data)
+    settle(vandal, mount)
+
+
 @pytest.mark.parametrize(
     "layout",
     [name if name in USUAL else pytest.param(name, marks=pytest.mark.long) for name in LAYOUTS],
@@ -66,14 +73,14 @@ def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> 
 
     choices = [each for each in expected if each.choice]
     assert listed(run(pool, "repair", layout)) == wanted(choices)
-    if vandal.fragments > 1 and choices:  # One redundant fragment cannot tell which one is wrong.
-        assert listed(run(pool, "check", layout)) == wanted(choices)
-        return
-    if vandal.copies == 1:  # The only copy of a foreign file is never moved.
-        (foreign,) = (b / "d/foreign" for (b,) in vandal.sets if (b / "d/foreign").exists())
-        foreign.unlink()
-    for each in choices if vandal.copies > 1 else ():
-        assert listed(run(pool, "repair", layout, each.path, "--source", str(each.choice))) == []
+    for each in choices:
+        if vandal.copies > 1 and vandal.fragments == 1:
+            chosen = run(pool, "repair", layout, each.path, "--source", str(each.choice))
+            assert listed(chosen) == []
+        elif each.kind == "foreign":  # The only copy of a foreign file is never moved.
+            Path(str(each.choice).partition(":")[2], each.path[1:]).unlink()
+        else:  # There is no good copy, or one redundant fragment cannot tell which one is wrong.
+            restore(pool, vandal, each.path[1:], original[each.path[1:]][1])
     damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
     assert through_fresh_mount(pool, layout) == original
     assert run(pool, "check", layout, "--deep")["result"] == "consistent"
@@ -100,7 +107,7 @@ def filled(pool: Pool, layout: str, *names: str) -> tuple[Vandal, dict[str, Any]
     vandal, mount = make(pool, layout), pool.mount(layout)
     for name in (*names, "lost/file"):
         (mount.path / name).parent.mkdir(exist_ok=True)
-        (mount.path / name).write_bytes(random.Random(name).randbytes(200_000))
+        (mount.path / name).write_bytes(random.Random(os.fsencode(name)).randbytes(200_000))
     original = damage.contents_of(mount.path)
     settle(vandal, mount)
     return vandal, original

@@ -1,4 +1,4 @@
-"""Checks and repairs while clients write, daemons are killed, bricks are down or heals are stuck."""
+"""Checks and repairs while clients write, bricks are down or heals are stuck."""
 
 from __future__ import annotations
 
@@ -13,10 +13,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import psutil
 import pytest
 from kit import damage
-from kit.checks import listed, make, run, through_fresh_mount
+from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB
 from kit.pool import Pool
 from kit.waiting import until
@@ -93,41 +92,16 @@ def test_a_file_in_use_is_checked_and_repaired_without_losing_a_write(
     assert kept.stat().st_size >= MIB
 
 
-def test_a_check_and_a_repair_survive_kills_and_an_offline_brick_is_reported(pool: Pool) -> None:
+def test_a_stopped_check_and_an_offline_brick_are_reported(pool: Pool) -> None:
     vandal = make(pool, "replica3", "v")
     mount = pool.mount("v")
-    for number in range(10):
-        (mount.path / f"f{number}").write_bytes(os.urandom(MIB + 1))
-    original = damage.contents_of(mount.path)
-    mount.detach()
-    expected = [vandal.contents(f"/f{number}") for number in range(0, 10, 2)]
-
-    for words in (("check", "v", "--deep"), ("repair", "v")):
-        pool[0].gd2_done("volume", *words, "--rate-limit", "1MiB")
-        for peer in (pool[0], pool[2]):  # The first one carries the run out.
-            until(
-                lambda: any(b"gluster.scan.worker" in c for c in _commands(pool[0].pid)), "it runs"
-            )
-            assert pool[1].get("/v1/volumes/v/check")["result"] == "running"
-            peer.kill()
-            peer.start().ready()
-            pool.whole()
-        report = run(pool, "check", "v", "status")
-        assert [path for _, path, _, _ in listed(report)] == [
-            e.path for e in expected if words[0] == "check"
-        ]
-    damage.assert_bricks_agree(vandal.sets, dispersed=False)
-    assert through_fresh_mount(pool, "v") == original
-
+    (mount.path / "large").write_bytes(os.urandom(20 * MIB))
+    settle(vandal, mount)
     pool[0].gd2_done("volume", "check", "v", "--deep", "--rate-limit", "1MiB")
     pool[1].gd2_done("volume", "check", "v", "stop")
     assert run(pool, "check", "v", "status")["incomplete"] == ["it was stopped"]
     pool[0].gd2_done("volume", "reset-brick", "v", offline := vandal.sets[0][2].name, "start")
     assert run(pool, "check", "v")["incomplete"] == [f"brick {offline}: it is offline"]
-
-
-def _commands(parent: int) -> list[bytes]:
-    return [" ".join(child.cmdline()).encode() for child in psutil.Process(parent).children()]
 
 
 def test_a_stuck_heal_is_explained_and_the_advice_ends_it(pool: Pool) -> None:

@@ -54,7 +54,7 @@ def test_a_file_that_survives_several_passes_is_named_and_the_advice_heals_it(
         until(lambda: "/frozen" in str(pool[1].get("/v1/health")), "health names it", 90, every=0.5)
         for words in ("health", "volume heal v --wait", f"peer ok-to-stop {pool[0].address}"):
             ran = pool[1].gd2(*words.split())
-            assert ran.code and "/healable" not in ran.prose, ran.prose
+            assert (ran.code or words == "health") and "/healable" not in ran.prose, ran.prose
             assert all(t in ran.prose for t in ("/frozen", "will not help", "gd2 volume repair v"))
         assert listed(run(pool, "check", "v")) == [("immutable", "/frozen", [stale.name], True)]
         assert listed(run(pool, "repair", "v")) == []

@@ -20,6 +20,8 @@ LAYOUTS: dict[str, dict[str, Any]] = {
     "distribute": {},
     "disperse21": {"disperse": 3, "disperse_redundancy": 1},
     "disperse42": {"peers": SIX, "disperse": 6, "disperse_redundancy": 2},
+    "distributed-disperse": {"peers": SIX, "disperse": 3, "disperse_redundancy": 1},
+    "sharded-arbiter": {"replica": 3, "arbiter": 1},
     "sharded-distribute": {},
     "sharded-2x3": {"peers": SIX, "replica": 3},
     "sharded-disperse42": {"peers": SIX, "disperse": 6, "disperse_redundancy": 2},
@@ -33,7 +35,9 @@ def make(pool: Pool, layout: str, name: str = "") -> Vandal:
         pool[0].gd2_done("volume", "set", name, "features.shard", "on")
         pool[0].gd2_done("volume", "set", name, "features.shard-block-size", "4MB")
     pool.online(name)
-    if "distribute" not in layout:  # The daemon's first pass must not meet the test's damage.
+    if not layout.endswith(
+        "distribute"
+    ):  # The daemon's first pass must not meet the test's damage.
         until(lambda: pool[0].gd2("volume", "heal", name).code == 0, "self-heal runs", every=0.3)
     fragments = LAYOUTS[layout].get("disperse", 1) - LAYOUTS[layout].get("disperse_redundancy", 0)
     return Vandal(name, damage.sets_of(pool, name), fragments, SEED)

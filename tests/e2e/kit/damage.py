@@ -80,6 +80,13 @@ def contents_of(root: Path) -> dict[str, Any]:
     return found
 
 
+def _owner(file: Path) -> tuple[object, ...]:
+    """Return a file's owner and the extended attributes of its users."""
+    names = sorted(n for n in os.listxattr(file, follow_symlinks=False) if n.startswith("user."))
+    status = file.lstat()
+    return status.st_uid, status.st_gid, [(name, os.getxattr(file, name)) for name in names]
+
+
 def assert_bricks_agree(sets: list[list[Brick]], *, dispersed: bool) -> None:
     """Fragments differ by design, so only their sizes are compared here."""
     for bricks in sets:
@@ -89,6 +96,7 @@ def assert_bricks_agree(sets: list[list[Brick]], *, dispersed: bool) -> None:
             assert own.keys() == first.keys(), brick.name
             for path, (mode, data) in own.items():
                 assert (mode, gfid_of(brick / path)) == (first[path][0], gfid_of(bricks[0] / path))
+                assert _owner(brick / path) == _owner(bricks[0] / path), (brick.name, path)
                 handle = brick.handle(gfid_of(brick / path))
                 assert (handle.stat() if stat.S_ISDIR(mode) else handle.lstat()).st_ino == (
                     brick / path
@@ -102,7 +110,10 @@ def assert_bricks_agree(sets: list[list[Brick]], *, dispersed: bool) -> None:
 class Vandal:
     """Each method damages the file of its own name, and returns what a check must then report."""
 
-    FILES = ("missing", "size", "mode", "xattr", "contents", "bitrot", "no_link", "gfid", "orphan")
+    FILES = (
+        *("missing", "size", "mode", "owner", "xattr", "contents"),
+        *("bitrot", "no_link", "gfid", "orphan", "split"),
+    )
 
     def __init__(self, volume: str, sets: list[list[Brick]], fragments: int, seed: int) -> None:
         self.volume, self.sets, self.fragments = volume, sets, fragments
@@ -137,9 +148,17 @@ class Vandal:
         methods += [self.orphan, self.foreign]
         if self.copies > 1:
             methods += [self.missing, self.size, self.mode, self.xattr, self.contents, self.gfid]
-            methods += [self.lost_directory, self.large_shard if sharded else self.large]
+            methods += [
+                self.owner,
+                self.lost_directory,
+                self.large_shard if sharded else self.large,
+            ]
+        else:
+            methods += [self.gfid, self.only_copy_marked]
+        if self.copies > 1 and self.fragments == 1:
+            methods += [self.split_brain]
         if len(self.sets) > 1:
-            methods += [self.lacking, self.holed, self.stale_link]
+            methods += [self.lacking, self.holed, self.stale_link, self.mismatched_link]
         if sharded:
             methods += [self.orphaned_shard, *[self.missing_shard] * (self.copies > 1)]
         return [method() for method in methods] + (self.bitrot() if self.copies > 1 else [])
@@ -183,6 +202,10 @@ class Vandal:
     def mode(self) -> Expected:
         ((victim := self._victim("/d/mode")) / "/d/mode").chmod(0o777)
         return self._outvoted("metadata", "/d/mode", victim)
+
+    def owner(self) -> Expected:
+        os.chown((victim := self._victim("/d/owner")) / "/d/owner", 1234, 5678)
+        return self._outvoted("metadata", "/d/owner", victim)
 
     def xattr(self) -> Expected:
         os.setxattr((victim := self._victim("/d/xattr")) / "/d/xattr", "user.colour", b"red")
@@ -228,6 +251,24 @@ class Vandal:
             Expected("bitrot", p, frozenset({victim.name})) for p in ("/d/bitrot", "/second_name")
         ]
 
+    def only_copy_marked(self) -> Expected:
+        victim = self._victim("/d/contents")
+        os.setxattr(victim / "/d/contents", "trusted.bit-rot.bad-file", b"1\0")
+        return Expected("bitrot", "/d/contents", frozenset({victim.name}), victim.name)
+
+    def split_brain(self) -> Expected:
+        """Leave each copy as if it had taken a write that the others missed."""
+        bricks, good = self._set_of("/d/split"), self._victim("/d/split")
+        everyone = [brick for each in self.sets for brick in each]
+        for number, brick in enumerate(bricks):
+            for other in (b for b in bricks if b != brick):
+                mark = f"trusted.afr.{self.volume}-client-{everyone.index(other)}"
+                os.setxattr(brick / "/d/split", mark, struct.pack(">III", 1, 0, 0))
+            if brick != good and not brick.arbiter:
+                flip(brick / "/d/split", 100 * number)
+            (brick / f".glusterfs/indices/xattrop/{gfid_of(brick / '/d/split')}").touch()
+        return Expected("split-brain", "/d/split", frozenset(b.name for b in bricks), good.name)
+
     def no_link(self, path: str = "/d/no_link") -> Expected:
         (victim := self._victim(path)).handle(gfid_of(victim / path)).unlink()
         return Expected("gfid-link", path, frozenset({victim.name}))
@@ -236,11 +277,10 @@ class Vandal:
         return self.no_link("/unlinked_directory")
 
     def gfid(self) -> Expected:
-        os.setxattr(
-            (victim := self._victim("/d/gfid")) / "/d/gfid",
-            "trusted.gfid",
-            self.random.randbytes(16),
-        )
+        victim = self._victim("/d/gfid")
+        os.setxattr(victim / "/d/gfid", "trusted.gfid", self.random.randbytes(16))
+        if self.copies == 1:  # Without another copy, the new gfid merely lacks its link.
+            return Expected("gfid-link", "/d/gfid", frozenset({victim.name}))
         return self._outvoted("gfid", "/d/gfid", victim)
 
     def orphan(self) -> Expected:
@@ -279,3 +319,21 @@ class Vandal:
         for brick in bricks:
             os.setxattr(brick / "/d/stale_link", "trusted.glusterfs.dht.linkto", b"elsewhere\0")
         return Expected("link-file", "/d/stale_link", frozenset(brick.name for brick in bricks))
+
+    def mismatched_link(self) -> Expected:
+        """Give a link file another gfid than its file has, preferably one that clients use."""
+        linked = (f"/d/after{number}" for number in range(6))
+        path = next((p for p in linked if len(self._sets_with(p)) > 1), "/d/moved")
+        holder = self._set_of(path)
+        bricks = next(b for b in (*self._sets_with(path), *self.sets) if b != holder)
+        kind = "disperse" if self.fragments > 1 else "replicate" if self.copies > 1 else "client"
+        for brick in (brick for brick in bricks if (brick / path).exists()):
+            self.remove(brick, path)
+        self._plant(bricks, path, stat.S_ISVTX)
+        target = f"{self.volume}-{kind}-{self.sets.index(holder)}\0".encode()
+        for brick in bricks:
+            os.setxattr(brick / path, "trusted.glusterfs.dht.linkto", target)
+        return Expected("link-file", path, frozenset(brick.name for brick in bricks))
+
+    def _sets_with(self, path: str) -> list[list[Brick]]:
+        return [bricks for bricks in self.sets if (bricks[0] / path).exists()]
