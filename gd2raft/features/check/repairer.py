@@ -146,7 +146,7 @@ class Repairer:
         counter = METADATA if verdict.remedy == "metadata" else DATA
         if verdict.remedy == "rebuild" or not _can_outdate(subvol, looks, verdict, counter):
             good, names = looks[verdict.good[0]], []
-            for at in verdict.bad:
+            for at in _in_order(looks, verdict):
                 names += await self._change(subvol, at, "make-room", path, looks[at], _gfid(good))
             return names
         for at in verdict.bad if counter == METADATA else ():
@@ -261,6 +261,12 @@ def _essence(verdicts: Iterable[Verdict]) -> list[tuple[object, ...]]:
     return [(verdict.remedy, verdict.bad, verdict.good) for verdict in verdicts]
 
 
+def _in_order(looks: dict[int, Look], verdict: Verdict) -> list[int]:
+    """Return the bad copies, beginning with those that self-heal would take for good ones."""
+    sizes = {at: look.entry and look.entry.size for at, look in looks.items()}
+    return sorted(verdict.bad, key=lambda at: sizes[at] != sizes[verdict.good[0]])
+
+
 def _fragment_version(look: Look, counter: int) -> int:
     return int((look.entry.version if look.entry else "")[16 * counter :][:16] or "0", 16)
 
@@ -286,8 +292,9 @@ def _outdating(
 
     if subvol.shape.kind == "disperse":
         dirty = [(at, {EC_DIRTY: at_counter(1, 2)}) for at in verdict.good]
-        versions = {at: _fragment_version(looks[at], counter) for at in verdict.bad}
-        return dirty + [(at, {EC_VERSION: at_counter(-v, 2)}) for at, v in versions.items() if v]
+        versions = {at: _fragment_version(looks[at], counter) for at in _in_order(looks, verdict)}
+        # The dirty marks put the file on self-heal's list, so they come last.
+        return [(at, {EC_VERSION: at_counter(-v, 2)}) for at, v in versions.items() if v] + dirty
     clients = subvol.shape.clients
     accusation = {f"trusted.afr.{clients[at]}": at_counter(1, 3) for at in verdict.bad}
     changes = [(at, accusation) for at in verdict.good]
