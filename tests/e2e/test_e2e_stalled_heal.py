@@ -56,6 +56,7 @@ def test_a_file_that_survives_several_passes_is_named_and_the_advice_heals_it(
             ran = pool[1].gd2(*words.split())
             assert (ran.code or words == "health") and "/healable" not in ran.prose, ran.prose
             assert all(t in ran.prose for t in ("/frozen", "will not help", "gd2 volume repair v"))
+        assert f"reset-brick v {stale.name} refill" in ran.prose
         assert listed(run(pool, "check", "v")) == [("immutable", "/frozen", [stale.name], True)]
         assert listed(run(pool, "repair", "v")) == []
     finally:

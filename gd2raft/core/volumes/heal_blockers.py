@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from typing import Literal
 
@@ -62,11 +63,12 @@ def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) ->
     return all(blocker.cause == STALLED for blocker in of_volume(view, alone))
 
 
-def last_resort(volume: str) -> str:
+def _last_resort(view: model.View, volume: model.Volume, behind: list[model.Brick]) -> str:
     """Return the advice for files that neither self-heal nor a repair can heal."""
+    name = brick_name(view, behind[0]) if len(behind) == 1 else "BRICK"
     return (
-        "look for the error in glustershd.log, or refill the outdated brick with "
-        f"`gd2 volume reset-brick {volume} BRICK refill`"
+        "If the files remain, look for the error in glustershd.log, or refill the outdated brick "
+        f"with `gd2 volume reset-brick {volume.name} {shlex.quote(name)} refill`."
     )
 
 
@@ -90,8 +92,10 @@ def _of_set(
             yield HealBlocker("brick-full", f"brick {name} has no free {lacking} ({full.why})", do)
         if (files := reported.get(("HEAL_STUCK", brick.id))) and files.reason == STALLED:
             what = f"self-heal keeps failing on {files.why}"
-            do = f"Run {repair}. If the files remain, {last_resort(volume.name)}."
-            yield HealBlocker("stalled", what, do)
+            behind = [other for other in subvol.bricks if other.id not in sources]
+            yield HealBlocker(
+                "stalled", what, f"Run {repair}. {_last_resort(view, volume, behind)}"
+            )
         elif files:
             what = f"brick {name} lists files for healing that have no name any more: {files.why}"
             yield HealBlocker("orphan", what, f"Run {repair}.")

@@ -194,7 +194,7 @@ def _ended(run: Run, now: float, *, stalled: bool) -> Run:
     if run.healing:
         advice = f"wait for it with `gd2 volume heal {run.volume} --wait`"
         if stalled:
-            advice = f"if it keeps failing, {heal_blockers.last_resort(run.volume)}"
+            advice = "it keeps failing, and `gd2 health` says what else to try"
         progress = progress.with_gap(
             f"{HEALING} {counted(run.healing, 'file')}, such as {run.healing_path}; {advice}"
         )
