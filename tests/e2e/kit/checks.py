@@ -49,11 +49,14 @@ def settle(vandal: Vandal, mount: Mount) -> None:
     Otherwise the files stay on self-heal's list, and a pass that is under way repairs the test's
     damage without any proof.
     """
-    lists = [brick / ".glusterfs/indices/xattrop" for bricks in vandal.sets for brick in bricks]
-    until(
-        lambda: all(name.startswith("xattrop-") for each in lists for name in os.listdir(each)),
-        "self-heal's list is empty",
-    )
+    lists = [brick / ".glusterfs/indices" for bricks in vandal.sets for brick in bricks]
+
+    def entries() -> list[str]:
+        indices = (each / index for each in lists for index in ("xattrop", "dirty"))
+        names = (file.name for index in indices for file in index.glob("*"))
+        return [name for name in names if not name.startswith(("xattrop-", "dirty-"))]
+
+    until(lambda: not entries(), "self-heal's lists are empty")
     mount.detach()
 
 
