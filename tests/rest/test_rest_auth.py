@@ -97,6 +97,9 @@ def test_a_path_may_be_hashed_as_it_is_written_or_decoded(rest: Rest) -> None:
 def test_an_expired_token_is_refused_after_a_few_seconds_of_leeway(rest: Rest) -> None:
     now = int(time.time())
     assert "expired" in refused(with_token(rest, make_token("GET", PATH, exp=now - 60)))
+    assert (
+        with_token(rest, make_token("GET", PATH, exp=now - 60)).error["fields"]["kind"] == "clock"
+    )
     assert with_token(rest, make_token("GET", PATH, exp=int(time.time()) - 1)).status == 200
     assert "from the future" in refused(
         with_token(rest, make_token("GET", PATH, iat=now + 3600, exp=now + 3700))
