@@ -161,7 +161,7 @@ class Cell:
         volume: str = "",
         recording: int | None = None,
         pool: Pool | None = None,
-    ) -> None:
+    ) -> Tree:
         """Pause the workload, and judge the mount and every copy as soon as health says healthy.
 
         The bricks are read first, because a client heals what it looks at. They are compared with
@@ -174,6 +174,7 @@ class Cell:
         what = f"{what}, which health calls healthy"
         found = self.judge_mount(what, volume, recording, pool)
         self.require_none(f"the bricks of {what}", bricks.differences(self.kind, copies, found))
+        return found
 
     def require_none(self, where: str, faults: Sequence[str]) -> None:
         """Raise WrongBytes with the differences that no known limit of GlusterFS explains."""

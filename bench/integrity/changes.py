@@ -109,8 +109,8 @@ class Changes:
         files = self._small_files()
         yield from self._deck.pop()(self._random.choice(files)) if files else self.create("")
 
-    def create(self, _: str) -> Steps:
-        yield self._create(self._new_name(), self._random.choice((0, 1, 511, 5000, 40_000)))
+    def create(self, _: str, size: int = 0) -> Steps:
+        yield self._create(self._new_name(), size or self._random.choice((0, 1, 511, 5000, 40_000)))
 
     def create_in_new_directory(self, _: str) -> Steps:
         directory = self._new_name()

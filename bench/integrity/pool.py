@@ -241,10 +241,14 @@ class Pool(Site):
         for at in peers:
             self.run("sync", "--file-system", mount_point, at=at)
 
-    def cut_power(self, peers: Sequence[int]) -> None:
-        """Kill every process of the peers, and then discard what their disks had not stored."""
+    def shut_down(self, peers: Sequence[int]) -> None:
+        """Kill every process of the peers. Their disks keep all that was written."""
         with ThreadPoolExecutor(len(peers)) as threads:
             list(threads.map(self.power_off, peers))
+
+    def cut_power(self, peers: Sequence[int]) -> None:
+        """Kill every process of the peers, and then discard what their disks had not stored."""
+        self.shut_down(peers)
         for at in peers:
             self.state_disks[at].cut_power()
             self.brick_disks[at].cut_power()

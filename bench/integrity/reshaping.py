@@ -13,22 +13,33 @@ COMMIT_ATTEMPTS = 4
 
 
 def grow(cell: Cell) -> None:
+    add_set(cell)
+    cell.judge()
+
+
+def shrink(cell: Cell) -> None:
+    remove_set(cell, cell.pool.bricks_of(cell.volume)[-cell.kind.width :])
+    cell.judge()
+
+
+def add_set(cell: Cell) -> None:
     first = cell.kind.width * cell.kind.sets
     added = cell.pool.new_bricks(cell.volume, range(first, first + cell.kind.width))
     cell.workload.run()
     cell.attempt("volume", "add-brick", cell.volume, *added, "force")
     _move_files(cell, "volume", "rebalance", cell.volume)
     cell.workload.work(10)
-    cell.judge()
 
 
-def shrink(cell: Cell) -> None:
-    """Remove the last set. If files remain, follow the manual and move the files again."""
-    leaving = cell.pool.bricks_of(cell.volume)[-cell.kind.width :]
+def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEMPTS) -> None:
+    """Remove a set. If files remain, follow the manual and move the files again.
+
+    The workload pauses for the attempts after the first `busy_attempts`.
+    """
     command = ("volume", "remove-brick", cell.volume, *leaving)
     cell.workload.run()
     for attempts_left in reversed(range(COMMIT_ATTEMPTS)):
-        _move_files(cell, *command)
+        _move_files(cell, *command, busy=COMMIT_ATTEMPTS - attempts_left <= busy_attempts)
         try:
             cell.attempt(*command, "commit")
             break
@@ -37,20 +48,22 @@ def shrink(cell: Cell) -> None:
                 raise
             cell.pool.gd2(*command, "stop")
     cell.workload.work(10)
-    cell.judge()
 
 
-def _move_files(cell: Cell, *command: str) -> None:
+def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
     """Run a rebalance to its end. It may skip files that the workload renames at that moment."""
 
     def completed() -> bool:
         status = ET.fromstring(cell.pool.gluster("--xml", *command, "status").stdout)
         states = {node.findtext("statusStr") for node in status.iter("node")}
-        cell.workload.run()  # Keep the full pace until the files move.
+        if busy:
+            cell.workload.run()  # Keep the full pace until the files move.
         if "failed" in states:
             raise NotDone(f"`{' '.join(command)}` has the status failed")
         return states == {"completed"}
 
+    if not busy:
+        cell.workload.pause()
     with cell.at_risk(limits.REBALANCE, Effect.NAMES, Effect.OTHER):
         cell.attempt(*command, "start")
         wait_for("the files have been moved", completed, SETTLE_S, every=1.0)

@@ -1,13 +1,20 @@
-"""Geo-replication to a second pool, with a planned failover and a failback."""
+"""Geo-replication to a second pool: a change of roles, and what can disturb a session."""
 
 from __future__ import annotations
 
 import json
+import shutil
 
 from bench.georep import machine
-from bench.integrity.cell import SETTLE_S, Cell
-from bench.integrity.pool import Pool
-from bench.rig.sides import wait_for
+from bench.integrity import disks, model, reshaping
+from bench.integrity.cell import SETTLE_S, Cell, Refused, WrongBytes
+from bench.integrity.outages import CHANGES
+from bench.integrity.pool import PEERS, Pool
+from bench.rig.sides import NotDone, wait_for
+
+FILLER = f"{disks.BRICKS}/filler"
+ROOM_BYTES = 256 << 10
+"""What a full secondary has left, so that files are created and then cannot be written whole."""
 
 
 def start_sshd(pool: Pool) -> None:
@@ -17,32 +24,106 @@ def start_sshd(pool: Pool) -> None:
 
 def georep(cell: Cell) -> None:
     """Judge each site whenever gd2raft says that it has all the changes of the other."""
-    first, second = cell.pools
-    second.create(cell.kind, cell.kind.sets)
-    cell.workload.run()
-    invitation = cell.attempt("--json", "georep", "invite", cell.volume, pool=second)
-    cell.attempt("georep", "create", cell.volume, json.loads(invitation)["token"])
-    cell.workload.work(25)
-    _catch_up(cell, first)
-    cell.workload.work(25)  # These change files that have already arrived.
-    _catch_up(cell, first)
+    second = cell.pools[1]
+    _connect(cell)
+    cell.workload.work(CHANGES)  # These change files that have already arrived.
+    _catch_up(cell)
     cell.judge("the secondary at a checkpoint", pool=second)
     cell.workload.work(10)
     cell.attempt("georep", "failover", cell.volume)
     cell.judge("the second site after the failover", pool=second)
     cell.remount(pool=second)
-    cell.workload.work(25)
+    cell.workload.work(CHANGES)
     cell.attempt("georep", "failback", cell.volume)
     cell.judge("the first site after the failback")
 
 
-def _catch_up(cell: Cell, primary: Pool) -> None:
+def reshape(cell: Cell) -> None:
+    """Add a set to the primary, move files to it, and remove the second set."""
+    _connect(cell)
+    reshaping.add_set(cell)
+    _judge_secondary(cell, "the primary has grown")
+    leaving = cell.pool.bricks_of(cell.volume)[cell.kind.width : 2 * cell.kind.width]
+    try:
+        reshaping.remove_set(cell, leaving, busy_attempts=1)
+    except Refused:
+        _judge_secondary(cell, "the primary could not shrink")
+        raise
+    _judge_secondary(cell, "the primary has shrunk")
+
+
+def outages(cell: Cell) -> None:
+    """Reboot the peer whose bricks are sending, then all peers, and then fill the secondary."""
+    _connect(cell)
+    for peers, what in (([0], "a peer has healed"), (range(PEERS), "the primary has rebooted")):
+        cell.run_with_the_others()
+        cell.workload.pause()
+        cell.together(lambda peers=peers: cell.pool.shut_down(peers))  # type: ignore[misc]
+        if cell.kind.redundant and len(peers) == 1:
+            cell.workload.work(CHANGES)
+        cell.together(lambda peers=peers: cell.pool.boot(peers))  # type: ignore[misc]
+        cell.workload.work(10)
+        _judge_secondary(cell, what)
+    _fill_secondary(cell)
+    _judge_secondary(cell, "it was full")
+
+
+def _fill_secondary(cell: Cell) -> None:
+    """Make changes while the secondary's disk is full, until health says so. Then make room."""
+    second = cell.pools[1]
+
+    def fill() -> None:
+        free = shutil.disk_usage(second.hosts[0].path(disks.BRICKS)).free
+        second.run("fallocate", "--length", str(free - ROOM_BYTES), FILLER)
+
+    def is_reported() -> bool:
+        return any("No space left" in found.what for found in cell.pool.problems(cell.volume))
+
+    cell.together(fill)
+    cell.workload.add_file(8 * ROOM_BYTES)
+    cell.workload.work(CHANGES)
+    try:
+        wait_for("health reports the full secondary", is_reported, SETTLE_S, every=1.0)
+    finally:
+        cell.together(lambda: second.run("rm", FILLER))
+
+
+def _connect(cell: Cell) -> None:
+    """Create a session while the workload runs, and wait for its first copy."""
+    second = cell.pools[1]
+    second.create(cell.kind, cell.kind.sets)
+    cell.workload.run()
+    invitation = cell.attempt("--json", "georep", "invite", cell.volume, pool=second)
+    cell.attempt("georep", "create", cell.volume, json.loads(invitation)["token"])
+    cell.workload.work(CHANGES)
+    _catch_up(cell)
+
+
+def _judge_secondary(cell: Cell, when: str) -> None:
+    """Compare the secondary with the model and with the primary, which no limit excuses."""
+    _catch_up(cell)
+    cell.settle()
+    copy = cell.judge(f"the secondary after {when}", pool=cell.pools[1])
+    original = cell.judge_mount(f"the primary after {when}")
+    # The model has judged the times that were set. No other time is promised.
+    wanted = {path: entry._replace(mtime_s=None) for path, entry in original.items()}
+    if faults := model.differences(copy, [wanted]):
+        raise WrongBytes(f"the secondary after {when}, compared with the primary", faults)
+
+
+def _catch_up(cell: Cell) -> None:
+    workers: list[dict[str, str]] = []
+
     def reached() -> bool:
-        session = primary.rest("GET", f"/v1/geo-replication/{cell.volume}/-") or {"workers": []}
-        active = [worker for worker in session["workers"] if worker["worker_status"] == "Active"]
+        session = cell.pool.rest("GET", f"/v1/geo-replication/{cell.volume}/-") or {"workers": []}
+        workers[:] = session["workers"]
+        active = [worker for worker in workers if worker["worker_status"] == "Active"]
         done = [worker for worker in active if worker["checkpoint_completed"] == "Yes"]
-        return len(done) == len(active) >= cell.kind.sets
+        return len(done) == len(active) >= max(1, len(workers) // cell.kind.width)
 
     cell.workload.pause()
-    primary.gd2("georep", "config", cell.volume, "checkpoint=now")
-    wait_for("the session reaches a checkpoint", reached, SETTLE_S, every=0.5)
+    cell.pool.gd2("georep", "config", cell.volume, "checkpoint=now")
+    try:
+        wait_for("the session reaches a checkpoint", reached, SETTLE_S, every=1.0)
+    except NotDone as error:
+        raise NotDone(f"{error}: {json.dumps(workers)}") from error

@@ -182,6 +182,11 @@ class Workload:
         for writer in self._writers:
             writer.wait()
 
+    def add_file(self, size: int) -> None:
+        """Create one file of this size. The workload must be paused."""
+        if not self._mixed.perform(self._mixed.changes.create("", size)):
+            raise Stuck(f"a file cannot be created: {self.totals().errors[-1:]}")
+
     def pause(self) -> None:
         """Finish the current changes, and close all files."""
         for writer in self._writers:
