@@ -17,6 +17,7 @@ from bench.rig.sides import NotDone
 SHOWN_MAX = 20
 SELF_HEAL_DIRECTORY = ".glusterfs-anonymous-inode-"
 """A replicated volume hides this directory of its own, but glusterd's gsyncd copies it."""
+KEPT_DIRECTORY = ".gd2-georep-kept"
 ATTRIBUTES = ("user.", "system.posix_acl_", "security.NTACL")
 
 
@@ -35,7 +36,7 @@ def describe(root: Path) -> dict[str, Entry]:
     pending = [root]
     while pending:
         for path in pending.pop().iterdir():
-            if path.name.startswith(SELF_HEAL_DIRECTORY):
+            if path.name.startswith((SELF_HEAL_DIRECTORY, KEPT_DIRECTORY)):
                 continue
             name, status = str(path.relative_to(root)), path.lstat()
             entries[name] = _entry(path, status)

@@ -74,14 +74,18 @@ def repair(session: Session, words: Parsed) -> None:
     last = session.get(*path, "check").data
     plan = check_text.problems_text(last, session.paint)
     extra = "kept" if words.flag("keep-extra") else "deleted"
+    copies = (
+        f"Their present versions stay in {last['kept-in']} there for {last['kept-days']} days."
+        if last.get("kept-in") and not words.flag("no-copies")
+        else "No copies of their present versions are kept."
+    )
     session.confirm(
         (f"The last {last['action']} found:\n\n{plan}\n\n" if plan else "")
         + f"The sites will be compared again. Files that differ will be overwritten on "
-        f"{clean(last['secondary'])}, and names that exist only there will be {extra}."
+        f"{clean(last['secondary'])}, and names that exist only there will be {extra}. {clean(copies)}"
     )
-    answer = session.write(
-        "POST", *path, "repair", body=words.given("keep-extra") | words.given("quick")
-    )
+    body = words.given("keep-extra") | words.given("quick") | words.given("no-copies")
+    answer = session.write("POST", *path, "repair", body=body)
     _show(session, words, path, answer)
 
 
@@ -109,12 +113,13 @@ COMMANDS = {
     ),
     "repair": Spec(
         Grammar(
-            "VOLUME [SECONDARY] [--quick] [--keep-extra] [--wait]",
+            "VOLUME [SECONDARY] [--quick] [--keep-extra] [--no-copies] [--wait]",
             names=("VOLUME",),
             optional=("SECONDARY",),
             words=(
                 Word("quick", flag_only=True, help="Repair only what a quick check finds."),
                 Word("keep-extra", flag_only=True, help="Keep names that only the secondary has."),
+                Word("no-copies", flag_only=True, help="Keep no copy of what is replaced."),
                 waiting.WAIT,
             ),
         ),

@@ -191,6 +191,12 @@ def failback(session: Session, words: Parsed) -> None:
     body["secondary"] = words.name(1) or ONLY
     answer = session.write("POST", *_volume_path(words), "failback", body=body)
     _await_role(session, words, answer, ("secondary",) if stays else ("primary",))
+    if words.flag("force") and not stays and not session.settings.dry_run:
+        print(
+            f"gd2: {session.what}: a deep check compares the merged sites after the failback. "
+            f"Follow it with `gd2 georep check {clean(words.name(0))} status --wait`",
+            file=sys.stderr,
+        )
 
 
 def _await_role(session: Session, words: Parsed, answer: Response, wanted: tuple[str, ...]) -> None:

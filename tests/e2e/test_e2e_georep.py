@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from kit.georep import WAIT_S, assert_read_only, gsyncd_pids, session, until
 
-from bench.georep import machine, trees
+from bench.georep import machine, sessions, trees
 from bench.georep.sites import GD2RAFT, Site, sites
 from gd2raft.features.georep import records, turns
 
@@ -108,6 +108,8 @@ def metrics(site: Site) -> str:
 def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
+        (here / "rots").write_text("the same at both sites")
+        sessions.catch_up(primary, "v", 150)
         primary.gd2("georep", "pause", "v")
         (here / "unsent").write_text("only at the first site")
         (here / "before/private/e").write_text("changed at the first site")
@@ -119,8 +121,16 @@ def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -
         until("the old primary knows", lambda: "was promoted" in json.dumps(session(primary)))
         assert not (there / "unsent").exists()
 
+        with secondary.hosts[0].path(f"{machine.BRICKS}/w/rots").open("r+b") as file:
+            file.write(b"rot")
+        for site, name in ((primary, "v"), (secondary, "w")):  # Workers compare recent files again.
+            os.utime(site.hosts[0].path(f"{machine.BRICKS}/{name}/rots"), (1, 1))
+
         assert "'/unsent' was created" in refusal(primary, "georep", "failback", "v")
-        primary.gd2("georep", "failback", "v", "force")
+        assert "deep check" in primary.gd2("georep", "failback", "v", "force").stderr
+        until("the merged sites are compared", lambda: "/rots (contents)" in health(primary))
+        assert (there / "rots").read_text().startswith("rot")
+        primary.gd2("georep", "repair", "v", "--wait")
         assert_read_only(there)
         assert (here / "before/empty").read_text() == "no longer empty"
         assert not (here / "before/deleted").exists()

@@ -140,7 +140,8 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
     damaged = secondary.client.path(str(writable)) / "d"
     (damaged / "lost").unlink()
     (damaged / "mode").chmod(0o600)
-    (damaged / "extra").write_text("only here")
+    (damaged / "extra").mkdir()
+    (damaged / "extra/file").write_text("only here")
     (damaged / "a [b]/c\n*").write_text("longer")
     gfid = os.getxattr(here / "d/image", "glusterfs.gfid.string")[:36].decode()
     with secondary.hosts[0].path(f"{machine.BRICKS}/w/.shard/{gfid}.1").open("r+b") as shard:
@@ -155,14 +156,24 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
         "/d/lost": "missing",
         "/d/mode": "metadata",
         "/d/extra": "extra",
+        "/d/extra/file": "extra",
         "/d/a [b]/c\n*": "size",
         "/d/image": "contents",
     }
     wait_for("health reports it", lambda: "GEOREP_INCOMPLETE" in sharded.health(), 60, every=1.0)
 
-    assert sharded.run("repair", "v", "--keep-extra")[1]["kinds"] == {"extra": 1}
+    rotten = (there / "d/image").read_bytes()
+    assert rotten != (here / "d/image").read_bytes()
+    assert sharded.run("repair", "v", "--keep-extra")[1]["kinds"] == {"extra": 2}
+    (damaged.parent / trees.KEPT_DIRECTORY / "20010101T000000Z/files").mkdir(parents=True)
     assert sharded.run("repair", "v")[0] == 0
     assert sharded.differences() == []
+    first, second = sorted((there / trees.KEPT_DIRECTORY).iterdir())
+    assert (first / "files/d/image").read_bytes() == rotten
+    assert (first / "files/d/a [b]/c\n*").read_text() == "longer"
+    assert stat.S_IMODE((first / "attributes/d/mode").stat().st_mode) == 0o600
+    assert (second / "files/d/extra/file").read_text() == "only here"
+    assert stat.S_IMODE((there / trees.KEPT_DIRECTORY).stat().st_mode) == 0o700
     (here / "d/lost").rename(here / "d/found")  # This arrives only if the repair kept the gfid.
     # This hole has no record, changes no time, and marks no directory that still has the file.
     sharded.shell("fallocate -p -o 0 -l 8K d/linked; touch d/other; mv d/other d/linked")
@@ -215,6 +226,36 @@ def test_growing_the_primary_deletes_nothing_on_the_secondary() -> None:
 
 
 @long
+def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_between_them() -> None:
+    each = "for i in $(seq 30); do {}; done".format
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        pair = connect(
+            primary,
+            secondary,
+            *SHARDED,
+            before=each("echo $i | tee a$i d$i o$i h$i r$i; mkdir x$i"),
+        )
+        pair.catch_up()
+        primary.gd2("georep", "pause", "v")
+        pair.shell(each("mv a$i b$i; echo new > n$i; mv x$i y$i; fallocate -p -l 1 h$i"))
+        primary.gluster("volume", "add-brick", "v", primary.brick("v2"), "force")
+        primary.gd2("volume", "rebalance", "v", "start", "--wait")
+        pair.shell(each("mv b$i c$i; rm d$i; mv n$i o$i; mv y$i z$i"))
+        pair.shell(each("echo new > s$i; mv s$i r$i; rm r$i"))
+        primary.gd2("georep", "resume", "v")
+        assert pair.differences() == []
+        assert "given up" not in primary.gd2("georep", "status", "v").stdout
+
+        primary.gd2("georep", "pause", "v")
+        pair.shell(each("fallocate -p -l 2 o$i"))
+        leaving = ("volume", "remove-brick", "v", primary.brick("v2"))
+        primary.gd2(*leaving, "start", "--wait")
+        primary.gd2("georep", "resume", "v")
+        primary.gd2(*leaving, "commit")
+        assert pair.differences() == []
+
+
+@long
 def test_files_arrive_whole_after_the_secondary_was_full() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"
@@ -222,7 +263,15 @@ def test_files_arrive_whole_after_the_secondary_was_full() -> None:
         pair = connect(primary, secondary)
         pair.shell("for i in 1 2 3 4; do head -c 8M /dev/urandom > $i; done; echo small > 5")
         wait_for("health names the cause", lambda: "No space left" in pair.health(), 90, every=1.0)
-        secondary.run("mount", "-o", "remount,size=200m", disk)
+        secondary.run("mount", "-o", "remount,size=42m", disk)
+        assert pair.differences() == []
+
+        with secondary.hosts[0].path(f"{disk}/1").open("r+b") as file:
+            file.write(b"rot")
+        code, report = pair.run("repair", "v")
+        assert code == 1 and "cannot keep a copy" in report["problems"][0]["plan"]
+        assert secondary.hosts[0].path(f"{disk}/1").read_bytes().startswith(b"rot")
+        assert pair.run("repair", "v", "--no-copies")[0] == 0
         assert pair.differences() == []
 
 

@@ -81,6 +81,15 @@ def test_a_quick_check_does_not_clear_what_only_a_deep_one_can_see() -> None:
         assert (bool(known.differences), bool(known.equal_at)) == (differs, not differs)
 
 
+def test_a_merge_owes_a_check_until_a_deep_one_has_finished() -> None:
+    quick = CheckProgress(started=1.0, ended=2.0)
+    deep = replace(quick, deep=True)
+    known = records.SiteCheck(session_id="s", volume="v", owes_check=True, owes_repair=True)
+    for run, owes in ((quick, True), (deep.with_gap("it was stopped"), True), (deep, False)):
+        known = replace(known, **site_check.conclusions(known, run, 0))
+        assert (known.owes_check, known.owes_repair) == (owes, True)
+
+
 def test_skipped_files_are_named_until_a_later_check_has_verified_all_contents(
     tmp_path: Path,
 ) -> None:
@@ -140,6 +149,16 @@ def test_a_paused_search_reports_the_period_that_it_has_not_covered(
     assert notes == {"unsearched": 0}
     search.records(103, 106, set())
     assert notes == {"unsearched": 103}
+
+
+@pytest.mark.real
+def test_a_new_worker_finds_the_holes_that_its_predecessor_may_have_missed(tmp_path: Path) -> None:
+    brick = brick_files.Brick(str(tmp_path))
+    os.setxattr(tmp_path, "trusted.a.xtime", struct.pack("!II", 995, 0))
+    punched = brick_file(tmp_path, "punched", on_disk=995, for_clients=100)
+    brick_file(tmp_path, "before the failover", on_disk=980, for_clients=100)
+    search = unlogged.Unlogged(brick, "trusted.a.b", lambda **_: None, since=990)
+    assert search.records(1000, 1003, set()) == [punched]
 
 
 def test_the_receiver_sets_no_attribute_that_glusterfs_takes_for_a_command() -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import secrets
+import time
 from collections.abc import Iterable
 from typing import TypeVar
 
@@ -36,7 +38,7 @@ from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
 
 QUERY_S, SHOWN_MAX = 20.0, 10
-REMOVAL_LAG_MAX_S = 30
+REMOVAL_WAIT_S, POLL_S = 25.0, 1.0
 
 AnOffer = TypeVar("AnOffer", bound=invite.Offer)
 
@@ -238,16 +240,28 @@ async def check_removal(context: FeatureContext, request: RemoveBrickCommit) -> 
     leaving = {
         b.id for b in shrink.chosen(view, lookup.volume(view, request.volume), request.bricks)
     }
+    began = time.time()
     for session in sessions:
-        for each in (await status.gather(context, view, session)).leading:
-            lag_s = each.report.lag_s
-            if each.brick.id in leaving and (lag_s is None or lag_s > REMOVAL_LAG_MAX_S):
+        while behind := _behind(await status.gather(context, view, session), leaving, began):
+            if session.state != "Started" or time.time() > began + REMOVAL_WAIT_S:
                 raise Conflict(
-                    f"brick {each.name} may have changes that have not reached {session.target}",
+                    f"brick {behind} may have changes that have not reached {session.target}",
                     hint=f"wait until `gd2 georep status {session.volume}` shows no lag, or add "
-                    "force and resync the session afterwards",
+                    f"force and run `gd2 georep repair {session.volume}` afterwards",
                     code="geo-replication",
                 )
+            await asyncio.sleep(POLL_S)
+
+
+def _behind(found: status.SessionStatus, bricks: set[str], moment: float) -> str:
+    """Return one of these bricks that has not sent its changes up to this time, or ""."""
+    for each in found.leading:
+        is_sent = each.report.complete_until > moment
+        if found.session.state != "Started":
+            is_sent = each.report.lag_s == 0
+        if each.brick.id in bricks and not is_sent:
+            return each.name
+    return ""
 
 
 async def _learn_before_sharding(context: FeatureContext, request: VolumeSet) -> None:

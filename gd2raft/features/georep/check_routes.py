@@ -10,6 +10,7 @@ from gd2raft.core.plan import View
 from gd2raft.core.volumes import schedules
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import common
+from gd2raft.features.georep.programs import kept
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import ReplyKind
@@ -26,7 +27,8 @@ class GeorepCheckReport(CheckReport, frozen=True, kw_only=True):
     `changing` counts the files that were not compared because they were being written. `equal-at` is
     when the sites were last found equal, and `contents-equal-at` when that included all contents.
     `quick-period` and `deep-period` are the periods of the schedule or empty, and `at` is in UTC. `missed`
-    says why a scheduled run has not started on time.
+    says why a scheduled run has not started on time. A repair keeps what it replaces or deletes for
+    `kept-days` in the secondary's directory `kept-in`, which is empty for a session without a token.
     """
 
     volume: str
@@ -40,6 +42,8 @@ class GeorepCheckReport(CheckReport, frozen=True, kw_only=True):
     at: str
     next_run: datetime | None
     missed: str
+    kept_in: str
+    kept_days: int
 
 
 def report(view: model.View, volume: str, secondary: str) -> GeorepCheckReport:
@@ -59,6 +63,8 @@ def report(view: model.View, volume: str, secondary: str) -> GeorepCheckReport:
         at=schedules.time_of(schedule.offset_s) if schedule else "",
         next_run=moment(schedules.next_run(schedule, time.time())) if schedule else None,
         missed=schedule.missed if schedule else "",
+        kept_in=f"/{kept.DIRECTORY}" if session.invited else "",
+        kept_days=kept.KEPT_DAYS if session.invited else 0,
     )
 
 

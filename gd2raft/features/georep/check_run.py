@@ -41,6 +41,7 @@ class Run:
 
     def __init__(self, monitor: Monitor, known: records.SiteCheck, progress: CheckProgress) -> None:
         self._monitor, self._deletes = monitor, known.deletes
+        self._keeps_copies, self._not_kept = not known.no_copies, dict[str, str]()
         self._precedes_failover = bool(known.failover)
         self._ignores_extra = settings.value(monitor.session, "ignore-deletes") == "true"
         self.progress = CheckProgress(
@@ -65,7 +66,10 @@ class Run:
         except QueryFailed as error:
             self.progress = self.progress.with_gap(str(error))
         name, action = self._monitor.volume.name, self.progress.action
-        problems = (differences.problem(found[path], name, action) for path in sorted(found))
+        problems = (
+            differences.problem(found[path], name, action, self._not_kept.get(path, ""))
+            for path in sorted(found)
+        )
         self.progress = replace(
             self.progress.with_problems(problems), ended=time.time(), waiting=""
         )
@@ -93,6 +97,8 @@ class Run:
             paths = {*suspects, *(item.linked_to for item in suspects.values())}
         # Each pass has new mounts, because a client keeps the times of a sharded file in its cache.
         async with comparison.connected(self._monitor) as sites:
+            if suspects is None and sites.connection.as_client:
+                await sites.expire_kept()
             for reason in await sites.compare(paths, self.progress.deep, report):
                 self.progress = self.progress.with_gap(reason)
         return found
@@ -112,16 +118,32 @@ class Run:
 
     async def _repair(self, found: Found, changing: Found) -> Found:
         """Send the files again, also those that could not be compared. Return what still differs."""
-        every = found | changing
-        kept = {p: item for p, item in found.items() if item.kind == EXTRA and not self._deletes}
-        wanted = [item for item in every.values() if item.kind != EXTRA]
-        present = {path for item in wanted for path in (item.path, item.linked_to) if path}
-        extra = [path for path, item in found.items() if item.kind == EXTRA and path not in kept]
+        doomed = {p: item for p, item in found.items() if item.kind != EXTRA or self._deletes}
+        await self._keep(doomed)
+        # Deleting or replacing a directory would also remove a file below it that has no copy.
+        spared = {str(each) for path in self._not_kept for each in (path, *Path(path).parents)}
+        every = [item for path, item in (doomed | changing).items() if path not in spared]
+        wanted = [item for item in every if item.kind != EXTRA]
+        present = {path for item in wanted for path in (item.path, item.linked_to) if path} - spared
+        extra = [item.path for item in every if item.kind == EXTRA and item.path in found]
         self.progress = replace(self.progress, waiting="the workers to send the files again")
         await resend.send(self._monitor, [*sorted(present), *sorted(extra)])
         left, _ = await self._confirm(found)
         self.progress = replace(self.progress, repaired=len(found) - len(left), waiting="")
         return left
+
+    async def _keep(self, doomed: Found) -> None:
+        """Have a secondary from a token keep its version of these files."""
+        if not (doomed and self._keeps_copies and self._monitor.session.invited):
+            return
+        self.progress = replace(self.progress, waiting="the secondary to keep copies of its files")
+        files = [(path, self._may_lose_contents(doomed[path])) for path in sorted(doomed)]
+        async with comparison.connected(self._monitor) as sites:
+            self._not_kept = await sites.keep(files)
+
+    def _may_lose_contents(self, item: Item) -> bool:
+        """Only a deep run knows that a file whose attributes differ has the right contents."""
+        return item.kind != "metadata" or (item.size > 0 and not self.progress.deep)
 
     async def _catch_up(self, moment: float) -> None:
         """Wait until every set has sent its changes up to this time, and is sending."""

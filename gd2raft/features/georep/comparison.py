@@ -9,11 +9,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+import json
 import os
 import re
 import secrets
 import signal
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -28,6 +29,7 @@ from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process.mount import MountFailed
 
 CONNECT_S, MOUNT_S = 90.0, 20.0
+KEEP_BATCH_MAX, LINE_BYTES_MAX = 100, 4 << 20
 RSYNC = (
     *("nice", "ionice", "--class=2", "--classdata=7", "rsync", "--dry-run", "--archive", "--super"),
     *("--hard-links", "--acls", "--xattrs", "--numeric-ids", "--delete", "--force"),
@@ -53,6 +55,25 @@ class Connection(msgspec.Struct, frozen=True):
 class Sites(NamedTuple):
     root: Path
     connection: Connection
+    login: asyncio.subprocess.Process
+
+    async def keep(self, files: Sequence[tuple[str, bool]]) -> dict[str, str]:
+        """Have the secondary copy these files, as programs/kept.py does. Return those that failed."""
+        failed: dict[str, str] = {}
+        for start in range(0, len(files), KEEP_BATCH_MAX):
+            failed |= await self._call("keep", files[start : start + KEEP_BATCH_MAX])
+        return failed
+
+    async def expire_kept(self) -> None:
+        await self._call("expire_kept")
+
+    async def _call(self, *request: object) -> dict[str, str]:
+        """Wait for as long as the login lasts. ssh ends it if the secondary stops answering."""
+        assert self.login.stdin and self.login.stdout
+        self.login.stdin.write(json.dumps(request).encode() + b"\n")
+        if not (line := await self.login.stdout.readline()):
+            raise QueryFailed("the connection to the secondary was lost")
+        return dict(json.loads(line))
 
     async def compare(
         self, paths: Iterable[str] | None, deep: bool, report: Callable[[Item], None]
@@ -89,7 +110,13 @@ async def _errors(output: asyncio.StreamReader) -> list[str]:
 async def _started(*command: str) -> AsyncIterator[asyncio.subprocess.Process]:
     pipe, environment = asyncio.subprocess.PIPE, {"PATH": tools.PATH, "LC_ALL": "C"}
     process = await asyncio.create_subprocess_exec(
-        *command, stdin=pipe, stdout=pipe, stderr=pipe, env=environment, start_new_session=True
+        *command,
+        stdin=pipe,
+        stdout=pipe,
+        stderr=pipe,
+        env=environment,
+        start_new_session=True,
+        limit=LINE_BYTES_MAX,
     )
     try:
         yield process
@@ -129,4 +156,4 @@ async def connected(monitor: Monitor) -> AsyncIterator[Sites]:
             line = await asyncio.wait_for(login.stdout.readline(), CONNECT_S)
         if not line:
             raise QueryFailed(f"cannot connect to {host}; see {monitor.logs}/gsyncd.log")
-        yield Sites(root, msgspec.json.decode(line, type=Connection))
+        yield Sites(root, msgspec.json.decode(line, type=Connection), login)

@@ -11,10 +11,11 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from gd2raft.core.volumes.check_results import CheckProblem
+from gd2raft.features.georep.programs import kept
 from gd2raft.features.georep.programs.brick_files import HEAL_DIRECTORY
 
 TEST_FILE = ".gd2-georep-check-"
-IGNORED = ("/.trashcan", "/.shard", f"/{HEAL_DIRECTORY}*", f"/{TEST_FILE}*")
+IGNORED = ("/.trashcan", "/.shard", f"/{HEAL_DIRECTORY}*", f"/{TEST_FILE}*", f"/{kept.DIRECTORY}")
 FORMAT = "%i//%l//%n//%L"
 """The changes, the size, the path and the other name of a hard link. No path contains //."""
 LINE = re.compile(rb"(.{11})//(\d+)//(.+?)/?//( [-=]> .*)?")
@@ -82,13 +83,21 @@ def _literal(path: str) -> str:
     return re.sub(r"([*?[\\])", r"\\\1", path) if re.search(r"[*?[]", path) else path
 
 
-def problem(item: Item, volume: str, action: str) -> CheckProblem:
-    """Describe a difference that a check has found, or that a repair has left."""
+def problem(item: Item, volume: str, action: str, not_kept: str = "") -> CheckProblem:
+    """Describe a difference that a check has found, or that a repair has left.
+
+    `not_kept` says why the secondary could not keep a copy of the file.
+    """
     path = os.fsencode("/" if item.path == "." else f"/{item.path}").decode(
         errors="backslashreplace"
     )
     plan, repairable = "copy it from the primary", True
-    if item.kind == EXTRA:
+    if not_kept:
+        plan = (
+            f"it was left alone, because the secondary cannot keep a copy of it ({not_kept}). "
+            f"Fix that, or run `gd2 georep repair {volume} --no-copies`"
+        )
+    elif item.kind == EXTRA:
         plan = f"`gd2 georep repair {volume}` deletes it. Copy it from the secondary first if you need it"
     elif action == "repair":
         plan = (

@@ -97,7 +97,7 @@ async def _drain(
         return waiting
     if switch.superseded:
         left = await unsent.gather(context, context.view(), volume, session)
-        own = replace(own, has_unsent=bool(left.changes or left.incomplete))
+        own = replace(own, superseded=True, has_unsent=bool(left.changes or left.incomplete))
     await changes.update(
         context,
         session,

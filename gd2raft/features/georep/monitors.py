@@ -18,6 +18,7 @@ import xxhash
 
 from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import link, records, tools
 from gd2raft.features.georep.commands import settings
@@ -43,7 +44,7 @@ UNPRIVILEGED_RSYNC = " ".join(
 is repeated ten times. GlusterFS's own forced command cannot pass a wildcard to the remote rsync.
 """
 
-LAUNCH_FORMAT = 3
+LAUNCH_FORMAT = 4
 """Increase this when Launch or turns.Turn changes, so that an upgrade restarts running workers."""
 
 
@@ -51,7 +52,7 @@ class Launch(msgspec.Struct, kw_only=True):
     """What programs/gsyncd_shim.py needs.
 
     `sockets` has the changelog socket of each brick on this peer. `active` overrides gsyncd's
-    choice of active bricks.
+    choice of active bricks. `job` is the id of the volume's latest job, if that moves files.
     """
 
     generation: str
@@ -63,6 +64,9 @@ class Launch(msgspec.Struct, kw_only=True):
     xattr_prefix: str
     position_xattr: str
     position: records.Position | None
+    first_started: float
+    job: str
+    job_runs: bool
     active: dict[str, bool]
 
 
@@ -187,6 +191,8 @@ class Monitor:
         if settings.value(self.session, "use-meta-volume") == "true":
             stand_ins = ()  # A lock decides, and the older brick keeps it.
         assigned = {each.new: False for each in stand_ins} | {s.older: True for s in stand_ins}
+        view = self.context.view()
+        job = jobs.of_volume(view, self.volume)
         return Launch(
             generation=self.generation(),
             invited=self.session.invited,
@@ -197,6 +203,9 @@ class Monitor:
             xattr_prefix=self.xattr_prefix,
             position_xattr=self.position_xattr,
             position=self.session.position,
+            first_started=self.session.first_started or self.session.started,
+            job=job.id if job and job.how is not jobs.How.FIX_LAYOUT else "",
+            job_runs=jobs.under_way(view, self.volume) is not None,
             active={b.path: assigned[b.id] for b in self.bricks if b.id in assigned},
         )
 

@@ -77,7 +77,7 @@ async def _replicate_back(
         )
         yield plan.put(view, session.store_key, session)
         facts = {"receiver": enrolled.receiver, "has_unsent": enrolled.has_unsent}
-        yield from checks.tracked(view, session, time.time(), **facts)
+        yield from checks.tracked(view, session, time.time(), owes_check=own.superseded, **facts)
         yield plan.delete(own.store_key)
         yield changes.event(context, "GEOREP_ROLES_CHANGED", volume.name, secondary=session.target)
 

@@ -97,6 +97,7 @@ class Session(Record, frozen=True, kw_only=True, omit_defaults=True):
     config: The settings that differ from the defaults, including ssh-port.
     origin: The id of the peer that created the session.
     started: When the session was last started, which also identifies its content check.
+    first_started: When it was started for the first time, or 0 before release 0.9.0.
     check: Whether a test file arrived intact at the time `checked`. `check_error` explains a
         failure.
     access: How the secondary reached this pool before a failover created this session. Only such
@@ -116,6 +117,7 @@ class Session(Record, frozen=True, kw_only=True, omit_defaults=True):
     config: dict[str, str] = {}
     origin: str = ""
     started: float = 0.0
+    first_started: float = 0.0
     check: Literal["", "pending", "passed", "failed"] = ""
     checked: float = 0.0
     check_error: str = ""
@@ -144,8 +146,9 @@ class SiteCheck(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     has_unsent: The secondary holds changes that the primary lacks until a failback (Secondary).
     owes_repair: An earlier session or release may have left damage, which a repair will remove.
-    progress: The latest run. `deletes` lets its repair delete names, and `failover` is the
-        beginning of the failover that waits for it.
+    owes_check: The sites were merged after a forced failover, and no deep run has finished since.
+    progress: The latest run. `deletes` lets its repair delete names, `no_copies` lets it replace
+        files without keeping them, and `failover` is the beginning of the failover that waits for it.
     changing: The files that the latest run did not compare, because they were being written.
     differences: What the last run that found any has left. If `needs_deep`, a quick check may not
         see them, and so does not clear them.
@@ -158,8 +161,10 @@ class SiteCheck(Record, frozen=True, kw_only=True, omit_defaults=True):
     receiver: Receiver = ""
     has_unsent: bool = False
     owes_repair: bool = False
+    owes_check: bool = False
     progress: CheckProgress | None = None
     deletes: bool = False
+    no_copies: bool = False
     failover: float = 0.0
     changing: int = 0
     differences: str = ""
@@ -259,6 +264,7 @@ class Secondary(Record, frozen=True, kw_only=True, omit_defaults=True):
     user: The unprivileged account that the primary logs in to.
     former_primary: The volume became a secondary through a failover, so it can fail back.
     returns: It has asked its primary for a failback.
+    superseded: It lost its role in a forced failover, so the sites are compared after the failback.
     has_unsent: It holds changes from before a forced failover, which it sends after the failback.
     config: The settings of its former session, which a failback restores.
     """
@@ -271,6 +277,7 @@ class Secondary(Record, frozen=True, kw_only=True, omit_defaults=True):
     promotion: Promotion | None = None
     former_primary: bool = False
     returns: bool = False
+    superseded: bool = False
     has_unsent: bool = False
     config: dict[str, str] = {}
 

@@ -59,8 +59,8 @@ class Runs:
                 continue
             if known.progress and known.is_running:
                 due[known.session_id, known.progress.started] = (monitor, known, known.progress)
-            elif known.owes_repair and monitor.should_run:
-                await self._begin_owed_repair(monitor.session, known)
+            elif (known.owes_repair or known.owes_check) and monitor.should_run:
+                await self._begin_owed(monitor.session, known)
         for key, task in list(self._tasks.items()):
             if task.done():
                 self._tasks.pop(key).result()
@@ -70,11 +70,13 @@ class Runs:
             self._tasks[key] = asyncio.create_task(_perform(*due[key]))
         return POLL_S if local else None
 
-    async def _begin_owed_repair(self, session: Session, known: SiteCheck) -> None:
+    async def _begin_owed(self, session: Session, known: SiteCheck) -> None:
+        # After a merge, either site may have the version that is wanted, so nothing is repaired.
+        action, begin = ("check", _check) if known.owes_check else ("repair", _repair)
         last = known.progress
-        if not (last and last.action == "repair" and time.time() < last.ended + RETRY_S):
+        if not (last and last.action == action and time.time() < last.ended + RETRY_S):
             with contextlib.suppress(CommandError):
-                await _repair(self._context, session.volume, session.secondary_id)
+                await begin(self._context, session.volume, session.secondary_id, True)
 
     async def stop(self) -> None:
         await cancel_tasks(*self._tasks.values())
@@ -126,8 +128,9 @@ async def _store(monitor: Monitor, run: Run) -> bool:
 def conclusions(known: SiteCheck, progress: CheckProgress, changing: int) -> dict[str, object]:
     """Return the fields of the record that a finished run changes."""
     fields: dict[str, object] = {}
-    if progress.action == "repair" and progress.deep and not progress.incomplete:
-        fields["owes_repair"] = False
+    if progress.deep and not progress.incomplete:
+        fields["owes_check"] = False
+        fields["owes_repair"] = known.owes_repair and progress.action != "repair"
     if progress.problems:
         first, others = progress.problems[0], progress.problem_count - 1
         more = f" and {others} more" if others else ""
@@ -140,9 +143,12 @@ def conclusions(known: SiteCheck, progress: CheckProgress, changing: int) -> dic
     return fields
 
 
-async def _repair(
-    context: FeatureContext, volume: str, secondary_id: str, deep: bool = True
-) -> None:
+async def _check(context: FeatureContext, volume: str, secondary_id: str, deep: bool) -> None:
+    request = checks.GeorepCheck(volume=volume, secondary=secondary_id, deep=deep)
+    await context.run_command(checks.CHECK.name, request, COMMAND_S)
+
+
+async def _repair(context: FeatureContext, volume: str, secondary_id: str, deep: bool) -> None:
     """Begin a repair that deletes nothing, because the primary may be the site that lost a file."""
     request = checks.GeorepRepair(
         volume=volume, secondary=secondary_id, keep_extra=True, quick=not deep
@@ -153,12 +159,8 @@ async def _repair(
 async def _run_schedule(
     context: FeatureContext, schedule: CheckSchedule, due: Collection[str]
 ) -> None:
-    volume, secondary, deep = schedule.volume, schedule.secondary_id, schedule.deep in due
-    if schedule.repair:
-        await _repair(context, volume, secondary, deep)
-    else:
-        request = checks.GeorepCheck(volume=volume, secondary=secondary, deep=deep)
-        await context.run_command(checks.CHECK.name, request, COMMAND_S)
+    begin = _repair if schedule.repair else _check
+    await begin(context, schedule.volume, schedule.secondary_id, schedule.deep in due)
 
 
 CONTROLLER = Controller(

@@ -28,11 +28,13 @@ class GeorepCheck(SessionRequest, frozen=True, kw_only=True):
 
 class GeorepRepair(SessionRequest, frozen=True, kw_only=True):
     """With `keep-extra`, names that exist only on the secondary are reported and not deleted.
-    `quick` repairs only what a quick check finds.
+    `quick` repairs only what a quick check finds. With `no-copies`, the secondary does not keep the
+    files that are replaced or deleted.
     """
 
     keep_extra: bool = False
     quick: bool = False
+    no_copies: bool = False
 
 
 class GeorepCheckStop(SessionRequest, frozen=True, kw_only=True):
@@ -117,7 +119,7 @@ def _planned(session: Session, *changes: Change) -> Plan:
     )
 
 
-def _begin(view: View, request: SessionRequest, progress: CheckProgress, deletes: bool) -> Plan:
+def _begin(view: View, request: SessionRequest, progress: CheckProgress, **choices: bool) -> Plan:
     session = _session(view, request)
     lookup.started_volume(view, session.volume)
     common.check_not_switching(session)
@@ -141,17 +143,19 @@ def _begin(view: View, request: SessionRequest, progress: CheckProgress, deletes
             f"check {session.volume} stop` stops it",
             code="check-running",
         )
-    begun = replace(known, progress=progress, deletes=deletes, failover=0.0, changing=0)
+    begun = replace(known, progress=progress, failover=0.0, changing=0, **choices)
     return _planned(session, plan.put(view, known.store_key, begun))
 
 
 def plan_check(view: View, request: GeorepCheck, ids: Ids) -> Plan:
-    return _begin(view, request, CheckProgress(deep=request.deep, started=ids.now), False)
+    return _begin(view, request, CheckProgress(deep=request.deep, started=ids.now))
 
 
 def plan_repair(view: View, request: GeorepRepair, ids: Ids) -> Plan:
     progress = CheckProgress(action="repair", deep=not request.quick, started=ids.now)
-    return _begin(view, request, progress, not request.keep_extra)
+    return _begin(
+        view, request, progress, deletes=not request.keep_extra, no_copies=request.no_copies
+    )
 
 
 def plan_stop(view: View, request: GeorepCheckStop, ids: Ids) -> Plan:
@@ -191,7 +195,7 @@ REPAIR = Command(
     request=GeorepRepair,
     plan=plan_repair,
     route=Route("POST", f"{SESSION_PATH}/repair", 202, "georep-check"),
-    audited=("keep_extra",),
+    audited=("keep_extra", "no_copies"),
     summary="Begin to compare both sites, and to make the secondary equal the primary.",
 )
 STOP = Command(

@@ -141,4 +141,7 @@ def journalled(view: View, volume: model.Volume, now: float) -> tuple[Change, ..
 
 
 def started(session: Session, now: float) -> Session:
-    return replace(session, state="Started", started=now, check="pending", check_error="")
+    first = session.first_started or session.started or now
+    return replace(
+        session, state="Started", started=now, first_started=first, check="pending", check_error=""
+    )

@@ -1,14 +1,16 @@
 """Replaces gsyncd's worker with a program that only keeps a connection to the secondary open.
 
 It prints one line of JSON (comparison.Connection), with which the daemon runs rsync over the same
-login. It exits when its standard input is closed.
+login. Each line of its standard input is then a call of the secondary's kept.Keeper, which it answers
+with a line. It exits when its standard input is closed.
 """
 
 from __future__ import annotations
 
 import json
-import select
 import sys
+import threading
+import time
 from importlib import import_module
 from typing import Any
 
@@ -36,5 +38,12 @@ def _connect(args: Any) -> None:
     ssh = [config.get("ssh-command"), config.get("ssh-options"), "-p", str(config.get("ssh-port"))]
     shell = " ".join([*ssh, *import_module("rconf").rconf.ssh_ctl_args])
     print(json.dumps({"shell": shell, "url": url, "as_client": as_client}), flush=True)
-    while not select.select([sys.stdin], [], [], KEEP_ALIVE_S)[0]:
-        remote.server.keep_alive(None)
+    threading.Thread(target=_keep_alive, args=(remote.server,), daemon=True).start()
+    for line in sys.stdin:
+        print(json.dumps(remote.server(*json.loads(line)) or {}), flush=True)
+
+
+def _keep_alive(server: Any) -> None:
+    while True:
+        time.sleep(KEEP_ALIVE_S)
+        server.keep_alive(None)

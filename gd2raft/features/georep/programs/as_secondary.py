@@ -12,9 +12,10 @@ import struct
 import threading
 import types
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
-from . import patches, shards
+from . import kept, patches, shards
 from .brick_files import BY_GFID, ROOT, SHARDS, gfid_of
 
 PLAIN_DATA = {("_codecs", "encode"), ("os", "stat_result"), ("posix", "stat_result")}
@@ -42,6 +43,9 @@ class Supervisor:
             number, text = json.loads(self._file.readline())
         if number:
             raise OSError(number, text)
+
+    def unshard(self, file: Path) -> None:
+        self.ask("attributes", gfid_of(str(file)), {})
 
     def set_attributes(self, files: list[dict[str, Any]]) -> list[object]:
         for file in files:
@@ -84,6 +88,18 @@ def _with_empty_shards(apply: Callable[..., Any], entries: list[dict[str, Any]])
     return failures
 
 
+def _entry_of_directory(_host: str, _volume: str, gfid: str) -> str | None:
+    """Return the name of a directory that may need to be renamed. gsyncd would read a brick."""
+    try:
+        path = os.fsdecode(os.getxattr(BY_GFID + gfid, "glusterfs.gfid2path")).strip("\0/")
+        parent, name = os.path.split(path)
+        return f"{BY_GFID}{found}/{name}" if (found := gfid_of(parent or ".")) else None
+    except OSError as error:
+        if error.errno not in shards.ABSENT:
+            raise
+        return None
+
+
 def adjust() -> None:
     name, supervisor = (
         int(os.environ["GD2_RECEIVER"]),
@@ -100,11 +116,12 @@ def adjust() -> None:
     patches.replace("repce.pickle", loader)
     patches.replace("resource.GLUSTER.connect", lambda _: None)  # It starts inside the mount.
     patches.replace("resource.Server.pid", staticmethod(lambda: name))
-    # If it cannot read a brick, gsyncd asks the mount for the path of a directory.
-    patches.replace("syncdutils.slv_bricks", [{"dir": "/nonexistent"}])
+    patches.replace("resource.get_slv_dir_path", _entry_of_directory)
     server = patches.find("resource.Server")
     server.set_attributes = staticmethod(supervisor.set_attributes)
     server.open_view = staticmethod(open_view)
+    keeper = kept.Keeper(Path("/view"), Path("/volume"), supervisor.unshard)
+    server.keep, server.expire_kept = keeper.keep, keeper.expire
     server.drop_shards = staticmethod(_drop_shards)
     patches.wrap("resource.Server.entry_ops", _with_empty_shards)
     _keep_device_numbers()

@@ -10,14 +10,16 @@ import struct
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from . import hints, patches
 from .brick_files import Brick
-from .changelog_files import read_mark
+from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
 from .delivery import Delivery
 from .mount_options import FRESH
+from .names import Names
 from .patches import POLL_S
 from .resend import RECORDS_FILE, Resend
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
@@ -42,6 +44,18 @@ def apply_position(brick: str, wanted: dict[str, Any]) -> None:
     session_file("skipped", brick).unlink(missing_ok=True)
     session_file("brick", brick, ".status").write_text("")
     os.setxattr(brick, wanted["position_xattr"], position["id"].encode())
+
+
+def note_if_added(notes: Notes, wanted: dict[str, Any]) -> None:
+    """Note whether the brick has joined during the session and has yet to finish its full crawl.
+
+    A rebalance can move a file there that the secondary already has, and a full crawl would not
+    notice that it was then renamed or deleted. Such a brick also sends all of its changelogs.
+    """
+    brick, prefix = notes.brick.path, wanted["xattr_prefix"]
+    is_new = f"{prefix}.stime" not in os.listxattr(brick)
+    is_unfinished = notes.notes.get("added") and not read_mark(brick, prefix)
+    notes.update(added=bool(is_new or is_unfinished))
 
 
 class Role:
@@ -78,6 +92,25 @@ class Role:
         return bool(active)
 
 
+class Rebalances:
+    """Has the brick searched for moved files until one search has begun after the latest job ended."""
+
+    def __init__(self, search: Unlogged, notes: Notes) -> None:
+        self._search, self._notes = search, notes
+        self._covered = notes.notes.get("covered_job", "")
+
+    def records(self, start: int, end: int, written: set[str]) -> list[str]:
+        if self._covered != self._notes.notes.get("covered_job", ""):
+            self._notes.update(covered_job=self._covered)  # The previous batch has been sent.
+        now = launch()
+        moves = now.get("job", "") not in ("", self._covered)
+        is_due = not self._search.has_searched(end)
+        found = self._search.records(start, end, written, moves)
+        if moves and is_due and self._search.has_searched(end) and not now["job_runs"]:
+            self._covered = now["job"]
+        return found
+
+
 def adjust() -> None:
     brick, wanted = Brick(option("--local-path")), launch()
     notes, role = Notes(brick), Role(brick.path, wanted)
@@ -100,7 +133,9 @@ def adjust() -> None:
     delivery = Delivery(brick, notes, wanted["invited"])
     hints.install(brick, delivery.written)
     delivery.install()
+    Names(brick, delivery).install()
     follow_crawls(notes, Resend(brick, delivery))
+    note_if_added(notes, wanted)
     apply_position(brick.path, wanted)
     use_private_directory()
 
@@ -128,14 +163,25 @@ def read_changelogs_directly(role: Role, notes: Notes) -> None:
     brick, wanted = role.brick, role.wanted
     no_history = patches.find("syncdutils.ChangelogHistoryNotAvailable")
     reader = Reader(brick, wanted["sockets"][brick], wanted["xattr_prefix"], role.limit, no_history)
-    reader.unlogged = Unlogged(notes.brick, wanted["xattr_prefix"], notes.update).records
+    since = (wanted["position"] or {}).get("time", 0)
+    search = Unlogged(notes.brick, wanted["xattr_prefix"], notes.update, since)
+    reader.unlogged = Rebalances(search, notes).records
     register = reader.register
 
     def register_with_notes(brick: str, work: str, *_: object) -> None:
         register(brick, work)
+        created = Index(index_paths(brick)[-1]).created
+        if notes.notes["added"] and created > wanted["first_started"]:
+            reader.continue_from(created)
+            patches.wrap("primary.GPrimaryCommon.crawlwrap", partial(_crawl_until, created))
         threading.Thread(target=reader.rescue.run, daemon=True).start()
         notes.update(registered=int(time.time()))
 
     vars(reader)["register"] = register_with_notes
     for module in ("primary", "resource"):
         patches.replace(f"{module}.libgfchangelog", reader)
+
+
+def _crawl_until(moment: int, crawl: Callable[..., None], crawler: object, **named: int) -> None:
+    """Keep a full crawl from moving the progress mark beyond this time."""
+    crawl(crawler, **named | ({"register_time": moment} if "register_time" in named else {}))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import re
 import stat
@@ -17,16 +18,28 @@ INTERNAL_NAMES = (".trashcan", ".glusterfs", ".shard", ".gfid")
 """The beginnings of the names in a volume's root that belong to GlusterFS."""
 GFID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 BY_GFID = ".gfid/"
+NO_PARENT = f"{BY_GFID}00000000-0000-0000-0000-000000000000/"
+"""GlusterFS sometimes records a name without the gfid of its directory."""
 TIMES, TIMES_OFFSET = "trusted.glusterfs.mdata", 25
 """The attribute in which a brick keeps a file's times. The mtime and the atime follow the ctime."""
 
 
 def gfid_of(path: str) -> str:
     """Return the gfid of a path in a mount, or "" if there is no such file."""
+    if path.startswith(NO_PARENT):
+        return ""
     try:
         return os.getxattr(path, "glusterfs.gfid.string", follow_symlinks=False)[:36].decode()
     except (FileNotFoundError, NotADirectoryError):
         return ""
+
+
+def is_complete() -> bool:
+    """Return whether the mount reaches every set of bricks, so that a missing name is really gone."""
+    try:
+        return os.getxattr(".", "dht.subvol.status").rstrip(b"\0") == b"1"
+    except OSError as error:  # A volume with one set may have no distribute xlator.
+        return error.errno in (errno.ENODATA, errno.ENOTSUP)
 
 
 def first_name(root: Path) -> str:
@@ -90,6 +103,11 @@ class Brick:
         """Return the names of a file that is not a directory, each as PARENT-GFID/NAME."""
         names = (n for n in self.attribute_names(gfid) if n.startswith("trusted.gfid2path."))
         return [os.fsdecode(value) for name in names if (value := self.attribute(gfid, name))]
+
+    def names(self, gfid: str) -> list[str]:
+        """Return the names of a file or a directory, each as PARENT-GFID/NAME."""
+        parent, name = os.path.split(self.directory(gfid))
+        return [f"{self.gfid_at(parent)}/{name}"] if name else self.entries(gfid)
 
     def directory(self, gfid: str) -> str:
         """Return the path of a directory in the volume, or "" if the gfid is not a directory's."""

@@ -65,6 +65,10 @@ class Reader:
         for name in (".processing", ".processed", ".history/.processed"):
             Path(work, name).mkdir(mode=0o700, parents=True, exist_ok=True)
 
+    def continue_from(self, moment: int) -> None:
+        """After a full crawl, read the changelogs from this time and not from the registration."""
+        self._next = moment
+
     def history_changelog(self, _directory: str, start: int, *_: object) -> tuple[int, int]:
         """Prepare to read from `start`, and return the time at which that history ends."""
         older = [index for index in map(Index, index_paths(self._brick)) if index.created <= start]

@@ -39,13 +39,14 @@ class Delivery:
         """The gfids in the current batch whose contents must be compared."""
         self.has_receiver = invited
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
+        self.applied: list[Entry] = []
+        """The latest operations on names, without those on shards."""
         self._server: Any = None
         self._rsync = threading.local()
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
-        patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._name_failures)
         patches.wrap("resource.SSH.rsync", self._transfer)
         patches.wrap("syncdutils.Popen.__init__", self._start_program)
 
@@ -69,6 +70,7 @@ class Delivery:
                 entry["device"] = status.st_rdev
         if self.has_receiver:
             wanted = self._apply_to_shards(wanted)
+        self.applied = wanted
         return self._call("entry_ops", wanted)
 
     def _apply_to_shards(self, entries: list[Entry]) -> list[Entry]:
@@ -86,8 +88,8 @@ class Delivery:
             entry = new[0] | {"op": "MKDIR", "gfid": SHARDS, "mode": stat.S_IFDIR | 0o755}
             new.insert(0, entry | {"entry": f"{BY_GFID}{ROOT}/{DIRECTORY}", "uid": 0, "gid": 0})
         for entry, number, *_ in self._call("entry_ops", new):
-            if number != errno.EEXIST:
-                self._skip(entry["entry"], os.strerror(number))
+            if number != errno.EEXIST and gfid_of(entry["entry"]):
+                self.skip(entry["entry"], os.strerror(number))
         self._call("drop_shards", gone)
         return others
 
@@ -100,23 +102,22 @@ class Delivery:
                 raise
             if len(items) > 1:
                 return [failure for item in items for failure in self._call(method, [item])]
+            if method == "entry_ops":  # names.py tries again.
+                return [
+                    (
+                        items[0],
+                        error.errno,
+                        {"gfid_mismatch": False, "name_mismatch": False, "dst": False},
+                    )
+                ]
             # The worker of another brick may not have created the file yet, and then sends it all.
             may_lack = error.errno in GONE and method == "set_attributes"
-            if not may_lack and (error.errno not in GONE or gfid_of(_subject(items[0]))):
-                self._skip(_subject(items[0]), error.strerror or str(error))
+            if not may_lack and (error.errno not in GONE or gfid_of(subject(items[0]))):
+                self.skip(subject(items[0]), error.strerror or str(error))
             return []
 
-    def _skip(self, name: str, reason: str) -> None:
+    def skip(self, name: str, reason: str) -> None:
         self._notes.skip(self._brick.with_paths(name), reason)
-
-    def _name_failures(
-        self, _: object, crawler: Any, failures: list[Any], key: str, prefix: str, kind: str
-    ) -> None:
-        """Record the failures for files that still exist. gsyncd would exit if one is a directory."""
-        left = [each for each in failures if gfid_of(os.path.join(prefix, each[0][key]))]
-        for operation, number, *_details in left:
-            self._skip(_subject(operation), os.strerror(number))
-        crawler.status.inc_value("failures", len(left))
 
     def _start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
         if (options := getattr(self._rsync, "options", None)) is not None:
@@ -177,7 +178,7 @@ class Delivery:
                 run.returncode = RSYNC_FATAL
                 self._notes.update(cause=f"cannot copy {self._printable(name)}: {reason}")
             elif last_try and int(number) not in GONE:
-                self._skip(name, reason)
+                self.skip(name, reason)
         return run
 
     def _printable(self, name: str) -> str:
@@ -221,11 +222,11 @@ class Delivery:
                 if error.errno in OF_VOLUME:
                     raise
                 if error.errno not in GONE:
-                    self._skip(BY_GFID + gfid, error.strerror or str(error))
+                    self.skip(BY_GFID + gfid, error.strerror or str(error))
         self._call("set_attributes", files)
 
 
-def _subject(operation: Entry | str) -> str:
+def subject(operation: Entry | str) -> str:
     """Return the path in gsyncd's mount that an operation, or the name of a shard, is about."""
     if isinstance(operation, str):
         return IN_SHARDS + operation

@@ -37,6 +37,16 @@ def creation(gfid: str, status: os.stat_result, entry: str, new_name: bool = Tru
     return f"E {gfid} {operation} {mode} {status.st_uid} {status.st_gid} {escaped(entry)}"
 
 
+def replay(crawler: Any, file: str, records: list[str], process: Callable[[str], None]) -> None:
+    """Process records as gsyncd does those of a full crawl, which moves no progress mark."""
+    path, name = os.path.join(crawler.tempdir, file), crawler.name
+    with open(path, "wb") as stream:
+        stream.writelines(os.fsencode(f"{line}\n") for line in dict.fromkeys(records))
+    crawler.name = "xsync"
+    process(path)
+    crawler.name = name
+
+
 def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]:
     """Return the records to replay, and add the files whose contents changed to `written`."""
     records = list(_entries_for_secondary(brick, (line.split(" ") for line in lines)))
@@ -48,13 +58,17 @@ def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]
     for gfid in sorted(changed | data):
         if (status := brick.status(gfid)) is None:
             if gfid not in created:  # A rebalance may have moved it to another brick.
-                more += [f"M {gfid} SETATTR"]
+                more += [f"M {gfid} {'SETXATTR' if _is_file(gfid) else 'SETATTR'}"]
         elif stat.S_ISREG(status.st_mode):
             more += [] if gfid in created else _ensure_exists(brick, gfid, status)
             more += [] if gfid in data else [f"M {gfid} SETXATTR"]
         else:
             more += [f"M {gfid} {'SETXATTR' if stat.S_ISDIR(status.st_mode) else 'SETATTR'}"]
     return [*map(" ".join, records), *more]
+
+
+def _is_file(gfid: str) -> bool:
+    return os.path.isfile(BY_GFID + gfid) and not os.path.islink(BY_GFID + gfid)
 
 
 def _ensure_exists(brick: Brick, gfid: str, status: os.stat_result) -> list[str]:

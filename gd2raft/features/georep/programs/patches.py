@@ -24,11 +24,12 @@ NAMES = {
     "monitor": "startup",
     "repce": "pickle send",
     "subcmds": "subcmd_worker",
-    "syncdutils": "ChangelogHistoryNotAvailable slv_bricks Popen.__init__ matching_disk_gfid",
+    "syncdutils": "ChangelogHistoryNotAvailable Popen.__init__ matching_disk_gfid",
     "resource": "libgfchangelog time entry_pack_reg Mounter.__init__ Mounter.inhibit GLUSTER.connect "
-    "SSH.rsync SSH.connect_remote Server.pid Server.entry_ops Server.meta_ops Server.purge",
+    "get_slv_dir_path SSH.rsync SSH.connect_remote Server.pid Server.entry_ops Server.meta_ops Server.purge",
     "primary": "libgfchangelog time CHANGELOG_ROLLOVER_TIME GPrimaryCommon.should_crawl "
     "GPrimaryCommon.__init__ GPrimaryChangelogMixin.process GPrimaryChangelogMixin.crawl "
+    "GPrimaryCommon.crawlwrap GPrimaryChangelogMixin.process_change "
     "GPrimaryChangelogMixin.log_failures GPrimaryXsyncMixin.is_sticky "
     "GPrimaryXsyncMixin.write_entry_change RsyncEngine.syncdata_wait",
 }

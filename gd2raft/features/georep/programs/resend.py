@@ -7,7 +7,6 @@ Every active worker receives every path, and sends the files and shards that are
 
 from __future__ import annotations
 
-import errno
 import itertools
 import json
 import os
@@ -16,7 +15,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import attributes, hints
-from .brick_files import ROOT, Brick, gfid_of
+from .brick_files import ROOT, Brick, gfid_of, is_complete
 from .delivery import BATCH_MAX, OF_VOLUME, Delivery
 from .session_files import session_file
 from .shards import last_shard, shard_path
@@ -65,7 +64,7 @@ class Resend:
         self._replay(crawler, records)
         # A directory whose rename was lost has been moved by now, and is not deleted.
         for path in absent:
-            if _is_complete() and not gfid_of(path):
+            if is_complete() and not gfid_of(path):
                 _purge(server, path)
 
     def _records(self, server: Any, path: str, gfid: str) -> Iterator[str]:
@@ -86,25 +85,11 @@ class Resend:
                 yield f"D {shard}"
             elif has_first_block and not gfid_of(path):
                 holes.append(os.path.basename(path))
-        if holes and self._delivery.has_receiver and _is_complete():
+        if holes and self._delivery.has_receiver and is_complete():
             server.drop_shards(holes)
 
     def _replay(self, crawler: Any, records: list[str]) -> None:
-        """Process the records as gsyncd does those of a full crawl, which moves no progress mark."""
-        path, name = os.path.join(crawler.tempdir, RECORDS_FILE), crawler.name
-        with open(path, "wb") as file:
-            file.writelines(os.fsencode(f"{line}\n") for line in dict.fromkeys(records))
-        crawler.name = "xsync"
-        crawler.process([path], 0)
-        crawler.name = name
-
-
-def _is_complete() -> bool:
-    """Return whether the mount reaches every set of bricks, so that a missing name is really gone."""
-    try:
-        return os.getxattr(".", "dht.subvol.status").rstrip(b"\0") == b"1"
-    except OSError as error:  # A volume with one set may have no distribute xlator.
-        return error.errno in (errno.ENODATA, errno.ENOTSUP)
+        hints.replay(crawler, RECORDS_FILE, records, lambda path: crawler.process([path], 0))
 
 
 def _purge(server: Any, path: str) -> None:

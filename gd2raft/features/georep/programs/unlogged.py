@@ -3,6 +3,9 @@
 The marker xlator notes the time of every change on the file and on all directories above it, so
 only the directories that have changed need to be listed. It follows only one name of a file, and
 that name may be deleted before the search. A planned failover therefore searches the whole brick.
+
+A rebalance can move a file before its old brick is searched, and the new copy shows no trace of the
+change. During a rebalance, each file that arrives on a brick is therefore compared once.
 """
 
 from __future__ import annotations
@@ -18,13 +21,19 @@ from .brick_files import Brick
 
 PAUSE_FACTOR = 20
 """A search is followed by a pause that is this many times as long, which limits its cost."""
+LOOK_BACK_S = 60
+"""How far before the progress mark a worker begins, because its predecessor may have been pausing."""
 WRITE_DELAY_S = 1.0
 """How long after a client has stamped a write with its time the brick usually performs it."""
 
 
 class Unlogged:
-    def __init__(self, brick: Brick, xattr_prefix: str, note: Callable[..., None]) -> None:
-        self._brick, self._note = brick, note
+    """Changes before the time `since` are not this session's to send."""
+
+    def __init__(
+        self, brick: Brick, xattr_prefix: str, note: Callable[..., None], since: int = 0
+    ) -> None:
+        self._brick, self._note, self._since = brick, note, since
         self._xtime = f"{xattr_prefix.rpartition('.')[0]}.xtime"
         self._searched = self._read_until = 0
         self._not_before = 0.0
@@ -32,17 +41,24 @@ class Unlogged:
         self._compared: dict[str, float] = {}
         """When the data records of each file were last read. Its earlier changes are being sent."""
 
-    def records(self, start: int, end: int, written: set[str]) -> list[str]:
-        """Return the gfids to add to the changelogs of a period, which name the files `written`."""
+    def records(self, start: int, end: int, written: set[str], moves: bool = False) -> list[str]:
+        """Return the gfids to add to the changelogs of a period, which name the files `written`.
+
+        With `moves`, a rebalance may have brought files here.
+        """
         if not self._read_until or start > self._read_until + 1:
-            self._searched = start  # Another brick, or an earlier worker, has sent the rest.
+            # Another brick, or an earlier worker, has sent the rest.
+            self._searched = min(start, max(start - LOOK_BACK_S, self._since))
         self._read_until = end
         self._compared.update(dict.fromkeys(written, time.time()))
         if end <= self._searched or (began := time.monotonic()) < self._not_before:
             self._note_pause(self._searched if end > self._searched else 0)
             return []
         changed = _changed(self._brick, self._searched, end, self._is_marked)
+        if moves:
+            changed = _changed(self._brick, self._searched, math.inf, lambda _: True, "st_ctime")
         found = [gfid for gfid, moment in changed if moment >= self._compared.get(gfid, 0)]
+        self._compared.update(dict.fromkeys(found if moves else (), time.time()))
         self._compared = {gfid: at for gfid, at in self._compared.items() if at >= end}
         self._searched = end
         self._not_before = began + (time.monotonic() - began) * PAUSE_FACTOR
@@ -50,6 +66,9 @@ class Unlogged:
             self._note(unlogged=end)
         self._note_pause(0)
         return found
+
+    def has_searched(self, end: int) -> bool:
+        return self._searched >= end
 
     def _note_pause(self, since: int) -> None:
         """Report the period that waits for a search, because the progress mark moves past it."""
@@ -72,7 +91,11 @@ def hidden_changes(brick: Brick, since: int) -> Iterator[str]:
 
 
 def _changed(
-    brick: Brick, since: int, until: float, is_searched: Callable[[str], bool]
+    brick: Brick,
+    since: int,
+    until: float,
+    is_searched: Callable[[str], bool],
+    stamp: str = "st_mtime",
 ) -> Iterator[tuple[str, float]]:
     """Yield the gfid and the time of each file that was last changed on the disk in a period."""
     pending = [brick.path]
@@ -83,10 +106,10 @@ def _changed(
                 name = path.removeprefix(brick.path)
                 if stat.S_ISDIR(status.st_mode) and not name.startswith("/.glusterfs"):
                     pending.append(path)
-                elif stat.S_ISREG(status.st_mode) and since <= status.st_mtime < until:
+                elif stat.S_ISREG(status.st_mode) and since <= getattr(status, stamp) < until:
                     gfid = brick.gfid_at(name)
                     if gfid and status.st_size and brick.status(gfid):
-                        yield gfid, status.st_mtime
+                        yield gfid, getattr(status, stamp)
 
 
 def _listing(directory: str) -> Iterator[tuple[str, os.stat_result]]:
