@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import socket
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -45,7 +46,7 @@ class Brick:
         for directory in (self.day, self.index.parent):
             directory.mkdir(parents=True)
         self.index.touch()
-        self.limit = math.inf
+        self.limit, self.listener = math.inf, listener
         self.reader = Reader(str(path), listener.getsockname(), "", lambda: self.limit, LookupError)
         self.reader.register(str(path), str(path / "work"))
         self.connection = listener.accept()[0]
@@ -65,9 +66,10 @@ class Brick:
 
 
 @pytest.fixture
-def brick(tmp_path: Path) -> Iterator[Brick]:
+def brick(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Brick]:
+    monkeypatch.chdir(tmp_path)  # The path of a socket must be short.
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind("")
+        listener.bind(f"{uuid.uuid4()}.sock")
         listener.listen()
         made = Brick(tmp_path, listener)
         with made.connection, made.reader._socket:
@@ -103,6 +105,20 @@ def test_the_reader_fails_when_its_brick_stops_or_its_history_is_too_short(brick
     brick.connection.close()
     with pytest.raises(ConnectionError, match="has stopped"):
         brick.read()
+
+
+@pytest.mark.parametrize("then", ["nothing", "removed", "restarted"])
+def test_the_reader_fails_when_a_multiplexed_brick_is_detached(brick: Brick, then: str) -> None:
+    path = Path(brick.listener.getsockname())
+    brick.listener.close()
+    if then != "nothing":
+        path.rename("old.sock")
+    with socket.socket(socket.AF_UNIX) as successor:
+        if then == "restarted":
+            successor.bind(str(path))
+            successor.listen()
+        with pytest.raises(ConnectionError, match="has stopped"):
+            brick.read()
 
 
 def at(mark: int, *outages: tuple[int, int]) -> Report:

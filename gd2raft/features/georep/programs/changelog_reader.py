@@ -8,8 +8,10 @@ the same files on the brick instead.
 from __future__ import annotations
 
 import contextlib
+import errno
 import logging
 import os
+import re
 import select
 import shutil
 import socket
@@ -42,7 +44,7 @@ class Reader:
     ) -> None:
         self._brick, self._socket_path, self._xattr_prefix = brick, socket_path, xattr_prefix
         self._limit, self._no_history = limit, no_history
-        self._socket = socket.socket(socket.AF_UNIX)
+        self._socket, self._socket_version = socket.socket(socket.AF_UNIX), (0, 0)
         self.rescue = Rescue(brick)
         self._work = self._index = self._history_index = Path()
         self._next = self._history_next = self._history_end = 0
@@ -60,6 +62,7 @@ class Reader:
             if time.monotonic() > deadline:
                 raise ConnectionError("the brick is offline or does not keep changelogs")
             time.sleep(POLL_S)
+        self._socket_version = _version(os.stat(self._socket_path))
         self._work, self._index, self._next = Path(work, ".processing"), indexes[-1], _now()
         shutil.rmtree(self._work, ignore_errors=True)
         for name in (".processing", ".processed", ".history/.processed"):
@@ -108,7 +111,7 @@ class Reader:
 
         That time is read again, because a brick can close a second changelog in the same second.
         """
-        if select.select([self._socket], [], [], 0)[0]:
+        if self._brick_has_stopped():
             # rsync would skip the files of an offline brick as if they had been deleted.
             raise ConnectionError("the brick has stopped")
         self._batch, self._written, moment = [], set(), start
@@ -123,6 +126,15 @@ class Reader:
             with open(self._batch[-1], "a") as file:
                 file.writelines(f"D {gfid}\n" for gfid in gfids)
         return moment
+
+    def _brick_has_stopped(self) -> bool:
+        """A multiplexed brick only stops listening, and then waits for us to disconnect."""
+        try:
+            restarted = _version(os.stat(self._socket_path)) != self._socket_version
+        except FileNotFoundError:
+            return True
+        closed = select.select([self._socket], [], [], 0)[0]
+        return bool(restarted or closed) or not _is_listening(self._socket_path)
 
     def _read_one(self, index: Index, moment: int) -> None:
         day, name = time.strftime("%Y/%m/%d", time.gmtime(moment)), f"CHANGELOG.{moment}"
@@ -149,6 +161,19 @@ class Reader:
             except ValueError as error:
                 logging.error("cannot read all of %s, because %s, moving on", name, error)
         self._batch.append(file.name)
+
+
+def _is_listening(path: str) -> bool:
+    """Connect only if the kernel's list lacks the socket, because a brick logs each disconnect.
+
+    The list alone proves nothing, because it can skip a line while other sockets are closed.
+    """
+    listening = rb" 00010000 0001 01 +\d+ %s\n" % re.escape(os.fsencode(path))
+    if re.search(listening, Path("/proc/net/unix").read_bytes()):
+        return True
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        return probe.connect_ex(path) in (0, errno.EAGAIN)
 
 
 def _version(status: os.stat_result) -> tuple[int, int]:
