@@ -68,7 +68,7 @@ def with_secret(user: dict[str, Any]) -> str:
 ROLES_HELP = (
     "A viewer can only read. An operator can also change volumes, but cannot delete them or "
     "detach peers. An admin can do everything. With volume, the user can see and change only "
-    "that volume."
+    "that volume, and cannot add bricks to it or take snapshots of it."
 )
 NAME = Grammar("NAME", names=("NAME",))
 COMMANDS = {

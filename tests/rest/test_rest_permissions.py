@@ -103,6 +103,22 @@ def test_a_restricted_admin_cannot_choose_places_hosts_or_keys(pool: Rest) -> No
     assert ann("POST", "/v1/volumes/mine/resetbrick/commit", brick).status == 400
 
 
+@pytest.mark.parametrize("role", ["viewer", "admin"])
+def test_a_refusal_for_the_users_own_volume_says_what_why_and_who(pool: Rest, role: str) -> None:
+    ann = added(pool, "ann", role, "mine")
+    for name, path, body in (
+        ("volume-expand", "/v1/volumes/mine/expand", {}),
+        ("snapshot-create", "/v1/snapshots", {"volname": "mine", "snapname": "s"}),
+    ):
+        answer = ann("POST", path, body)
+        assert answer.status == 403
+        assert answer.error["message"].endswith(
+            f"{name} uses disks, hosts or settings that all volumes share, and this user is "
+            "restricted to volume mine"
+        )
+        assert "role operator and is not restricted" in answer.error["fields"]["hint"]
+
+
 @pytest.mark.parametrize("route", ["config", "settings"])
 def test_a_restricted_admin_can_tune_a_session_but_not_choose_its_programs(
     pool: Rest, route: str

@@ -33,6 +33,8 @@ async def authorize(call: Call, endpoint: Endpoint) -> None:
     """
     if call.access == EVERYTHING or is_public(call, endpoint):
         return
+    if call.access.volume and not is_open_to_restricted(endpoint):
+        raise _needs_whole_pool(call, endpoint)  # First, because a higher role would not help.
     role = _check_role(call, endpoint)
     if call.access.volume:
         _check_volume(call, endpoint, role)
@@ -84,11 +86,31 @@ def _check_volume(call: Call, endpoint: Endpoint, role: Role) -> None:
     asked = [call.fields["volume"]] if "volume" in call.fields else []
     if VOLUME in endpoint.parameters:
         asked.append(call.query.setdefault("volume", name))
-    own = all(each and each in (name, call.access.volume) for each in asked)
-    if not (own and is_open_to_restricted(endpoint)):
-        why = f"may use volume {name} only"
-        why = why if name else "is restricted to a volume that no longer exists"
-        raise _forbidden(call, role, f"this user {why}")
+    if not all(each and each in (name, call.access.volume) for each in asked):
+        raise _forbidden(call, role, _restriction(call), _who_can(role))
+
+
+def _needs_whole_pool(call: Call, endpoint: Endpoint) -> Forbidden:
+    """Return the refusal of a route that no restricted user can call, even for their own volume."""
+    role = endpoint.least_role
+    reach = (
+        "uses disks, hosts or settings that all volumes share"
+        if endpoint.changes or (endpoint.changes is None and endpoint.method != "GET")
+        else "shows information about the whole pool"
+    )
+    why = f"{endpoint.name} {reach}, and {_restriction(call)}"
+    return _forbidden(call, role, why, _who_can(role))
+
+
+def _restriction(call: Call) -> str:
+    volume = users.volume_of(call.api.view(), call.access.volume)
+    name = f"volume {volume.name}" if volume else "a volume that no longer exists"
+    return f"this user is restricted to {name}"
+
+
+def _who_can(role: Role) -> str:
+    """Name who can make the request. Lifting the restriction is not advised, as it grants much more."""
+    return f"ask a user who has at least the role {role} and is not restricted to a volume"
 
 
 async def _check_inputs(call: Call, endpoint: Endpoint, role: Role) -> None:
