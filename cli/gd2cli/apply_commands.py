@@ -14,6 +14,7 @@ from gd2cli.problems import CONFLICT, FAILED, Problem, clean
 from gd2cli.progress import progress
 from gd2cli.session import make_output_private, to_yaml
 from gd2cli.spec import Spec
+from gd2cli.terminal import verbatim
 from gd2cli.words import Grammar, Parsed, Word, WordError
 
 if TYPE_CHECKING:
@@ -30,11 +31,12 @@ RESUME = "fix the cause and run `gd2 apply` again, which continues with the rema
 
 
 def spec(session: Session, words: Parsed) -> None:
-    if words.flag("schema"):
-        schema = session.get("pool-file", "schema")
-        session.show(schema, lambda data: json.dumps(data, indent=2))
-    else:
-        session.show(session.get("pool-file"), to_yaml)
+    with verbatim():
+        if words.flag("schema"):
+            schema = session.get("pool-file", "schema")
+            session.show(schema, lambda data: json.dumps(data, indent=2))
+        else:
+            session.show(session.get("pool-file"), to_yaml)
 
 
 def diff(session: Session, words: Parsed) -> None:

@@ -9,6 +9,7 @@ from gd2cli.problems import Problem, clean
 from gd2cli.session import emit
 from gd2cli.spec import Spec
 from gd2cli.tables import Cell, Paint, counted, table
+from gd2cli.terminal import verbatim
 from gd2cli.upgrade_commands import upgrade_lines
 from gd2cli.words import Grammar, Parsed, Word, count
 
@@ -179,7 +180,7 @@ def members_table(cluster: dict[str, Any], peers: list[dict[str, Any]], paint: P
         )
 
     rows = [[i, names.get(i, "?"), roles[i], state(i)] for i in first[:ROWS_MAX]]
-    text = table(["UUID", "Name", "Role", "State"], rows, paint)
+    text = table(["UUID", "Name", "Role", "State"], rows, paint, title=1)
     more = len(first) - ROWS_MAX
     return f"{text}\n... and {more} more: gd2 peer list" if more > 0 else text
 
@@ -224,13 +225,14 @@ def voters_text(
         + (" (voters are added or removed one at a time)" if short else ""),
         f"Replaced:      when offline for {found['replace-after-s']} s, by a learner",
         "",
-        table(["UUID", "Name", "State"], rows, paint),
+        table(["UUID", "Name", "State"], rows, paint, title=1),
     ]
     return "\n".join(lines)
 
 
 def openapi(session: Session, words: Parsed) -> None:
-    emit(session.client.raw("openapi.json", prefix="")[0].decode())
+    with verbatim():
+        emit(session.client.raw("openapi.json", prefix="")[0].decode())
 
 
 COMMANDS = {

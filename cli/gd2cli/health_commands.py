@@ -12,6 +12,7 @@ from gd2cli.health_text import ENTRIES_MAX, entries_of, full_lines, more, tally
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.tables import Paint, counted
+from gd2cli.terminal import columns_of
 from gd2cli.times import parse_duration
 from gd2cli.upgrade_commands import upgrade_lines
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
@@ -41,7 +42,8 @@ def health(session: Session, words: Parsed) -> None:
 def print_notices(findings: list[dict[str, Any]]) -> None:
     """Print a healthy pool's findings to stderr, because programs compare the line on stdout."""
     entries = entries_of(findings)
-    lines = [line for entry in entries[:ENTRIES_MAX] for line in full_lines(entry, Paint(False))]
+    paint = Paint(False, columns_of(sys.stderr))
+    lines = [line for entry in entries[:ENTRIES_MAX] for line in full_lines(entry, paint)]
     if lines:
         print(end="", flush=True)  # Keep the verdict first when both streams share a pipe.
         print("\n".join([*lines, *more(len(entries) - ENTRIES_MAX)]), file=sys.stderr)

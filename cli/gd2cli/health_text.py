@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from gd2cli.tables import Paint, counted
 from gd2cli.times import ago
-from gd2cli.wrapping import wrapped
+from gd2cli.wrapping import clean, wrapped
 
 ENTRIES_MAX, CAUSES_MAX, CONSEQUENCES_MAX = 30, 5, 3
 STYLES = {"error": "bad", "warning": "warn"}
@@ -62,10 +62,11 @@ def full_lines(entry: Entry, paint: Paint) -> Iterator[str]:
         for finding in same[:CONSEQUENCES_MAX]:
             yield from _finding_lines(finding, paint, "    ")
         yield from more(len(same) - CONSEQUENCES_MAX, "    ")
-    yield from wrapped(_purpose(entry.causes[0]), "  " if label else "  What to do: ", "  ")
+    before = "  " if label else "  What to do: "
+    yield from wrapped(_purpose(entry.causes[0]), before, "  ", paint.prose_columns)
     commands = dict.fromkeys(cause.get("command", "") for cause in entry.causes[:CAUSES_MAX])
     for command in filter(None, commands):
-        yield from wrapped(command, "    ", columns=None)
+        yield f"    {clean(command)}"
 
 
 def brief_lines(entry: Entry, paint: Paint) -> Iterator[str]:
@@ -74,7 +75,7 @@ def brief_lines(entry: Entry, paint: Paint) -> Iterator[str]:
     yield from _finding_lines(entry.causes[0], paint, "  ", f" (and {others} more)" * bool(others))
     if entry.consequences:
         codes = ", ".join(same[0]["code"] for same in _by_code(entry.consequences))
-        yield from wrapped(codes, "    As a result: ", "      ")
+        yield from wrapped(codes, "    As a result: ", "      ", paint.prose_columns)
 
 
 def more(hidden: int, indent: str = "") -> list[str]:
@@ -88,7 +89,7 @@ def _by_code(findings: Sequence[Finding]) -> list[list[Finding]]:
 
 def _finding_lines(finding: Finding, paint: Paint, before: str, note: str = "") -> list[str]:
     code, indent = finding["code"], " " * (len(before) - len(before.lstrip()) + 2)
-    first, *rest = wrapped(f"{code}{note}: {finding['what']}", before, indent)
+    first, *rest = wrapped(f"{code}{note}: {finding['what']}", before, indent, paint.prose_columns)
     return [first.replace(code, paint(STYLES.get(finding["severity"], ""), code), 1), *rest]
 
 

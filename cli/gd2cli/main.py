@@ -14,9 +14,9 @@ import click
 
 from gd2cli.hoist import hoist
 from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
+from gd2cli.terminal import fitting
 from gd2cli.tree import LazyGroup
 from gd2cli.words import WordError
-from gd2cli.wrapping import columns_of
 
 if TYPE_CHECKING:
     from gd2cli.settings import Settings
@@ -182,7 +182,8 @@ def main(line: list[str] | None = None) -> int:
             # Escape characters that the terminal's encoding cannot represent.
             stream.reconfigure(errors="backslashreplace")
     try:
-        code = run(sys.argv[1:] if line is None else line)
+        with fitting("stderr"):
+            code = run(sys.argv[1:] if line is None else line)
         if sys.stdout is not None:
             sys.stdout.flush()
     except BrokenPipeError:
@@ -212,7 +213,7 @@ def run(line: list[str]) -> int:
         try:
             if sys.stdout is not None:
                 sys.stdout.flush()
-            complain(problem.text(columns_of(sys.stderr)))
+            complain(problem.text())
         except BrokenPipeError:  # The verdict matters even if nobody reads the rest.
             return silenced(problem.exit_code)
         return problem.exit_code

@@ -16,7 +16,6 @@ from gd2cli.spec import Spec
 from gd2cli.tables import Paint
 from gd2cli.times import ago, parse_duration
 from gd2cli.words import Grammar, Parsed, Word, WordError, action
-from gd2cli.wrapping import columns_of, wrapped
 
 if TYPE_CHECKING:
     from gd2cli.client import Response
@@ -48,7 +47,7 @@ def ok_to_stop(session: Session, words: Parsed) -> None:
 
 def verdict_text(peers: str, verdict: dict[str, Any], paint: Paint) -> str:
     answer = paint("good", "yes") if verdict["ok"] else paint("bad", "no")
-    lines, columns = [f"ok to stop {peers}: {answer}"], columns_of(sys.stdout)
+    lines = [f"ok to stop {peers}: {answer}"]
     for obstacle in verdict["obstacles"]:
         prospect = (
             "This is temporary, so try again later."
@@ -56,8 +55,7 @@ def verdict_text(peers: str, verdict: dict[str, Any], paint: Paint) -> str:
             else "Waiting will not help."
         )
         label = "warning: " if obstacle["acceptable"] else ""
-        lines += wrapped(label + obstacle["what"], "  ", "    ", columns)
-        lines += wrapped(f"{prospect} {obstacle['do']}", "    ", "    ", columns)
+        lines += [f"  {label}{clean(obstacle['what'])}", f"    {prospect} {clean(obstacle['do'])}"]
     for warning in verdict["warnings"]:
         lines.append(
             f"  {'accepted' if warning['acceptable'] else 'note'}: {clean(warning['what'])}"

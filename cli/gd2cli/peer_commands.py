@@ -247,7 +247,7 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
         ]
         for p in peers
     ]
-    return table(["UUID", "Name", "Address", "State", "Zone"], rows, paint)
+    return table(["UUID", "Name", "Address", "State", "Zone"], rows, paint, title=1)
 
 
 def by_name(peer: dict[str, Any]) -> list[str | int]:

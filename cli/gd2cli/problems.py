@@ -10,7 +10,6 @@ from typing import Any
 
 from gd2cli import older_daemons
 from gd2cli.wrapping import clean as clean
-from gd2cli.wrapping import wrapped
 
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
 INTERRUPTED, BROKEN_PIPE = 130, 141
@@ -53,12 +52,12 @@ class Problem(Exception):
         self.lines = tuple(lines)
         self.trail = tuple(trail)
 
-    def text(self, columns: int | None = None) -> str:
-        """Format the error. Without `columns`, each part stays on one line for scripts and logs."""
+    def text(self) -> str:
+        """Format the error with one line for each part."""
         head = ": ".join(part for part in ("gd2", self.what, self.message) if part)
-        lines = wrapped(head, "", "    ", columns)
+        lines = [clean(head)]
         for label, text in (*self.lines, ("what to do", self.hint), *self.trail):
-            lines += wrapped(text, f"  {label}: ", "    ", columns) if text else []
+            lines += [f"  {label}: {clean(text)}"] if text else []
         return "\n".join(lines)
 
 
@@ -150,6 +149,7 @@ def _message(item: Mapping[str, Any]) -> str:
 
 def _details(items: Sequence[Mapping[str, Any]]) -> list[tuple[str, str]]:
     labels = {"peer": "peer", "peer-id": "peer", "step": "step", "error": "why"}
+    labels["role"] = "required role"
     known = {*labels, *FOR_PROGRAMS, "hint", "request-id", "code", "all", "summary", "obstacles"}
     lines = []
     for item in items:

@@ -17,6 +17,7 @@ from gd2cli.problems import INTERRUPTED, BadShape, Problem, Unwritable, clean
 from gd2cli.progress import progress
 from gd2cli.settings import Settings
 from gd2cli.tables import Paint
+from gd2cli.terminal import columns_of, fitting
 
 SHAPE_ERRORS = (KeyError, TypeError, AttributeError, IndexError, ValueError, RecursionError)
 
@@ -28,16 +29,20 @@ class Session:
         self.settings = settings
         self.what = what
         self.client = Client(settings)
-        self.paint = Paint(wants_colour())
+        self.paint = Paint(wants_colour(), columns_of(sys.stdout))
         self._warned: set[str] = set()
+        self._streams = contextlib.ExitStack()
 
     def __enter__(self) -> Session:
+        if self.settings.output == "table":
+            self._streams.enter_context(fitting("stdout"))
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: object
     ) -> None:
         """Report that a write which was interrupted by Ctrl-C may still be executed."""
+        self._streams.close()
         if kind is KeyboardInterrupt and self.client.writing:
             raise Problem(
                 "interrupted after the request was sent, so it may still be executed",

@@ -55,7 +55,7 @@ def status_text(data: Json, paint: Paint) -> str:
     summary = [
         *_health(data["health"], paint),
         *_pool(data["cluster"], paint),
-        *_space(capacity),
+        *_space(capacity, paint),
         *_jobs(data["jobs"]),
     ]
     blocks = [
@@ -82,7 +82,7 @@ def _pool(cluster: Json | None, paint: Paint) -> list[str]:
     return [f"Peers:   {online} of {len(cluster['peers'])} online{quorum}"]
 
 
-def _space(capacity: Json) -> list[str]:
+def _space(capacity: Json, paint: Paint) -> list[str]:
     raw = capacity["size"]
     if not raw["capacity"]:
         return []
@@ -92,7 +92,7 @@ def _space(capacity: Json) -> list[str]:
         f"{size(raw['free'])} free, counting every copy"
         + (f", without {counted(silent, 'peer')} that did not report" if silent else "")
     )
-    return wrapped(text, "Space:   ", " " * 9)
+    return wrapped(text, "Space:   ", " " * 9, paint.prose_columns)
 
 
 def _jobs(jobs: list[Json] | None) -> list[str]:
@@ -142,7 +142,7 @@ def _volumes(volumes: list[Json], health: Json, paint: Paint) -> str:
     text += _more(len(volumes) - VOLUMES_MAX, "gd2 status --json")
     if partial := [v["name"] for v in volumes[:VOLUMES_MAX] if not (v["complete"] or v["serving"])]:
         note = f"Not all bricks reported, so the figures of {', '.join(partial)} may be too low."
-        text = "\n".join([text, *wrapped(note)])
+        text = "\n".join([text, *wrapped(note, columns=paint.prose_columns)])
     return text
 
 

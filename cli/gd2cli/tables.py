@@ -1,6 +1,6 @@
 """Format aligned tables and coloured text.
 
-This module performs no I/O. The caller decides whether to use colour.
+This module performs no I/O. The caller decides whether to use colour, and knows the terminal's width.
 """
 
 from __future__ import annotations
@@ -8,23 +8,32 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from gd2cli.problems import clean
+from gd2cli.wrapping import COLUMNS, clean, fitted
+from gd2cli.wrapping import width as width
 
 STYLES = {"good": "32", "bad": "31", "warn": "33", "head": "1"}
-GAP = "  "
+GAP = INDENT = "  "
+WRAPPED_MIN = 30
+"""The last column is wrapped only if this much room is left for it."""
 ALIGNED_MAX = 100
 """A cell wider than this shifts the rest of its own row instead of widening the column."""
 
 
 class Paint:
-    """Applies a named style to text if colour is on.
+    """Applies a named style to text if colour is on. `columns` is None for a pipe.
 
     >>> Paint(False)("bad", "down"), Paint(True)("head", "x") == chr(27) + "[1mx" + chr(27) + "[0m"
     ('down', True)
     """
 
-    def __init__(self, on: bool) -> None:
+    def __init__(self, on: bool, columns: int | None = None) -> None:
         self.on = on
+        self.columns = columns
+
+    @property
+    def prose_columns(self) -> int:
+        """Return the width for paragraphs that are wrapped even in a pipe."""
+        return min(COLUMNS, self.columns or COLUMNS)
 
     def __call__(self, style: str, text: str) -> str:
         code = STYLES.get(style)
@@ -42,6 +51,9 @@ class Cell(str):
         return cell
 
 
+Rows = Sequence[Sequence[Cell]]
+
+
 def counted(number: int, noun: str) -> str:
     """Format a number with its noun in the singular or plural.
 
@@ -51,8 +63,11 @@ def counted(number: int, noun: str) -> str:
     return f"{number} {noun}" + ("" if number == 1 else "s")
 
 
-def table(heads: Sequence[str], rows: Iterable[Sequence[Any]], paint: Paint) -> str:
+def table(heads: Sequence[str], rows: Iterable[Sequence[Any]], paint: Paint, title: int = 0) -> str:
     """Format rows as a table with aligned columns.
+
+    If the table is wider than the terminal, its last column is wrapped. If that is not enough, the
+    column `title` gets lines of its own. As a last resort, every cell gets a line.
 
     >>> print(table(["Name", "Pid"], [["a", 1]], Paint(False)))
     Name  Pid
@@ -62,9 +77,53 @@ def table(heads: Sequence[str], rows: Iterable[Sequence[Any]], paint: Paint) -> 
     """
     body = [[cell if isinstance(cell, Cell) else Cell(shown(cell)) for cell in row] for row in rows]
     lines = [[Cell(h, "head") for h in heads], *body]
-    columns = ([width(clean(line[i])) for line in lines] for i in range(len(heads)))
-    widths = [max(each for each in column if each <= ALIGNED_MAX) for column in columns]
-    return "\n".join(_line(line, widths, paint) for line in lines)
+    if paint.columns is None or len(heads) == 1:
+        return "\n".join(_aligned(lines, paint))
+    return "\n".join(
+        _within(lines, paint, paint.columns)
+        or _under_titles(lines, paint, paint.columns, title)
+        or _records(lines, paint)
+    )
+
+
+def _widths(lines: Rows) -> list[int]:
+    columns = ([width(clean(line[i])) for line in lines] for i in range(len(lines[0])))
+    return [max((each for each in column if each <= ALIGNED_MAX), default=0) for column in columns]
+
+
+def _aligned(lines: Rows, paint: Paint) -> list[str]:
+    widths = _widths(lines)
+    return [_line(line, widths, paint) for line in lines]
+
+
+def _within(lines: Rows, paint: Paint, columns: int, indent: str = "") -> list[str]:
+    """Return one text for each row, with the last column wrapped, or none if that does not fit."""
+    rest = indent + " " * sum(each + len(GAP) for each in _widths(lines)[:-1])
+    rows = [indent + row for row in _aligned(lines, paint)]
+    if columns - len(rest) >= WRAPPED_MIN:
+        rows = ["\n".join(fitted(row, columns, rest)) for row in rows]
+    overlong = any(width(clean(cell)) > ALIGNED_MAX for line in lines for cell in line[:-1])
+    fits = all(width(part) <= columns for row in rows for part in row.split("\n"))
+    return rows if fits and not overlong else []
+
+
+def _under_titles(lines: Rows, paint: Paint, columns: int, title: int) -> list[str]:
+    """Put the other columns under the title. Consecutive rows with the same title share it."""
+    others = [[*line[:title], *line[title + 1 :]] for line in lines]
+    found, previous = [], None
+    for line, row in zip(lines, _within(others, paint, columns, INDENT), strict=False):
+        if line[title] != previous:
+            found.append(paint(line[title].style, clean(line[title])))
+        found.append(row)
+        previous = line[title]
+    return found
+
+
+def _records(lines: Rows, paint: Paint) -> list[str]:
+    heads, *body = lines
+    labels = [Cell(f"{head}:" if head else "", "head") for head in heads]
+    records = ([pair for pair in zip(labels, row, strict=False) if pair[1]] for row in body)
+    return ["\n\n".join("\n".join(_aligned(pairs, paint)) for pairs in records if pairs)]
 
 
 def _line(cells: Sequence[Cell], widths: Sequence[int], paint: Paint) -> str:
@@ -81,15 +140,6 @@ def shown(value: Any) -> str:
     if isinstance(value, bool):
         return "Y" if value else "N"
     return "" if value is None else str(value)
-
-
-def width(text: str) -> int:
-    """Return the number of terminal columns that the text occupies."""
-    if text.isascii():
-        return len(text)
-    from unicodedata import combining, east_asian_width
-
-    return sum(0 if combining(c) else 2 if east_asian_width(c) in "WF" else 1 for c in text)
 
 
 def size(number: Any) -> str:

@@ -1,13 +1,17 @@
-"""Makes text safe for a terminal and wraps it. Commands are never broken, so they can be copied."""
+"""Makes text safe for a terminal and wraps it, so that a command in it can still be copied."""
 
 from __future__ import annotations
 
 import re
-from typing import TextIO
+from collections.abc import Iterator
 
 COLUMNS = 100
-_UNBROKEN = re.compile(r"(?:`[^`]*`|(?<=[:;] )gd2 [^;]*|\S)+")
-"""A word, text in backticks, or a command that follows a colon or a semicolon."""
+_PROGRAM = r"(?:gd2|gluster|^ssh|rm|wipefs|lvremove|vgremove|chmod|mkdir|mount(?= -))"
+_COMMAND = rf"{_PROGRAM} (?:'[^']*'|[^;])*"
+_UNBROKEN = re.compile(rf"(\s*)((?:`[^`]*`|(?:^|(?<=[:;\]] )){_COMMAND}|\S)+)")
+"""A word, text in backticks, or a command that begins the line or follows a colon or a semicolon."""
+_ARGUMENT = re.compile(r"""(\s*)((?:'[^']*'|"[^"]*"|\\.|\S)+)""")
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 
 def clean(text: str) -> str:
@@ -19,24 +23,58 @@ def clean(text: str) -> str:
     return "".join(c if c.isprintable() else " " if c in "\n\t\r" else "?" for c in text)
 
 
-def columns_of(stream: TextIO | None) -> int | None:
-    """Return the width for a terminal, or None for a pipe, whose reader may search for a phrase."""
-    return COLUMNS if stream is not None and stream.isatty() else None
+def width(text: str) -> int:
+    """Return the number of terminal columns that the text occupies."""
+    text = _COLOUR.sub("", text)
+    if text.isascii():
+        return len(text)
+    from unicodedata import combining, east_asian_width
+
+    return sum(0 if combining(c) else 2 if east_asian_width(c) in "WF" else 1 for c in text)
 
 
-def wrapped(text: str, first: str = "", rest: str = "", columns: int | None = COLUMNS) -> list[str]:
+def wrapped(text: str, first: str = "", rest: str = "", columns: int = COLUMNS) -> list[str]:
     """Return the lines of the cleaned text. `first` and `rest` are their prefixes.
 
     >>> wrapped("Then run `gd2 volume list` again.", "- ", "  ", 22)
     ['- Then run', '  `gd2 volume list`', '  again.']
     """
-    if columns is None:
-        return [first + clean(text)]
-    head, *words = _UNBROKEN.findall(clean(text)) or [""]
-    lines = [first + head]
-    for word in words:
-        if len(lines[-1]) + 1 + len(word) > columns:
+    return _filled(_UNBROKEN.findall(clean(text).strip()), first, rest, columns)
+
+
+def fitted(line: str, columns: int, rest: str | None = None) -> list[str]:
+    """Break a finished line that is too wide. `rest` is the prefix of the lines after the first.
+
+    A command that needs several lines continues after a backslash, as in a shell. A single word and
+    a line that is a file's path are left to the terminal.
+    """
+    text = line.lstrip()
+    if width(line) <= columns or text.startswith("/"):
+        return [line]
+    indent = line[: len(line) - len(text)]
+    rest = indent + ("  " if indent else "    ") if rest is None else rest
+    lines = _filled(_UNBROKEN.findall(text), indent, rest, columns)
+    return [part for each in lines for part in _continued(each, columns)]
+
+
+def _filled(words: list[tuple[str, str]], first: str, rest: str, columns: int) -> list[str]:
+    """Fill lines with words, each of which is given with the spaces before it."""
+    lines = [first + (words[0][1] if words else "")]
+    for gap, word in words[1:]:
+        if width(lines[-1] + gap + word) > columns:
             lines.append(rest + word)
         else:
-            lines[-1] += f" {word}"
+            lines[-1] += gap + word
     return lines
+
+
+def _continued(line: str, columns: int) -> Iterator[str]:
+    """Break a line that holds one command between its arguments."""
+    text = line.lstrip()
+    if width(line) <= columns or not re.match(rf"\(?`?{_COMMAND}", text):
+        yield line
+        return
+    indent = line[: len(line) - len(text)]
+    *begun, last = _filled(_ARGUMENT.findall(text), indent, indent + "  ", columns - 2)
+    yield from (f"{each} \\" for each in begun)
+    yield last
