@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.step_kinds import DROP_DEVICE, DropDevice
 from gd2raft.core import plan
@@ -24,7 +26,7 @@ class DeviceRemove(Request, frozen=True, kw_only=True):
 def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
     device = lookup.device(view, request.peer, request.device)
     held = devices.spaces(view, device.id)
-    check_empty(device, held, request.force)
+    check_empty(device, held, request.force, view.host(device.peer_id))
     if not request.force:
         who = f"peer {view.host(device.peer_id)} of device {device.path}"
         hint = "start its daemon, or use force to remove the device without cleaning up the disk"
@@ -42,13 +44,16 @@ def plan_remove(view: View, request: DeviceRemove, ids: Ids) -> Plan:
     )
 
 
-def check_empty(device: devices.Device, held: list[devices.Space], force: bool) -> None:
+def check_empty(
+    device: devices.Device, held: list[devices.Space], force: bool, host: str = ""
+) -> None:
     if bricks := [space for space in held if not space.leaving]:
+        name = shlex.quote(f"{host}:{device.path}") if host else device.id
         volumes = sorted({space.volume for space in bricks})
         raise Refused(
             f"device {device.path} still has {counted(len(bricks), 'brick')}, used by "
             f"{some(volumes, 5)}",
-            hint="delete these volumes, or move the bricks with `gd2 device set DEVICE failed`; "
+            hint=f"delete these volumes, or move the bricks with `gd2 device set {name} failed`; "
             "for a distribute volume, use add-brick and remove-brick instead",
             code="has-bricks",
             http=403,

@@ -12,6 +12,7 @@ not marked if the brick still exists and is newer than they are.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from typing import Annotated
 
@@ -46,6 +47,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.addresses import canonical, hosts_of
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import invitations
+from gd2raft.core.storage import devices
 from gd2raft.core.storage.heketi import STORAGE
 from gd2raft.core.transactions.requests import ADDED, FOUND
 from gd2raft.core.volumes import generations
@@ -158,11 +160,14 @@ def check_volume(view: View, volume: model.Volume, old: model.Peer, force: bool)
         )
     for position in brick_change.positions(volume, old):
         if position.brick.device:
+            device = devices.find(view, position.brick.device)
+            name = f"{view.host(old.id)}:{device.path}" if device else position.brick.device
             raise Refused(
                 f"volume {volume.name} has bricks on devices of peer {old.hostname}, which cannot "
                 "be transferred to a new peer",
-                hint="move the bricks to other peers with `gd2 device set DEVICE failed` (`gd2 "
-                "device list` shows the devices). A distribute volume has no other copy, so "
+                hint="move the bricks to other peers with "
+                f"`gd2 device set {shlex.quote(name)} failed`, and likewise for the peer's "
+                "other devices (`gd2 device list`). A distribute volume has no other copy, so "
                 "bring the peer back or delete the volume with force",
                 code="has-devices",
             )

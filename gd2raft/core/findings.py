@@ -23,7 +23,7 @@ _MODULES = (
     "two_servers",
 )
 """The modules of core/monitoring that define codes. Within a severity, this is their order."""
-_PLACEHOLDER = re.compile(r"\b(?:VOLUME|PEER|BRICK|DEVICE)\b")
+_PLACEHOLDER = re.compile(r"\b(?:VOLUME|PEER|BRICK|DEVICE|SNAPSHOT)\b")
 
 
 class Severity(enum.Enum):
@@ -144,7 +144,8 @@ class Finding(NamedTuple):
     volume, or PEER:/path for a brick or a device. `peer_id` and `volume` locate the object, and are
     empty if they do not apply. `since` is in epoch seconds, or 0 if unknown. If `do` is set, `do`
     and `run` replace the code's advice and command. `volumes` names the volumes that are affected
-    by a finding about a peer or a service.
+    by a finding about a peer or a service. `caused_by` adds to the causes of the code, and `names`
+    holds further placeholders of the code's advice with their values.
     """
 
     code: str
@@ -157,6 +158,8 @@ class Finding(NamedTuple):
     do: str = ""
     run: str = ""
     volumes: tuple[str, ...] = ()
+    caused_by: tuple[str, ...] = ()
+    names: tuple[tuple[str, str], ...] = ()
 
     @property
     def advice(self) -> str:
@@ -166,6 +169,7 @@ class Finding(NamedTuple):
         names = {"VOLUME": self.volume or (self.volumes[0] if len(self.volumes) == 1 else "")}
         if self.about in (About.PEER, About.BRICK, About.DEVICE):
             names |= {"PEER": self._host, self.about.name: self.name}
+        names |= self.names
         return _PLACEHOLDER.sub(
             lambda word: shlex.quote(names.get(word[0]) or word[0]), catalog()[self.code].do
         )

@@ -255,8 +255,8 @@ def check_mark(directory: str, own: Mark) -> None:
             f"directory {directory} does not belong to device {own.device}: "
             f"{f'it belongs to {mark.device}' if mark else 'it has no marker file'}",
             hint="check that the device's disk is mounted there. If the disk is lost, move its "
-            "bricks with `gd2 device set DEVICE failed`, then run: gd2 device remove DEVICE "
-            "force",
+            f"bricks with `gd2 device set {own.device} failed`, then run: gd2 device remove "
+            f"{own.device} force",
         )
 
 

@@ -111,8 +111,8 @@ async def _present(device: str, path: str) -> list[Disk]:
         raise DeviceAway(
             f"the disk of device {path} is missing: LVM does not find volume group "
             f"{command_lines.group(device)}, or only part of it",
-            hint="reconnect the disk. If it is lost, move its bricks with `gd2 device set DEVICE "
-            "failed`, then run: gd2 device remove DEVICE force",
+            hint=f"reconnect the disk. If it is lost, move its bricks with `gd2 device set {device} "
+            f"failed`, then run: gd2 device remove {device} force",
         )
     return disks
 

@@ -220,8 +220,8 @@ class Storage:
             raise ProvisionFailed(
                 f"device {wanted.path} now has {size} bytes, but {wanted.held} are allocated to "
                 "bricks",
-                hint="enlarge the device, or run `gd2 device set DEVICE failed` to move its bricks "
-                "to other devices",
+                hint=f"enlarge the device, or run `gd2 device set {wanted.device} failed` to move "
+                "its bricks to other devices",
             )
         return {"size": size}
 

@@ -392,8 +392,8 @@ def _of_volume(volume: GlusterdVolume) -> Iterator[Problem]:
         yield Problem(
             "remove-brick",
             f"bricks are being removed from volume {name}: {', '.join(leaving)}",
-            f"commit or stop the removal first: gluster volume remove-brick {name} BRICK... "
-            "commit (or stop)",
+            f"run `gluster volume remove-brick {name} {' '.join(leaving)} commit` first, or the "
+            "same command with `stop`",
         )
     for code, stands_against, what in REFUSED:
         if stands_against(volume):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 import msgspec
 import pytest
@@ -13,6 +14,7 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.monitoring.causes import VolumeHealth, root_causes, volume_states
 from gd2raft.core.monitoring.conditions import Condition, Conditions
 from gd2raft.core.monitoring.health_checks import Notice, PoolObservation, findings
+from gd2raft.core.storage import devices
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.suspect_copies import Suspect, Suspects
 
@@ -31,7 +33,7 @@ def volume(name: str, options: dict[str, str]) -> model.Volume:
     )  # fmt: skip
 
 
-def on(peer: str, code: str, name: str = "a", **more: str) -> tuple[str, Condition]:
+def on(peer: str, code: str, name: str = "a", **more: Any) -> tuple[str, Condition]:
     return peer, Condition(code=code, name=f"/{name}", volume=name, brick=name + peer, **more)
 
 
@@ -169,6 +171,39 @@ def test_advice_has_the_names_that_the_finding_knows() -> None:
         advice = Finding(code.name, "", about, "node1:/my disk", "p1", "VOLUME2").advice
         assert not PLACEHOLDER.search(advice), code.name
     assert "set 'n:/a b' online" in Finding("DEVICE_OFFLINE", "", About.DEVICE, "n:/a b").advice
+
+
+def test_a_heal_that_a_full_disk_blocks_is_a_consequence_of_that_disk() -> None:
+    full = on("p2", "BRICK_FULL", percent=100, why="100 % used")
+    found = look(full, *HEALS)
+    assert list(entries(found)) == ["BRICK_FULL node2:/a"]
+    assert {"HEAL_STUCK", "VOLUME_DEGRADED"} <= {each.code for each in root_causes(found)}
+    assert any("node2:/a is full" in each.what for each in found)
+    orphan = on("p1", "HEAL_STUCK", why="<gfid:1>")
+    assert "HEAL_STUCK a" in entries(look(full, orphan, *HEALS)), "room alone would not help"
+
+
+@pytest.mark.parametrize(
+    ("code", "what", "command"),
+    [
+        ("SOCKET_LOST", "/b (pid 7) has lost its socket", "gd2 volume start b force"),
+        ("OPTIONS_UNUSABLE", "peer node2: volume a: a conflict", "gd2 volume reset a OPTION"),
+        ("SOCKET_LOST", "the shared process of /a, /b (pid 7)", "gd2 volume start VOLUME force"),
+        ("DEVICE_MISSING", "the disk of device /dev/sdb1 is missing", "set node2:/dev/sdb1 failed"),
+        ("DEVICE_MISSING", "LVM cannot list the disks: /dev/sdb", "set DEVICE failed"),
+    ],
+)
+def test_advice_for_a_notice_has_the_one_name_that_it_mentions(
+    code: str, what: str, command: str
+) -> None:
+    disks: dict[str, model.Record] = {
+        devices.device_key(name): devices.Device(
+            id=name, peer_id="p2", path=f"/dev/{name}", size=1, provisioner="lvm"
+        )
+        for name in ("sdb", "sdb1")
+    }
+    (found,) = look(records=disks, notices=[Notice(code, "p2", what)])
+    assert command in found.advice
 
 
 def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> None:

@@ -1,19 +1,19 @@
-"""Broken pools become healthy when an administrator types what `gd2 health` advises.
-
-`NOT_FOLLOWED` lists the codes with a command that these tests do not follow to the end.
-"""
+"""Broken pools become healthy when an administrator types what `gd2 health` advises."""
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import signal
+import struct
+import uuid
 from collections.abc import Callable
 
 import pytest
 from kit import stale_copies as copies
 from kit.backups import back_up, restore, set_option
-from kit.machine import tmpfs
+from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
 from kit.waiting import until
@@ -24,19 +24,19 @@ from gd2raft.daemon.registry import registry
 from gd2raft.gluster.generations import stamp_file
 
 FOLLOWED = """
-    BRICK_FULL BRICK_OFFLINE BRICK_STALE HEAL_PENDING LOG_LOST PEER_MAINTENANCE PEER_OFFLINE
-    PLAIN_HTTP SERVICE_OFFLINE VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_OFFLINE
+    BRICK_FULL BRICK_OFFLINE BRICK_STALE CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_PENDING
+    HEAL_STUCK LOG_LOST PEER_MAINTENANCE PEER_OFFLINE PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN
+    VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_KEYS_KNOWN VOLUME_OFFLINE
 """
-NOT_FOLLOWED = "CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_STUCK SPLIT_BRAIN VOLUME_KEYS_KNOWN"
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
 
 @pytest.mark.fast
-def test_every_code_whose_command_repairs_something_is_accounted_for() -> None:
+def test_every_code_whose_command_repairs_something_is_followed_here() -> None:
     registry()
     ours = (code for code in catalog().values() if code.command)
     repairing = {code.name for code in ours if not ONLY_INSPECTS.search(code.command)}
-    assert repairing - {*FOLLOWED.split(), *NOT_FOLLOWED.split()} == set()
+    assert repairing - set(FOLLOWED.split()) == set()
 
 
 def entries(peer: Peer) -> dict[str, str]:
@@ -184,8 +184,11 @@ def a_file_is_in_split_brain(pool: Pool) -> None:
         if away:
             type_commands(pool, until(lambda: entries(peer).get("BRICK_OFFLINE"), "it is offline"))
     entry = only_entry(peer, "SPLIT_BRAIN", "VOLUME_DEGRADED")
-    assert "/file" in peer.gd2_done(*entry.splitlines()[-1].split()[1:]).out
-    peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
+    shown = peer.gd2(*entry.splitlines()[-1].split()[1:]).out
+    only_entry(peer, "SPLIT_BRAIN", "VOLUME_DAMAGED")
+    peer.gd2_done("volume", "heal", "v", "enable")
+    choose = re.findall(r"gd2 (volume repair v /file --source)", shown)[0]
+    peer.gd2_done(*choose.split(), peer.brick("v-1"), "--wait")
     assert [(brick / "file").read_text() for brick in bricks] == ["both later"] * 2
 
 
@@ -208,3 +211,82 @@ def test_health_leads_one_server_out_of_each_fault(make_pool: MakePool) -> None:
         becomes_healthy(peer)
         mount.detach()
         pool.remove("small")
+
+
+def notice(peer: Peer, code: str) -> str:
+    """Return the text of a healthy pool's notice, or "" if it is not shown."""
+    blocks = re.split(r"^notice ", peer.gd2_done("health").err, flags=re.MULTILINE)
+    return next((block for block in blocks if block.startswith(code)), "")
+
+
+def quoted_commands(entry: str) -> list[list[str]]:
+    return [shlex.split(each) for each in re.findall(r"`gd2 ([^`]*)`", entry)]
+
+
+def a_check_is_incomplete(pool: Pool) -> None:
+    peer = pool[0]
+    peer.gd2_done("volume", "check", "v", "schedule", "quick", "monthly")
+    peer.kill_process(pool.online("v")[peer.brick("v")], signal.SIGTERM)
+    only_entry(peer, "BRICK_OFFLINE")
+    assert peer.gd2("volume", "check", "v", "--wait").code == 1
+    type_commands(pool, only_entry(peer, "BRICK_OFFLINE", "CHECK_MISSED"))
+    pool.online("v")
+    type_commands(pool, only_entry(peer, "CHECK_MISSED"))
+    peer.gd2_done("volume", "check", "v", "schedule", "off")
+
+
+def a_heal_is_stuck(pool: Pool) -> None:
+    """Leave one brick with a marked file that has no name on any brick."""
+    mount = pool.mount("v")
+    (mount.path / "gone").write_text("text")
+    mount.detach()
+    kept, other = (pool[0].brick_directory(name) for name in ("v", "v-1"))
+    gfid = str(uuid.UUID(bytes=os.getxattr(kept / "gone", "trusted.gfid")))
+    handle = f".glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    for path in (kept / "gone", other / "gone", other / handle):
+        path.unlink()
+    os.setxattr(kept / handle, "trusted.afr.v-client-1", struct.pack(">III", 1, 0, 0))
+    (kept / ".glusterfs/indices/xattrop" / gfid).touch()
+    pool[0].gd2_done(*quoted_commands(only_entry(pool[0], "HEAL_STUCK"))[0])
+
+
+def a_device_has_shrunk(pool: Pool) -> None:
+    peer = pool[0]
+    with tmpfs(peer.machine, peer.directory / "device", "size=3g") as directory:
+        peer.gd2_done("device", "add", peer.address, directory, "provisioner", "loop")
+        run_well(peer.machine, ["mount", "-o", "remount,size=2g", directory])
+        type_commands(pool, only_entry(peer, "DEVICE_SHORT"))
+        becomes_healthy(peer)
+        peer.gd2_done("device", "remove", f"{peer.address}:{directory}")
+
+
+def old_keys_are_still_valid(pool: Pool) -> None:
+    peer = pool[0]
+    peer.gd2_done("client", "certificate", "app1", "folder", peer.directory / "old")
+    set_option(peer, "v", "auth.allow", "10.77.9.9")
+    needs_password = pool.mount("v")
+    peer.gd2_done("cluster", "rekey")
+    (rekey,) = quoted_commands(until(lambda: notice(peer, "VOLUME_KEYS_KNOWN"), "it is shown"))
+    assert peer.address in peer.gd2(*rekey).err, "the refusal names the mount"
+    needs_password.detach()
+    until(lambda: peer.gd2(*rekey).code == 0, "the password is rotated", every=1.0)
+    assert not notice(peer, "VOLUME_KEYS_KNOWN")
+
+    type_commands(pool, notice(peer, "CLIENT_KEYS_OLD"))
+    *_, certificate, commit = quoted_commands(notice(peer, "CLIENT_KEYS_OLD"))
+    peer.gd2_done(*certificate[:-1], "app1", "folder", peer.directory / "new")
+    peer.gd2_done(*commit)
+    assert not notice(peer, "CLIENT_KEYS_OLD")
+
+
+@pytest.mark.real
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_health_leads_out_of_the_rarer_faults(make_pool: MakePool) -> None:
+    pool = make_pool(1, "namespaces")
+    pool[0].altered("from gd2raft.devices import manager; manager.LOOK_S = 1.0", after_imports=True)
+    pool.start().made("v", peers=[0, 0], replica=2)
+    faults = a_check_is_incomplete, a_heal_is_stuck, a_device_has_shrunk, old_keys_are_still_valid
+    for fault in faults:
+        fault(pool)
+        becomes_healthy(pool[0])

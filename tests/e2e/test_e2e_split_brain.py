@@ -41,7 +41,7 @@ def test_health_reports_a_split_brain_until_latest_mtime_keeps_the_copy_that_was
 
     # No self-heal daemon runs and nothing is mounted, so GlusterFS itself reports nothing.
     commands = until(reported, "health reports the split-brain", 90, every=0.5)
-    assert commands == ["gd2 volume heal v info split-brain"]
+    assert commands == ["gd2 volume repair v --wait"]
     assert not peer.get("/v1/health")["healthy"]
     peer.gd2_done("volume", "heal", "v", "split-brain", "latest-mtime", "/file")
     assert [(brick / "file").read_text() for brick in (first, second)] == ["both later"] * 2

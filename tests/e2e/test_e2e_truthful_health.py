@@ -71,7 +71,7 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
         command = advice.partition(": gd2 ")[2].replace("/NEW/PATH", str(new))
         peer.gd2_done(*shlex.split(command))
     what = reported(peer, "VOLUME_DEGRADED", "left to heal")["what"]
-    assert f"brick {pool[2].brick('new')} is being healed" in what
+    assert f"brick {pool[2].brick('new')} needs healing" in what
     assert peer.gd2("health", "--check").code == 1
     peer.gd2_done("volume", "heal", "v", "enable")
     until(

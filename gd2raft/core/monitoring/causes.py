@@ -29,7 +29,8 @@ def root_causes(found: Sequence[Finding]) -> dict[Finding, Finding]:
             explaining.setdefault((finding.code, place), finding)
     direct = {}
     for finding in found:
-        wanted = ((c, p) for c in catalog()[finding.code].caused_by for p in _places(finding))
+        codes = (*finding.caused_by, *catalog()[finding.code].caused_by)
+        wanted = ((code, place) for code in codes for place in _places(finding))
         if cause := next(filter(None, map(explaining.get, wanted)), None):
             direct[finding] = cause
     roots = {finding: _follow(finding, direct) for finding in direct}

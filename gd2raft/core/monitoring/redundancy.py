@@ -63,7 +63,7 @@ NAMED_MAX = 4
 _STATES = {
     Copy.OFFLINE: "is offline",
     Copy.UNKNOWN: "is on an offline peer",
-    Copy.STALE: "is being healed",
+    Copy.STALE: "needs healing",
 }
 
 

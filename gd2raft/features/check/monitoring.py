@@ -29,6 +29,7 @@ MISSED = Code(
     "is that of the last complete check, if there was one.",
     "Fix the cause that the finding names, and check the volume again.",
     "gd2 volume check {volume} --wait",
+    caused_by=("VOLUME_DEGRADED", "VOLUME_OFFLINE", "VOLUME_UNKNOWN"),
 )
 HELP = {
     "problems": "Number of problems that checks of the volume have found and that still exist.",
@@ -43,9 +44,10 @@ def _damaged(view: model.View) -> Iterator[Finding]:
             examples = [f"{each.path[:100]} ({each.kind})" for each in progress.problems[:3]]
             what = f"volume {run.volume} has {counted(count, 'problem')}: {listed(examples, 3)}"
             what += " and more" if count > len(examples) else ""
-            yield Finding(
-                DAMAGED.name, what, About.VOLUME, run.volume, "", run.volume, progress.started
-            )
+            place = (About.VOLUME, run.volume, "", run.volume)
+            only_split = sum(each.kind == "split-brain" for each in progress.problems) == count
+            causes = ("SPLIT_BRAIN",) if only_split else ()
+            yield Finding(DAMAGED.name, what, *place, progress.started, caused_by=causes)
 
 
 def _missed(view: model.View) -> Iterator[Finding]:

@@ -114,8 +114,7 @@ def _prospect(
     if remaining is not None:
         stale = any(suspect_copies.find(view, brick) for brick in remaining.lacking)
         if stale or remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
-            stuck = blocker and f"Waiting will not help. {blocker}"
-            return False, stuck or "Repair the stale brick first. See `gd2 health`."
+            return False, blocker or "Repair the stale brick first. See `gd2 health`."
         return False, "Bring the other bricks and their peers back first. See `gd2 health`."
     for brick in shortage.lacking:
         if (peer := view.peer(brick.peer_id)) is not None and peer.in_maintenance:

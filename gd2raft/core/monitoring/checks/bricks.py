@@ -24,6 +24,7 @@ from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import older_messages
 from gd2raft.core.storage import disk_copies
 from gd2raft.core.volumes.brick_survey import started_volumes
+from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
 from gd2raft.core.volumes.volume_services import SELF_HEAL
 
 DISK_FAILED = Code(
@@ -70,8 +71,9 @@ BRICK_FULL = Code(
     "BRICK_FULL",
     Severity.WARNING,
     "At least 90 % of the space or of the inodes of a brick's disk are used.",
-    "Delete files through a mount of the volume, or enlarge the brick's file system. You can also "
-    "add bricks with `gd2 volume add-brick` and then run `gd2 volume rebalance VOLUME start`.",
+    "Delete files through a mount of the volume, or other files on that disk, but never files "
+    "inside the brick's directory. Or enlarge the file system, or add bricks and run "
+    "`gd2 volume rebalance VOLUME start`.",
     "gd2 volume status {volume} detail",
     events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
     followed=True,
@@ -117,7 +119,8 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         elif code in _PREDICATES:
             found = find_brick(view, volume := condition.volume, condition.brick)
             brick = brick_name(view, found) if found else f"{view.host(peer_id)}:{name}"
-            what = f"volume {volume}: brick {brick}{_PREDICATES[code]}{_because(condition.why)}"
+            state = " is full" if condition.percent >= NO_ROOM_PERCENT else _PREDICATES[code]
+            what = f"volume {volume}: brick {brick}{state}{_because(condition.why)}"
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
     for started in facts.started if facts.down else ():
         for offline in (brick for brick in started.bricks() if brick.id in facts.down):

@@ -5,6 +5,7 @@ Those problems are detected in gluster/machine_notices.py and daemon/monitoring/
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 
 from gd2raft.core import model
@@ -13,6 +14,7 @@ from gd2raft.core.monitoring.conditions import MACHINE
 from gd2raft.core.monitoring.observations import Facts, Notice, peer_name
 from gd2raft.core.pool import server_quorum
 from gd2raft.core.security import volume_tls
+from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.option_values import truth
 
@@ -123,7 +125,41 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield Finding(code, what, About.POOL)
             continue
         volumes = tuple(volume.name for volume in _affected(view, code, peer_id))
-        yield Finding(code, what, About.PEER, peer_name(view, peer_id), peer_id, volumes=volumes)
+        name, names = peer_name(view, peer_id), _names(view, peer_id, what)
+        yield Finding(code, what, About.PEER, name, peer_id, volumes=volumes, names=names)
+
+
+def _names(view: model.View, peer_id: str, what: str) -> tuple[tuple[str, str], ...]:
+    """Return the names for the advice of a notice, which a peer sends only as text.
+
+    A placeholder gets a value only if the text mentions exactly one such thing of that peer.
+    """
+
+    def mentioned(phrase: str) -> bool:
+        return re.search(rf"(?<!\S){re.escape(phrase)}(?![^\s,;:)])", what) is not None
+
+    started = list(started_volumes(view, [peer_id]))
+    owners = {copy.owner for copy in disk_copies.of_peer(view, peer_id)}
+    candidates = {
+        "VOLUME": [
+            volume.name
+            for volume in started
+            if len(started) == 1
+            or mentioned(f"volume {volume.name}")
+            or any(mentioned(b.path) for b in volume.bricks() if b.peer_id == peer_id)
+        ],
+        "DEVICE": [
+            f"{view.host(peer_id)}:{device.path}"
+            for device in devices.of_peer(view, peer_id)
+            if mentioned(f"device {device.path}")
+        ],
+        "SNAPSHOT": [
+            owner.removeprefix("snapshot ")
+            for owner in owners
+            if owner.startswith("snapshot ") and mentioned(owner)
+        ],
+    }
+    return tuple((word, found[0]) for word, found in candidates.items() if len(found) == 1)
 
 
 def _affected(view: model.View, code: str, peer_id: str) -> Iterable[model.Volume]:

@@ -47,9 +47,9 @@ SPLIT_BRAIN = Code(
     "The copies of a file contradict each other. Clients cannot read the file, and self-heal "
     "cannot repair it. The finding appears when the copies blame each other or GlusterFS reports "
     "the file (`AFR_SPLIT_BRAIN`), and remains while a brick lists the file as needing heal.",
-    "Run `gd2 volume repair VOLUME`, which shows the size, time and digest of each copy. Then "
-    "choose the correct one with `gd2 volume repair VOLUME PATH --source HOST:/PATH`.",
-    "gd2 volume heal {volume} info split-brain",
+    "Choose the correct copy of each file. A repair shows the size, time and digest of each copy, "
+    "and the command that chooses one.",
+    "gd2 volume repair {volume} --wait",
     state=Serving.SPLIT_BRAIN,
 )
 HEAL_STUCK = Code(
@@ -116,4 +116,6 @@ def _of_stuck_heals(view: model.View, volume: model.Volume) -> Iterator[Finding]
         causes = "; ".join(each.what for each in blockers)
         what = f"self-heal of volume {volume.name} cannot finish: {causes}"
         do = " ".join(dict.fromkeys(("Waiting will not help.", *(each.do for each in blockers))))
-        yield Finding(HEAL_STUCK.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        found = Finding(HEAL_STUCK.name, what, About.VOLUME, volume.name, volume=volume.name, do=do)
+        only_full = all(each.cause == "brick-full" for each in blockers)
+        yield found._replace(caused_by=("BRICK_FULL",)) if only_full else found
