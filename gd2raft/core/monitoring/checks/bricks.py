@@ -73,7 +73,7 @@ BRICK_FULL = Code(
     "At least 90 % of the space or of the inodes of a brick's disk are used.",
     "Delete files through a mount of the volume, or other files on that disk, but never files "
     "inside the brick's directory. Or enlarge the file system, or add bricks and run "
-    "`gd2 volume rebalance VOLUME start`.",
+    "`gd2 volume rebalance VOLUME start`. Then check the free space of each brick.",
     "gd2 volume status {volume} detail",
     events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
     followed=True,

@@ -106,7 +106,8 @@ LOG_LOST = Code(
     "leader also logs the problem. Only the leader that received the acknowledgements can "
     "detect this, so a later leader updates an old copy without a warning.",
     "No change was lost. If peer PEER was not restored from a backup, its disk loses data and "
-    "must be replaced. Then restart its daemon to clear this finding. Its bricks keep running.",
+    "must be replaced. In either case, restart its daemon to clear this finding. Its bricks keep "
+    "running.",
     "ssh {peer} systemctl restart gd2raft",
     on_request=True,
 )
