@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import signal
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -34,6 +35,7 @@ from gd2raft.gluster.rebalance_process import (
     spec_of,
     volume_of,
 )
+from gd2raft.gluster.rebalance_stall import StallWatch
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager, ServiceSpec, log_errors
 from gd2raft.sunrpc.brickop import BrickOpFailed
@@ -271,8 +273,10 @@ class Rebalances:
 
         This saves the progress, stops the process when requested, and reports the result.
         """
+        stalls = StallWatch()
         while (job := self._unreported(job_id)) is not None:
             try:
+                self._end_stalled(volume, stalls)
                 if (result := self._notes.of(job).result) is not None:
                     await self._report(job, result)
                     await asyncio.sleep(RETRY_S)
@@ -322,6 +326,18 @@ class Rebalances:
         run.judged = well
         if not well:
             await self._command(job.volume, STOP)
+
+    def _end_stalled(self, volume: str, stalls: StallWatch) -> None:
+        """Kill a process that hangs, and so cannot obey STOP. The supervisor starts another one."""
+        run = self._runs.get(volume)
+        if run and run.pid == self._processes.status(key_of(volume)).pid and stalls.is_stalled(run):
+            log.warning(
+                "restarting a rebalance process that makes no progress, because clients may be "
+                "waiting for its locks; if this repeats, check the volume's rebalance log",
+                volume=volume,
+                pid=run.pid,
+            )
+            self._processes.signal(key_of(volume), signal.SIGKILL)
 
     def wake(self, volume: str) -> None:
         """Check the volume's job now instead of at the next poll, because its state changed."""

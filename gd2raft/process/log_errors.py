@@ -47,20 +47,20 @@ def errors_since(path: str, offset: int) -> str:
 
 def last_line_since(path: str, offset: int) -> str:
     """Return the last line after `offset` of a log whose format is unknown."""
-    return _tail_since(path, offset).strip().rpartition("\n")[2][:_TEXT_MAX]
+    return tail_since(path, offset).strip().rpartition("\n")[2][:_TEXT_MAX]
 
 
 def ages_of(pattern: str, path: str, offset: int) -> list[float]:
     """Return the age in seconds of each matching line after `offset`, near the end of the log."""
     ages = []
-    for stamp in re.findall(rf"^\[([^]]+)\] .*{pattern}", _tail_since(path, offset), re.MULTILINE):
+    for stamp in re.findall(rf"^\[([^]]+)\] .*{pattern}", tail_since(path, offset), re.MULTILINE):
         with contextlib.suppress(ValueError):
             written = datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S.%f %z")
             ages.append(time.time() - written.timestamp())
     return ages
 
 
-def _tail_since(path: str, offset: int) -> str:
+def tail_since(path: str, offset: int) -> str:
     size = size_of(path)
     return _text_since(path, max(offset if offset <= size else 0, size - _BYTES_MAX))
 

@@ -97,6 +97,12 @@ def read_pid_file(path: str) -> int:
     return int(text) if text.isdigit() and len(text) <= 10 else 0
 
 
+def bytes_read(pid: int) -> int | None:
+    """Return how much the process has read from files and sockets, or None if that is unknown."""
+    found = re.match(rb"rchar: (\d+)", _read(f"/proc/{pid}/io", 64))
+    return int(found[1]) if found else None
+
+
 def open_files(pid: int, numbers: Iterable[str] | None = None) -> dict[str, str]:
     """Return the path of each open file by its descriptor, for all descriptors or these."""
     found = {}

@@ -198,3 +198,22 @@ def test_directories_are_found_when_the_process_connects_to_the_new_brick_first(
         "restarting rebalance: it listed directories on a brick that lacks some of them"
         in pool[1].log.read_text()
     )
+
+
+def test_a_rebalance_process_that_hangs_is_replaced(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    impatient = "from gd2raft.gluster import rebalance_stall; rebalance_stall.PATIENCE_S = 8.0"
+    pool[0].altered(f"{AT_ONCE}; rebalance.POLL_S = 1.0; {impatient}", after_imports=True)
+    pool.start().made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.online("v")
+    filler = Writer(pool.mount("v").path)
+    for number in range(3 * FILES):
+        filler.write(f"directory{number % DIRECTORIES}/file{number}")
+    pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": [pool[0].brick("more")], "force": True})
+    pool[0].must("POST", "/v1/volumes/v/rebalance/start")
+    pid = until(lambda: rebalance_pids(pool, "v").get(pool[0]), "the rebalance runs")
+    pool[0].kill_process(pid, signal.SIGSTOP)
+    assert over(pool[0], "v")["files"] > 0, "nothing was moved"
+    assert "a rebalance process that makes no progress" in pool[0].log.read_text()
+    assert pid not in pool[0].machine.gluster_processes()
+    filler.check()

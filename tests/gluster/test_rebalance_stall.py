@@ -1,0 +1,48 @@
+"""A rebalance process counts as stalled only if it neither logs progress nor reads data."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from gd2raft.gluster import rebalance_stall
+from gd2raft.gluster.rebalance_process import Run
+from gd2raft.gluster.rebalance_stall import PATIENCE_S, StallWatch
+
+pytestmark = pytest.mark.fast
+
+MOVING = "[{}] I [dht-rebalance.c:1533:dht_migrate_file] 0-v-dht: /f: attempting to move\n"
+STATUS = "[{}] I [dht-rebalance.c:4600:gf_defrag_status_get] 0-glusterfs: TIME: Estimated\n"
+
+
+@pytest.fixture
+def stalled_after(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    """Return a function that lets the process work for some time, and then asks the watch."""
+    state, log, watch = SimpleNamespace(now=0.0, read=0), tmp_path / "log", StallWatch()
+    monkeypatch.setattr(rebalance_stall, "time", SimpleNamespace(monotonic=lambda: state.now))
+    monkeypatch.setattr(rebalance_stall.procfs, "bytes_read", lambda pid: state.read)
+
+    def after(seconds: float, line: str = STATUS, read: int = 1000, pid: int = 7) -> bool:
+        state.now += seconds
+        state.read += read
+        with log.open("a") as file:
+            file.write(line.format(state.now))
+        return watch.is_stalled(Run(pid, "1", str(log), 0))
+
+    assert not after(0, MOVING)
+    return after
+
+
+def test_a_process_that_copies_a_large_file_or_logs_progress_is_not_stalled(stalled_after) -> None:
+    assert not stalled_after(10 * PATIENCE_S, read=1 << 20)
+    assert not stalled_after(10 * PATIENCE_S, MOVING)
+
+
+def test_an_idle_process_is_stalled_and_the_next_one_gets_twice_the_time(stalled_after) -> None:
+    assert not stalled_after(PATIENCE_S - 1)
+    assert stalled_after(1)
+    assert not stalled_after(1, pid=8)
+    assert not stalled_after(PATIENCE_S, pid=8)
+    assert stalled_after(PATIENCE_S, pid=8)
