@@ -33,6 +33,7 @@ class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     peer_id: str
     progress: CheckProgress
     whole: bool = False
+    heal_gap: str = ""
 
 
 class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -70,6 +71,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     offsets: dict[str, int] = {}
     healing: int = 0
     healing_path: str = ""
+    heal_gap: str = ""  # The entry of `progress.incomplete` about those files.
     earlier: Earlier | None = None
     checked: float = 0.0
     deep_checked: float = 0.0
@@ -90,7 +92,13 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         if self.earlier and self.standing is not self.progress:
             return self.earlier
         whole = not self.paths and not self.progress.incomplete
-        return Earlier(id=self.id, peer_id=self.peer_id, progress=self.progress, whole=whole)
+        return Earlier(
+            id=self.id,
+            peer_id=self.peer_id,
+            progress=self.progress,
+            whole=whole,
+            heal_gap=self.heal_gap,
+        )
 
 
 class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True):

@@ -32,7 +32,6 @@ NEW_RUN_S, BRICK_PATIENCE_S, PEER_PATIENCE_S = 5.0, 30.0, 180.0
 and for a peer, before it continues without the brick.
 """
 OFFSETS_MAX = 20
-HEALING = "self-heal has not finished with"
 
 log = structlog.get_logger("check")
 
@@ -190,21 +189,22 @@ class Execution:
 
 
 def _ended(run: Run, now: float, *, stalled: bool) -> Run:
-    progress = run.progress
+    progress, heal_gap = run.progress, ""
     if run.healing:
         advice = f"wait for it with `gd2 volume heal {run.volume} --wait`"
         if stalled:
             advice = "it keeps failing, and `gd2 health` says what else to try"
-        progress = progress.with_gap(
-            f"{HEALING} {counted(run.healing, 'file')}, such as {run.healing_path}; {advice}"
-        )
+        files = f"{counted(run.healing, 'file')}, such as {run.healing_path}"
+        heal_gap = f"self-heal has not finished with {files}; {advice}"
+        progress = progress.with_gap(heal_gap)
     if progress.action == "repair" and run.earlier is not None and not run.paths:
         for reason in run.earlier.progress.incomplete:
-            progress = progress if reason.startswith(HEALING) else progress.with_gap(reason)
+            progress = progress if reason == run.earlier.heal_gap else progress.with_gap(reason)
     complete = progress.action == "check" and not run.paths and not progress.incomplete
     return replace(
         run,
         progress=replace(progress, ended=now, waiting="", fraction=None),
+        heal_gap=heal_gap,
         offsets={},
         after="",
         earlier=None,
