@@ -93,12 +93,12 @@ def check_forced(view: View, volume: Volume, leaving: list[Brick]) -> None:
     """
     if waiting := {b.id for b in shrink.pending(volume)}:
         if any(b.id not in waiting for b in leaving):
-            raise shrink.still_pending(volume)
+            raise shrink.still_pending(volume, view)
         shrink.check_pending(view, volume, leaving)
     elif (job := jobs.under_way(view, volume)) is not None:
         raise Refused(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint=shrink.wait_or_stop(volume),
+            hint=shrink.wait_or_stop(volume, view),
             code="job-under-way",
         )
 

@@ -180,7 +180,7 @@ def options_for(volume: Volume, kind: model.VolumeType) -> dict[str, str]:
 def check_nothing_pending(view: View, volume: Volume) -> None:
     """Raise Conflict if a remove-brick is pending or a rebalance is running."""
     if pending(volume):
-        raise still_pending(volume)
+        raise still_pending(volume, view)
     check_no_job(view, volume)
 
 
@@ -191,14 +191,20 @@ def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
     """
     leaving = next(s for s in volume.subvols if any(b.id == brick.id for b in s.bricks))
     if any(b.decommissioned for b in leaving.bricks):
-        raise still_pending(volume)
+        raise still_pending(volume, view)
     check_no_job(view, volume)
 
 
-def still_pending(volume: Volume) -> Conflict:
+def _pending_command(view: View | None, volume: Volume) -> str:
+    """The view is optional only for extensions that were written without it."""
+    bricks = " ".join(brick_name(view, b) for b in pending(volume)) if view else "BRICK..."
+    return f"gd2 volume remove-brick {volume.name} {bricks}"
+
+
+def still_pending(volume: Volume, view: View | None = None) -> Conflict:
     return Conflict(
         f"a remove-brick of volume {volume.name} is neither committed nor stopped",
-        hint=f"commit or stop it first: gd2 volume remove-brick {volume.name} BRICK... commit|stop",
+        hint=f"commit or stop it first: {_pending_command(view, volume)} commit|stop",
         code="remove-brick-pending",
     )
 
@@ -207,18 +213,15 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
     if (job := jobs.under_way(view, volume)) is not None:
         raise refusal(
             f"a {job.kind.value} of volume {volume.name} is in progress",
-            hint=wait_or_stop(volume),
+            hint=wait_or_stop(volume, view),
             code="job-under-way",
         )
 
 
-def wait_or_stop(volume: Volume) -> str:
+def wait_or_stop(volume: Volume, view: View | None = None) -> str:
     """Return the hint for a command that is blocked by the volume's running job."""
     if pending(volume):
-        return (
-            f"wait for it to finish, or stop it: gd2 volume remove-brick {volume.name} BRICK... "
-            "status|stop"
-        )
+        return f"wait for it to finish, or stop it: {_pending_command(view, volume)} status|stop"
     return f"wait for it to finish, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 

@@ -66,7 +66,7 @@ def check_no_migration(view: View, volume: model.Volume) -> None:
         raise Refused(
             f"option {PARALLEL_READDIR} cannot be changed while a {job.kind.value} of volume "
             f"{volume.name} is in progress",
-            hint=shrink.wait_or_stop(volume),
+            hint=shrink.wait_or_stop(volume, view),
             code="job-under-way",
         )
 
