@@ -195,16 +195,16 @@ def check_not_migrating(view: View, volume: Volume, brick: Brick) -> None:
     check_no_job(view, volume)
 
 
-def _pending_command(view: View | None, volume: Volume) -> str:
-    """The view is optional only for extensions that were written without it."""
-    bricks = " ".join(brick_name(view, b) for b in pending(volume)) if view else "BRICK..."
-    return f"gd2 volume remove-brick {volume.name} {bricks}"
+def _pending_bricks(view: View | None, volume: Volume) -> str:
+    """Name the bricks that are being removed. Extensions written for 0.8.0 pass no view."""
+    return " ".join(brick_name(view, b) for b in pending(volume)) if view else "BRICK..."
 
 
 def still_pending(volume: Volume, view: View | None = None) -> Conflict:
     return Conflict(
         f"a remove-brick of volume {volume.name} is neither committed nor stopped",
-        hint=f"commit or stop it first: {_pending_command(view, volume)} commit|stop",
+        hint=f"commit or stop it first: gd2 volume remove-brick {volume.name} "
+        f"{_pending_bricks(view, volume)} commit|stop",
         code="remove-brick-pending",
     )
 
@@ -221,7 +221,10 @@ def check_no_job(view: View, volume: Volume, refusal: type[Refused] = Conflict) 
 def wait_or_stop(volume: Volume, view: View | None = None) -> str:
     """Return the hint for a command that is blocked by the volume's running job."""
     if pending(volume):
-        return f"wait for it to finish, or stop it: {_pending_command(view, volume)} status|stop"
+        return (
+            f"wait for it to finish, or stop it: gd2 volume remove-brick {volume.name} "
+            f"{_pending_bricks(view, volume)} status|stop"
+        )
     return f"wait for it to finish, or stop it: gd2 volume rebalance {volume.name} status|stop"
 
 
