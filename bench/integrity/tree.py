@@ -52,8 +52,7 @@ def read_tree(root: str, skip: tuple[str, ...] = ()) -> tuple[Tree, dict[str, st
                 tree[path] = read_entry(f"{root}/{path}")
             if not path or stat.S_ISDIR(tree[path].mode):
                 names = [os.path.join(path, name) for name in os.listdir(f"{root}/{path}")]
-                if len(set(names)) < len(names):
-                    errors[path] = "a name is listed twice"
+                errors |= {name: "it is listed twice" for name in names if names.count(name) > 1}
                 pending += [name for name in set(names) if not name.startswith(skip)]
         except OSError as error:
             errors[path] = str(error.strerror)
