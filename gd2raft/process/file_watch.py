@@ -1,7 +1,7 @@
 """File change notifications with inotify(7) and fanotify(7), which Python's library lacks.
 
-Notifications are only an optimization. Callers must also poll, because the kernel may not provide
-them. This module does not depend on what the watched directories contain.
+The kernel may not provide notifications, so callers must also poll, or accept that they miss
+changes. This module does not depend on what the watched directories contain.
 """
 
 from __future__ import annotations
@@ -10,12 +10,18 @@ import asyncio
 import contextlib
 import ctypes
 import os
+import select
+import struct
 from collections.abc import Callable, Iterable
+from pathlib import Path
 
 _CREATE, _DELETE, _MOVED, _GONE, _ONLY_DIRECTORIES = 0x100, 0x200, 0xC0, 0x400 | 0x800, 0x01000000
 _MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_DIRECTORIES
 _ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
 _ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
+_MOVED_HERE, _NO_LINKS, _IS_DIRECTORY = 0x80, 0x02000000, 0x40000000
+_EVENT = struct.Struct("iIII")
+_MAX_WATCHES = Path("/proc/sys/fs/inotify/max_user_watches")
 # The fanotify constants. Its _DELETE has the same value.
 _CLOEXEC, _NONBLOCK, _REPORT_FID = 0x1, 0x2, 0x200
 _ADD, _FLUSH, _FILESYSTEM, _IGNORE = 0x1, 0x80, 0x100, 0x440
@@ -71,6 +77,46 @@ class DirectoryWatch(_Watch):
     def watch_once(self, path: str) -> None:
         """Watch for only the next change, so that a busy path costs one wakeup. Thread-safe."""
         _libc.inotify_add_watch(self._fd, os.fsencode(path), ctypes.c_uint32(_ONCE_MASK))
+
+
+class NewDirectories:
+    """Names the directories that appear in watched ones. It is used from one thread at a time.
+
+    It takes at most half of the user's inotify watches, so that other programs keep working.
+    """
+
+    def __init__(self) -> None:
+        self._fd = _libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
+        self._paths: dict[int, str] = {}
+        self._limit = 0
+        with contextlib.suppress(OSError):
+            self._limit = int(_MAX_WATCHES.read_text()) // 2
+
+    def watch(self, path: str) -> None:
+        """Watch a directory, or record the new path of a watched one."""
+        mask = _CREATE | _MOVED_HERE | _ONLY_DIRECTORIES | _NO_LINKS
+        if len(self._paths) < self._limit:
+            self._paths[_libc.inotify_add_watch(self._fd, os.fsencode(path), mask)] = path
+
+    def read(self, timeout_s: float = 0.0) -> list[str]:
+        """Return the directories that were created or renamed, after waiting for an event."""
+        poller = select.poll()
+        if self._fd >= 0:
+            poller.register(self._fd, select.POLLIN)
+        events = os.read(self._fd, _READ_BYTES) if poller.poll(timeout_s * 1000) else b""
+        found, at = [], 0
+        while at < len(events):
+            watch, mask, _, length = _EVENT.unpack_from(events, at)
+            at += _EVENT.size + length
+            if mask & _IS_DIRECTORY and length:
+                name = os.fsdecode(events[at - length : at].rstrip(b"\0"))
+                found.append(os.path.join(self._paths[watch], name))
+        return found
+
+    def close(self) -> None:
+        if self._fd >= 0:
+            os.close(self._fd)
+            self._fd = -1
 
 
 class WriteWatch(_Watch):

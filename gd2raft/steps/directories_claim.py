@@ -5,55 +5,123 @@ has only one set, the xlator is bypassed and sets no marks. When a second set ar
 creates each directory there without a mark. Its next lookup finds no source, and gives the
 directory the mode 000 and the owner root on every brick. GlusterFS 10 and 11 both have this fault.
 
+Clients keep creating unmarked directories until they have loaded the new volfile, which happens
+after the command. The step therefore leaves a thread that marks new directories for some minutes.
+
 A mark has no effect while there is one set, so the step needs no undo.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
+import threading
+import time
+
+import structlog
 
 from gd2raft.commands.step_kinds import CLAIM_DIRECTORIES, ClaimDirectories
+from gd2raft.process.file_watch import NewDirectories
 from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.step import Facts, StepCode, StepContext, nothing_to_undo
 from gd2raft.steps.threads import in_thread
 
+log = structlog.get_logger("steps")
+
 MARK, NOTHING_PENDING = "trusted.glusterfs.dht.mds", bytes(4)
+LAYOUT, ALL_HASHES = "trusted.glusterfs.dht", bytes(4) + b"\xff" * 4
+"""The layout ends with the range of hashes. Only a client that knows one set gives it all."""
 INTERNAL = ".glusterfs"
 BATCH = 100
 """The step can be cancelled after this many directories."""
+FOLLOW_S = 600.0
+LAYOUT_WAIT_S, LAYOUT_POLL_S = 2.0, 0.005
+"""A brick sets the layout just after it has created the directory."""
 
 
 async def do(context: StepContext, arguments: ClaimDirectories) -> Facts:
-    with explained(arguments.path):
-        pending = await in_thread(_top_directories, arguments.path)
-        while pending:
-            await in_thread(_claim_some, pending)
+    with explained(arguments.path), contextlib.ExitStack() as cleanup:
+        if await in_thread(volume_id_of, arguments.path) is None:  # The brick's disk is lost.
+            return {}
+        claims = Claims(arguments.path)
+        cleanup.callback(claims.close)
+        while await in_thread(claims.mark_some):
+            pass
+        threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
+        cleanup.pop_all()
     return {}
 
 
-def _top_directories(brick: str) -> list[str]:
-    """Return the directories in the brick's root, or none if its disk is lost."""
-    if volume_id_of(brick) is None:
-        return []
-    return [path for path in _subdirectories(brick) if not _is_internal(path)]
+class Claims:
+    """Marks the directories of one brick."""
 
+    def __init__(self, brick: str) -> None:
+        self._brick = brick
+        self._new = NewDirectories()
+        self._pending = [brick]
 
-def _claim_some(pending: list[str]) -> None:
-    """Mark some of the directories, and replace them in the list with their subdirectories."""
-    for _ in range(BATCH):
+    def mark_some(self) -> bool:
+        """Mark some of the existing directories, and return whether more remain."""
+        self._pending += self._new.read()  # The kernel queues only a limited number of events.
+        for _ in range(BATCH):
+            if self._pending:
+                self._pending += self._visit(self._pending.pop(), mark=True)
+        return bool(self._pending)
+
+    def follow(self) -> None:
+        """Mark the directories that clients with the old volfile create."""
+        end = time.monotonic() + FOLLOW_S
+        waiting: dict[str, float] = {}
+        try:
+            while (now := time.monotonic()) < end:
+                appeared = self._new.read(LAYOUT_POLL_S if waiting else end - now)
+                waiting |= dict.fromkeys(appeared, time.monotonic() + LAYOUT_WAIT_S)
+                waiting = self._mark_new(waiting)
+        except OSError as error:
+            log.warning("cannot mark new directories", brick=self._brick, error=str(error))
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        self._new.close()
+
+    def _mark_new(self, deadlines: dict[str, float]) -> dict[str, float]:
+        """Visit new directories, and return the deadlines of those that have no layout yet."""
+        waiting = {}
+        while deadlines:
+            path, deadline = deadlines.popitem()
+            layout = _layout_of(path)
+            if layout is None and time.monotonic() < deadline:
+                waiting[path] = deadline
+            else:
+                below = self._visit(path, mark=(layout or b"").endswith(ALL_HASHES))
+                deadlines |= dict.fromkeys(below, time.monotonic() + LAYOUT_WAIT_S)
+        return waiting
+
+    def _visit(self, path: str, *, mark: bool) -> list[str]:
+        """Watch a directory, mark it if requested, and return its subdirectories."""
+        parent, name = os.path.split(path)
+        if parent == self._brick and _is_internal(name):
+            return []
         # Clients delete and rename directories meanwhile.
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-            path = pending.pop()
-            with contextlib.suppress(FileExistsError):
-                os.setxattr(path, MARK, NOTHING_PENDING, os.XATTR_CREATE, follow_symlinks=False)
-            pending += _subdirectories(path)
-        if not pending:
-            return
+            self._new.watch(path)
+            if mark and path != self._brick:
+                with contextlib.suppress(FileExistsError):
+                    os.setxattr(path, MARK, NOTHING_PENDING, os.XATTR_CREATE, follow_symlinks=False)
+            return _subdirectories(path)
+        return []
 
 
-def _is_internal(path: str) -> bool:
-    name = os.path.basename(path)
+def _layout_of(path: str) -> bytes | None:
+    try:
+        return os.getxattr(path, LAYOUT, follow_symlinks=False)
+    except OSError as error:
+        return None if error.errno == errno.ENODATA else b""
+
+
+def _is_internal(name: str) -> bool:
     return name == INTERNAL or name.startswith(f"{INTERNAL}-anonymous-inode-")
 
 

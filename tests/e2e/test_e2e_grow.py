@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import threading
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -198,3 +200,38 @@ def test_gd2_shows_every_stage_of_growing_and_shrinking(make_pool: MakePool) -> 
     assert "committed" in peer.gd2_done("job", "list").out
     assert peer.gd2("volume", "rebalance", "v").code == 2
     peer.kill(signal.SIGTERM)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("width", "layout"), [(1, {}), (2, {"replica": 2}), (3, {"disperse": 3})], ids=str
+)
+def test_directories_made_while_the_second_set_arrives_keep_their_mode(make_pool, width, layout):
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0] * width, **layout)
+    pool.online("v")
+    mount, stop, made = pool.mount("v").path, threading.Event(), []
+
+    def make_directories():
+        while not stop.wait(0.02):
+            path = mount / f"d{len(made)}"
+            path.mkdir(0o750)
+            made.append(path)
+            (path / "file").write_text("x")
+            for recent in made[-5:]:
+                recent.stat()
+
+    with ThreadPoolExecutor() as threads:
+        client = threads.submit(make_directories)
+        try:
+            until(lambda: len(made) > 10, "the client is at work")
+            added = [pool[0].brick(f"new{i}") for i in range(width)]
+            pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": added, "force": True})
+            new_brick = pool[0].brick_directory("new0")
+            until(lambda: len(list(new_brick.glob("d*"))) > 30, "the client uses the new set", 60)
+        finally:
+            stop.set()
+        client.result()
+    for _ in range(3):  # GlusterFS does the damage in a later look-up.
+        pause(1.1)
+        assert {path.stat().st_mode & 0o777 for path in made} == {0o750}
