@@ -82,7 +82,7 @@ def require_consistent(subject: str, report: Report, repair_command: str) -> Non
         can_repair = report["action"] == "check" and report["repairable-count"]
         raise Problem(
             f"{subject} has {counted(count, 'problem')}",
-            hint=f"run `{repair_command}`" if can_repair else "each problem says what to do",
+            hint=f"run `{repair_command}`" if can_repair else "follow the advice in the list above",
         )
     if report["result"] != "consistent":
         raise Problem(

@@ -71,9 +71,10 @@ BRICK_FULL = Code(
     "BRICK_FULL",
     Severity.WARNING,
     "At least 90 % of the space or of the inodes of a brick's disk are used.",
-    "Delete files through a mount of the volume, or other files on that disk, but never files "
-    "inside the brick's directory. Or enlarge the file system, or add bricks and run "
-    "`gd2 volume rebalance VOLUME start`. Then check the free space of each brick.",
+    "First look for files on that disk that are outside the brick's directory, and move them "
+    "away. Otherwise enlarge the file system, or add bricks and run "
+    "`gd2 volume rebalance VOLUME start`. Delete the volume's own files only through a mount. "
+    "Then check the free space of each brick.",
     "gd2 volume status {volume} detail",
     events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),
     followed=True,
@@ -98,7 +99,8 @@ HEAL_PENDING = Code(
     "offline.",
     "Once all bricks are running, the self-heal daemon heals everything except split-brains "
     "automatically. If it is disabled, run `gd2 volume heal VOLUME enable`. "
-    "`gd2 volume heal VOLUME info` shows what is left.",
+    "`gd2 volume heal VOLUME info` shows what is left. If that does not shrink, run `gd2 health` "
+    "again in two minutes, because it then names the cause.",
     "gd2 volume heal {volume} info summary",
     events=Events("HEAL_PENDING", "HEAL_DONE"),
     state=Serving.DEGRADED,

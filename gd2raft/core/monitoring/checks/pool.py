@@ -105,9 +105,9 @@ LOG_LOST = Code(
     "voter up to date, but changes could have been lost if the leader had failed first. The "
     "leader also logs the problem. Only the leader that received the acknowledgements can "
     "detect this, so a later leader updates an old copy without a warning.",
-    "No change was lost. If peer PEER was not restored from a backup, its disk loses data and "
-    "must be replaced. In either case, restart its daemon to clear this finding. Its bricks keep "
-    "running.",
+    "No configuration change was lost. If peer PEER was not restored from a backup, its disk "
+    "loses data and must be replaced. In either case, restart its daemon to clear this "
+    "finding. Its bricks keep running.",
     "ssh {peer} systemctl restart gd2raft",
     on_request=True,
 )
