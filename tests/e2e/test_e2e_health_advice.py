@@ -51,7 +51,8 @@ def only_entry(peer: Peer, cause: str, *words: str) -> str:
 
     def shown() -> str:
         found = entries(peer)
-        assert list(found) == [cause] and all(word in found[cause] for word in words), found
+        assert list(found) == [cause], found
+        assert all(word in " ".join(found[cause].split()) for word in words), found
         return found[cause]
 
     entry = until(shown, f"{cause} is the only problem", 90, every=1.0)
@@ -206,7 +207,7 @@ def test_health_leads_one_server_out_of_each_fault(make_pool: MakePool) -> None:
         type_commands(pool, only_entry(peer, "BRICK_OFFLINE", "VOLUME_OFFLINE"))
         mount = pool.mount("small")
         (mount.path / "large").write_bytes(bytes(37 << 20))
-        type_commands(pool, only_entry(peer, "BRICK_FULL", "Delete files"))
+        type_commands(pool, only_entry(peer, "BRICK_FULL", "move them away"))
         (mount.path / "large").unlink()
         becomes_healthy(peer)
         mount.detach()
