@@ -276,6 +276,52 @@ def test_files_arrive_whole_after_the_secondary_was_full() -> None:
 
 
 @long
+def test_a_copy_that_a_full_dispersed_secondary_has_ruined_is_replaced_or_named() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        bricks = [f"{machine.BRICKS}/w{number}" for number in range(3)]
+        named = [f"{secondary.hosts[0].name}:{brick}" for brick in bricks]
+        secondary.gluster("volume", "create", "w", "disperse", "3", *named, "force")
+        secondary.gluster("volume", "start", "w")
+        primary.volume("v")
+        pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
+        pair.shell("mkdir d; head -c 1M /dev/urandom | tee f > d/f; ln f g")
+        primary.gd2("georep", "create", "v", secondary.gd2("georep", "invite", "w").stdout.strip())
+        pair.catch_up()
+
+        def ruin(path: str) -> None:
+            for number, brick in enumerate(bricks):
+                secondary.run("truncate", f"--size=+{number * 4096}", f"{brick}/{path}")
+
+        ruin("f")
+        pair.shell("echo more >> f; chmod 600 f; mv g h; echo 1 > other")
+        assert pair.differences() == []
+        assert "GEOREP_INCOMPLETE" not in pair.health()
+
+        # Kill the worker between the removal and the creation.
+        ruin("f")
+        processes = primary.hosts[0].processes().items()
+        workers = [pid for pid, arguments in processes if "worker" in arguments]
+        copy = secondary.hosts[0].path(f"{bricks[0]}/f")
+        pair.shell("echo again >> f")
+        wait_for("the copy is removed", lambda: not copy.exists(), 60)
+        machine.kill(primary.hosts[0], workers)
+        assert workers and pair.differences() == []
+
+        ruin("d/f")
+        secondary.run("chattr", "+i", *(f"{brick}/d" for brick in bricks))
+        try:
+            pair.shell("echo more >> d/f; for i in $(seq 9); do echo $i > later$i; done")
+            pair.catch_up()
+            assert all((pair.there / f"later{i}").read_text() == f"{i}\n" for i in range(1, 10))
+            wait_for("health names it", lambda: "/d/f" in pair.health(), 60, every=1.0)
+        finally:
+            secondary.run("chattr", "-i", *(f"{brick}/d" for brick in bricks))
+        code, report = pair.run("repair", "v", "--no-copies")
+        assert code == 0, report
+        assert pair.differences() == []
+
+
+@long
 def test_a_file_that_cannot_be_written_is_named_and_the_key_reads_only_the_volume() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         outside = f"{machine.BRICKS}/other"

@@ -24,6 +24,7 @@ from .patches import POLL_S
 from .resend import RECORDS_FILE, Resend
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
 from .unlogged import Unlogged
+from .unwritable import Unwritable
 
 TURN_S = 5.0
 
@@ -134,6 +135,7 @@ def adjust() -> None:
     hints.install(brick, delivery.written)
     delivery.install()
     Names(brick, delivery).install()
+    Unwritable(notes, delivery).install()
     follow_crawls(notes, Resend(brick, delivery))
     note_if_added(notes, wanted)
     apply_position(brick.path, wanted)

@@ -24,7 +24,7 @@ OF_VOLUME = (
 """The errors that are not one file's fault. The worker exits, and repeats its batch later."""
 GONE = (errno.ENOENT, errno.ESTALE)
 RSYNC_COST_BYTES, FILE_COST_BYTES, BATCH_MAX = 4 << 20, 128 << 10, 500
-RSYNC_FATAL = 11
+RSYNC_FATAL, RSYNC_PARTIAL = 11, 23
 RSYNC_ERROR = re.compile(r'"(.+)".*: (.+) \((\d+)\)$', re.MULTILINE)
 IN_SHARDS = f"{BY_GFID}{SHARDS}/"
 
@@ -37,6 +37,8 @@ class Delivery:
         self._brick, self._notes = brick, notes
         self.written: set[str] = set()
         """The gfids in the current batch whose contents must be compared."""
+        self.failed: dict[str, int] = {}
+        """The gfids that rsync could not copy in the current try, each with its error number."""
         self.has_receiver = invited
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
         self.applied: list[Entry] = []
@@ -110,11 +112,19 @@ class Delivery:
                         {"gfid_mismatch": False, "name_mismatch": False, "dst": False},
                     )
                 ]
+            is_written = subject(items[0]).removeprefix(BY_GFID) in self.written
+            if method == "meta_ops" and error.errno == errno.EIO and is_written:
+                return []  # rsync sets the same attributes, or reports the file.
             # The worker of another brick may not have created the file yet, and then sends it all.
             may_lack = error.errno in GONE and method == "set_attributes"
             if not may_lack and (error.errno not in GONE or gfid_of(subject(items[0]))):
                 self.skip(subject(items[0]), error.strerror or str(error))
             return []
+
+    def remove(self, gfid: str, entries: list[str]) -> None:
+        """Remove these names of a file from the secondary, although the primary has them."""
+        unlink = {"op": "UNLINK", "gfid": gfid, "skip_entry": False}
+        self._call("entry_ops", [unlink | {"entry": BY_GFID + entry} for entry in entries])
 
     def skip(self, name: str, reason: str) -> None:
         self._notes.skip(self._brick.with_paths(name), reason)
@@ -138,14 +148,14 @@ class Delivery:
         # Files without a data record get a second rsync if that is cheaper than reading them.
         unwritten = {gfid: self._brick.status(gfid) for gfid in gfids if gfid not in self.written}
         cost = sum(FILE_COST_BYTES + (each.st_size if each else 0) for each in unwritten.values())
-        groups: dict[str, list[str]] = {}
+        groups: dict[str, dict[str, str]] = {}
         for gfid in gfids:
             trusted = gfid in unwritten and cost > RSYNC_COST_BYTES
             name, option = self._path_for_rsync(gfid), "" if trusted else "--ignore-times"
             if gfid == ROOT:
                 name, option = ".", "--exclude=/*"
-            groups.setdefault(option, []).append(name)
-        runs = [self._run(partial(rsync, remote, n), o, last_try) for o, n in groups.items()]
+            groups.setdefault(option, {})[name] = gfid
+        runs = [self._run(partial(rsync, remote), n, o, last_try) for o, n in groups.items()]
         return max(runs, key=lambda run: (run.returncode not in (0, 23, 24), run.returncode != 0))
 
     def _path_for_rsync(self, gfid: str) -> str:
@@ -168,18 +178,40 @@ class Delivery:
             return [path.replace(f"/{DIRECTORY}", SHARDS, 1)]
         return []
 
-    def _run(self, rsync: Callable[..., Any], option: str, last_try: bool) -> Any:
+    def _run(
+        self, rsync: Callable[..., Any], gfids: dict[str, str], option: str, last_try: bool
+    ) -> Any:
+        """Copy the files, given by their names for rsync. Continue after one that stops rsync."""
+        run, others = self._run_once(rsync, gfids, option, last_try)
+        has_failed = False
+        while run.returncode == RSYNC_FATAL and len(others) < len(gfids):
+            gfids, has_failed, run.returncode = others, True, RSYNC_PARTIAL
+            if gfids:
+                run, others = self._run_once(rsync, gfids, option, last_try)
+        if has_failed:
+            run.returncode = run.returncode or RSYNC_PARTIAL
+        return run
+
+    def _run_once(
+        self, rsync: Callable[..., Any], gfids: dict[str, str], option: str, last_try: bool
+    ) -> tuple[Any, dict[str, str]]:
+        """Return the finished rsync, and the files that had no error of their own."""
         self._rsync.options, self._rsync.errors = option.split(), ""
-        run = rsync(log_err=last_try)
+        run, others = rsync(list(gfids), log_err=last_try), dict(gfids)
         found = RSYNC_ERROR.findall(self._rsync.errors or "") if run.returncode else []
         for path, reason, number in found:
             name = re.sub(rf"^.*((\.gfid|\.shard)/{GFID})", r"\1", path)
             if int(number) in OF_VOLUME:
                 run.returncode = RSYNC_FATAL
                 self._notes.update(cause=f"cannot copy {self._printable(name)}: {reason}")
-            elif last_try and int(number) not in GONE:
+                return run, gfids
+            if int(number) in GONE:
+                continue
+            if gfid := others.pop(name, ""):
+                self.failed[gfid] = int(number)
+            if last_try:
                 self.skip(name, reason)
-        return run
+        return run, others
 
     def _printable(self, name: str) -> str:
         return printable(self._brick.with_paths(name))
@@ -188,7 +220,7 @@ class Delivery:
         """Send the remaining attributes after the data, because a write removes some of them."""
         done = wait(crawler)
         names = crawler.datas_in_batch if self.has_receiver else ()
-        gfids = sorted(name.removeprefix(BY_GFID) for name in names)
+        gfids = sorted({name.removeprefix(BY_GFID) for name in names} - set(self.failed))
         gfids = [
             gfid for gfid in gfids if not self._path_for_rsync(gfid).startswith(f"{DIRECTORY}/")
         ]

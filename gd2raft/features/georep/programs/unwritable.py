@@ -1,0 +1,97 @@
+"""Creates a file again on the secondary if its copy there can no longer be written.
+
+When a dispersed volume runs out of space, a write can leave fragments of different sizes. Every
+later read, write and truncation of that file then fails with EIO, and self-heal cannot help. The
+copy cannot be kept, because it cannot be read and the new file needs its gfid.
+"""
+
+from __future__ import annotations
+
+import errno
+import logging
+import time
+from collections.abc import Callable
+from typing import Any
+
+from . import hints, patches
+from .brick_files import BY_GFID
+from .delivery import Delivery
+from .names import CACHE_S
+from .session_files import Notes
+
+RECORDS_FILE = "UNWRITABLE.0"
+
+
+class Unwritable:
+    """The note `removed` lists the copies that are being replaced, in case the worker exits meanwhile.
+
+    gsyncd then repeats the batch without its operations on names, and rsync skips a missing file.
+    """
+
+    def __init__(self, notes: Notes, delivery: Delivery) -> None:
+        self._brick, self._notes, self._delivery = notes.brick, notes, delivery
+        self._replaced: set[str] = set()
+        """Each file is replaced only once in a batch. If that does not help, it is reported."""
+
+    def install(self) -> None:
+        patches.wrap("primary.GPrimaryChangelogMixin.process", self._start_batch)
+        patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_try)
+        patches.wrap("primary.GPrimaryCommon.should_crawl", self._report_if_passive)
+
+    def _start_batch(self, process: Callable[..., None], crawler: Any, *more: object) -> None:
+        self._replaced.clear()
+        if records := self._creations():
+            hints.replay(crawler, RECORDS_FILE, records, lambda file: process(crawler, [file], 0))
+            self._notes.update(removed=[])
+        process(crawler, *more)
+
+    def _finish_try(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
+        """Replace the damaged copies whose contents this batch would overwrite anyway."""
+        done, failed = wait(crawler), self._delivery.failed
+        damaged = {gfid for gfid, number in failed.items() if number == errno.EIO}
+        damaged = (damaged & self._delivery.written) - self._replaced
+        self._replaced |= damaged
+        failed.clear()
+        if gfids := [gfid for gfid in damaged if self._brick.status(gfid) and _is_readable(gfid)]:
+            self._remove(gfids)
+            records = self._creations()
+            hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
+            self._notes.update(removed=[])
+            crawler.wait(crawler.FLAT_DIR_HIERARCHY, None)  # gsyncd's next try sends them too.
+            failed.clear()
+        return done
+
+    def _remove(self, gfids: list[str]) -> None:
+        time.sleep(CACHE_S)  # gsyncd needs the copy's status, which only a new lookup can provide.
+        self._notes.update(removed=gfids)
+        for gfid in gfids:
+            logging.warning("replacing the damaged copy of %r", self._brick.path_of(gfid))
+            self._delivery.remove(gfid, self._brick.entries(gfid))
+        time.sleep(CACHE_S)
+
+    def _creations(self) -> list[str]:
+        return [
+            hints.creation(gfid, status, entry)
+            for gfid in self._notes.notes.get("removed", ())
+            if (status := self._brick.status(gfid))
+            for entry in self._brick.entries(gfid)
+        ]
+
+    def _report_if_passive(self, is_active: Callable[[Any], bool], crawler: Any) -> bool:
+        """Report the removed copies if another worker has taken over, which does not know of them."""
+        if not (active := is_active(crawler)) and self._notes.notes.get("removed"):
+            for gfid in self._notes.notes["removed"]:
+                self._delivery.skip(BY_GFID + gfid, "its damaged copy was removed")
+            self._notes.update(removed=[])
+        return active
+
+
+def _is_readable(gfid: str) -> bool:
+    """Return whether the whole of the primary's file can be read."""
+    try:
+        with open(BY_GFID + gfid, "rb") as file:
+            while file.read(1 << 20):
+                pass
+    except OSError:
+        return False
+    return True
