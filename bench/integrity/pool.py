@@ -186,6 +186,7 @@ class Pool(Site):
         for brick in self.bricks_of(volume):
             at, path = self.locate(brick)
             listing = 'ls -lR "$0" "$0"/.glusterfs/indices; getfattr -Rhdm. -ehex "$0"/*'
+            listing += '; getfattr -dm. -ehex "$0"'
             parts.append(self.hosts[at].run(["sh", "-c", listing, path], check=False).stdout)
         return "\n".join(parts)
 

@@ -10,25 +10,25 @@ client learns of the new brick. An undone step may leave the mark behind. Self-h
 the old brick with the others once and clears the mark.
 
 In a disperse set, version counters reveal what is missing. But the self-heal daemon looks at the
-root only when it sees a brick connect, and it can miss that. Changing the root while the brick is
-offline puts the root into the heal index, where health sees it too.
+root only when it sees a brick connect, and it can miss that. The step therefore puts the root of the
+other bricks into the heal index, where health sees it too.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 from pathlib import Path
 
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
+from gd2raft.core.pool import feature_levels
 from gd2raft.gluster import pending_marks
+from gd2raft.gluster.diagnostics import dirty_root
 from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
 
 REPLACED = "trusted.replace-brick"
-TOUCHED = "trusted.gd2raft.new-brick"
 CLIENT_PID = -12
 """The special client pid for adding or replacing bricks.
 
@@ -44,7 +44,7 @@ async def do(context: StepContext, arguments: MarkPendingHeal) -> Facts:
         if arguments.replicate:
             await in_thread(_mark, root, arguments)
         else:
-            await in_thread(_touch, root)
+            await _mark_dispersed(context, arguments)
     return {}
 
 
@@ -88,11 +88,16 @@ def _is_connected(private: Path) -> bool:
         return False
 
 
-def _touch(root: Path) -> None:
-    # A read-only volume refuses this, and then depends on the self-heal daemon alone.
-    with contextlib.suppress(OSError):
-        os.setxattr(root, TOUCHED, b"1")
-        os.removexattr(root, TOUCHED)
+async def _mark_dispersed(context: StepContext, arguments: MarkPendingHeal) -> None:
+    """Mark the sources. One mark is enough, and peers before 0.9.0 cannot set any."""
+    volume = context.view().volume(arguments.volume)
+    assert volume is not None, "the transaction holds the volume's lock"
+    peers = sorted({b.peer_id for b in volume.bricks() if b.index in arguments.others})
+    sources = dirty_root.Sources(list(arguments.others))
+    replies = await dirty_root.MARK.send(context, volume, sources, peers=peers)
+    is_marked = any(reply.indices for reply in replies.values.values())
+    if not is_marked and feature_levels.enabled(context.view(), "brick-generations"):
+        raise _not_marked(arguments, next(iter(replies.errors.values()), "no brick answered"))
 
 
 def _mark(root: Path, arguments: MarkPendingHeal) -> None:
@@ -102,11 +107,15 @@ def _mark(root: Path, arguments: MarkPendingHeal) -> None:
             pending_marks.mark_empty(arguments.path)
         os.setxattr(root, REPLACED, f"{arguments.volume}-client-{arguments.index}\0".encode())
     except OSError as error:
-        raise StepFailed(
-            f"could not mark the other bricks of {arguments.subvolume} as heal sources for "
-            f"{arguments.path}: {error.strerror}",
-            hint=f"check that they are online: gd2 volume status {arguments.volume}",
-        ) from error
+        raise _not_marked(arguments, error.strerror or str(error)) from error
+
+
+def _not_marked(arguments: MarkPendingHeal, reason: str) -> StepFailed:
+    return StepFailed(
+        f"could not mark the other bricks of {arguments.subvolume} as heal sources for "
+        f"{arguments.path}: {reason}",
+        hint=f"check that they are online: gd2 volume status {arguments.volume}",
+    )
 
 
 STEP = StepCode(MARK_PENDING_HEAL, do, undo)

@@ -12,12 +12,20 @@ from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool
 from kit.waiting import until
 
+from gd2raft.core.volumes.brick_layout import INDEX
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SOONER = """
 from gd2raft.features.check import stalled_heals
 stalled_heals.INTERVAL_S, stalled_heals.JITTER_S = 1.0, 0.3
 """
+WITHOUT_SELF_HEAL_DAEMON = """
+import os, gd2volgen
+gd2volgen.needs_shd = lambda _, exists=os.path.exists: not exists({flag!r})
+"""
+"""This stands for a daemon that has missed the brick's arrival. Even a disabled one reacts to it."""
 
 
 def chattr(change: str, *files: Path) -> bool:
@@ -65,3 +73,37 @@ def test_a_file_that_survives_several_passes_is_named_and_the_advice_heals_it(
     damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
     assert through_fresh_mount(pool, "v") == original
     until(lambda: "HEAL_STUCK" not in pool[1].gd2("health").out, "the finding ends", every=0.5)
+
+
+@pytest.mark.parametrize("read_only", ["off", pytest.param("on", marks=pytest.mark.long)])
+def test_an_emptied_dispersed_brick_is_filled_although_a_client_heals_its_root_first(
+    make_pool: MakePool, tmp_path: Path, read_only: str
+) -> None:
+    pool, flag = make_pool(3), tmp_path / "no-daemon"
+    for peer in pool.peers:
+        peer.altered(WITHOUT_SELF_HEAL_DAEMON.format(flag=str(flag)), after_imports=True)
+    vandal, mount = make(pool.start().form(), "disperse21", "v"), pool.mount("v")
+    (mount.path / "directory").mkdir()
+    (mount.path / "directory/file").write_bytes(os.urandom(5000))
+    os.setxattr(mount.path, "user.root", b"1")
+    settle(vandal, mount)
+    good, _, empty = vandal.sets[0]
+    flag.touch()
+    pool[0].gd2_done("volume", "set", "v", "features.read-only", read_only)
+    pool[0].gd2_done("volume", "reset-brick", "v", empty.name, "refill")
+    pool.online("v")
+    mount = pool.mount("v")
+
+    def has_healed_attributes() -> bool:
+        os.close(os.open(mount.path, os.O_DIRECTORY))
+        return not any(os.getxattr(good.root, "trusted.ec.dirty")[8:])
+
+    until(has_healed_attributes, "the client heals the root's attributes", every=0.5)
+    assert not (empty / "directory").exists()
+    assert (good / INDEX / ROOT_GFID).exists()
+    assert "VOLUME_DEGRADED" in str(pool[1].get("/v1/health"))
+
+    flag.unlink()
+    pool[0].gd2_done("volume", "reset", "v", "features.read-only")
+    pool[1].gd2_done("volume", "heal", "v", "--wait")
+    damage.assert_bricks_agree(vandal.sets, dispersed=True)

@@ -8,6 +8,7 @@ from gd2raft.gluster.diagnostics import (
     brick_reports,
     bricks,
     clear_locks,
+    dirty_root,
     glfsheal,
     heal_marks,
     modified,
@@ -38,5 +39,6 @@ QUERIES: tuple[AnyQuery, ...] = (
     Query.of(built_in.ROTATE_LOGS, rotate_logs.rotate, members_only=True),
     xlators.MISSING,
     brick_drain.QUERY,
+    dirty_root.MARK,
 )
 DISK_QUERIES = (brick_listing.LIST, brick_listing.MARK)
