@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from bench.georep.sites import GD2RAFT, GLUSTERD
@@ -25,12 +25,10 @@ class Operation:
     prepare: Callable[[Pool], None] = lambda pool: None
     """It is called for each pool before any volume exists."""
     cells_per_pool: int = len(TYPES)
-    type_names: Collection[str] = tuple(TYPES)
 
     @property
     def types(self) -> list[VolumeType]:
-        chosen = (kind for kind in TYPES.values() if kind.name in self.type_names)
-        return [kind for kind in chosen if kind.redundant or not self.needs_redundancy]
+        return [kind for kind in TYPES.values() if kind.redundant or not self.needs_redundancy]
 
 
 def steady(cell: Cell) -> None:
@@ -39,19 +37,16 @@ def steady(cell: Cell) -> None:
     cell.judge()
 
 
-def _with_second_site(name: str, run: Callable[[Cell], None], *type_names: str) -> Operation:
+def _with_second_site(name: str, run: Callable[[Cell], None]) -> Operation:
     return Operation(
         name,
         run,
         pool_sizes=(PEERS, 1),
         prepare=second_site.start_sshd,
         cells_per_pool=4,
-        type_names=type_names,
     )
 
 
-ONE_OF_EACH_FAMILY = ("distribute", "replica2", "disperse21", "sharded")
-"""Each brick has a worker with mounts at both sites, so the longer rows leave out the other types."""
 OPERATIONS = {
     operation.name: operation
     for operation in (
@@ -73,8 +68,8 @@ OPERATIONS = {
         Operation("repair", checks.repair, needs_redundancy=True),
         Operation("takeover", managers.takeover, daemon=GLUSTERD),
         Operation("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
-        _with_second_site("georep", second_site.georep, *TYPES),
-        _with_second_site("georep-reshape", second_site.reshape, *ONE_OF_EACH_FAMILY),
-        _with_second_site("georep-outages", second_site.outages, *ONE_OF_EACH_FAMILY),
+        _with_second_site("georep", second_site.georep),
+        _with_second_site("georep-reshape", second_site.reshape),
+        _with_second_site("georep-outages", second_site.outages),
     )
 }
