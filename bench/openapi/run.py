@@ -38,7 +38,7 @@ SHOWN_CHARS_MAX = 100_000
 
 
 class Found(NamedTuple):
-    """`output`: all that schemathesis said."""
+    """`output` is everything that schemathesis printed."""
 
     document: str
     operations: int

@@ -52,7 +52,7 @@ MARKER = "marker.tstamp"
 log = structlog.get_logger("hooks")
 
 
-class _Answer(msgspec.Struct, frozen=True):
+class _RememberedHook(msgspec.Struct, frozen=True):
     """The one field of a Remembered that is needed here. It is decoded for many commands."""
 
     hook: Hook | None = None
@@ -183,7 +183,7 @@ class Hooks:
                 and event.key.startswith(model.RESULTS)
                 and self._membership.current
             ):
-                hook = msgspec.json.decode(event.value, type=_Answer).hook
+                hook = msgspec.json.decode(event.value, type=_RememberedHook).hook
                 if hook is not None and self._membership.peer_id in hook.peers:
                     self._enqueue(hook)
 
@@ -287,4 +287,4 @@ def write_files(directory: Path, texts: Mapping[str, str]) -> None:
             file.unlink()
 
 
-assert set(_Answer.__struct_fields__) <= set(Remembered.__struct_fields__)
+assert set(_RememberedHook.__struct_fields__) <= set(Remembered.__struct_fields__)

@@ -255,7 +255,9 @@ def test_groups_are_found_created_and_deleted_by_name() -> None:
         ).outcome
         == "done"
     )
-    assert now(pool).options["performance.io-cache"] == "off", "what is said goes before the group"
+    assert now(pool).options["performance.io-cache"] == "off", (
+        "an explicit option overrides the group"
+    )
     assert pool.do("option-group-delete", None, group="own").outcome == "done"
     with pytest.raises(NotFound):
         pool.plan("option-group-delete", group="own")

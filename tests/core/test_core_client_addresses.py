@@ -150,7 +150,7 @@ def test_an_ipv6_network_admits_the_clients_inside_it_or_is_refused(
         check(f"{address}/{bits}")
     except AddressRefused:
         unreadable = bits == 128 and str(address).endswith("::")
-        assert bits % 16 or unreadable, "networks of whole groups can be told"
+        assert bits % 16 or unreadable, "networks of whole groups can be expressed"
         return
     for client in around(address, bits):
         if client.ipv4_mapped is None and int(client) >> 32:  # written in another form

@@ -77,7 +77,7 @@ def log_in(page: Page, pool: Pool) -> None:
     page.open(pool[0].address)
     page.type("secret", "wrong")
     page.click("button", "Log in")
-    page.find(".said.wrong", "incorrect")
+    page.find(".outcome.wrong", "incorrect")
     scene(page, "login")
     page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
     page.find(".verdict.ok")
@@ -100,7 +100,7 @@ def create(page: Page, pool: Pool) -> None:
     scene(page, "create-suggested")
     page.type("bricks", "\n".join(pool[0].brick(name) for name in "abc"))
     page.click("dialog button.primary")
-    page.find(".said.wrong", "tick “Force”")
+    page.find(".outcome.wrong", "tick “Force”")
     page.type("bricks", "\n".join(peer.brick("b") for peer in pool.peers))
     page.click("[name=force]")
     scene(page, "create")
@@ -256,7 +256,7 @@ def delete(page: Page, pool: Pool) -> None:
     page.type("name", "again")
     page.type("bricks", "\n".join(peer.brick("more") for peer in pool.peers))
     page.click("dialog button.primary")
-    hint = page.find(".said .advice", "tick “Force”").text
+    hint = page.find(".outcome .advice", "tick “Force”").text
     assert "--" not in hint and "REST" not in hint
     scene(page, "refused")
     page.click("dialog button", "Cancel")

@@ -102,7 +102,7 @@ def test_a_lost_run_directory_and_a_read_only_state_disk_are_reported(
     machine.seen(peer.state / "filler").unlink()
 
     if not os.access("/sys/fs/ext4", os.W_OK):
-        pytest.skip("/sys is read-only: ext4 can't be told of an error")
+        pytest.skip("/sys is read-only, so no error can be injected into ext4")
     error = 'echo test > /sys/fs/ext4/$(basename "$(findmnt -no SOURCE "$0")")/trigger_fs_error'
     run_well(machine, ["sh", "-c", error, peer.state])
     peer.call("POST", "/v1/volumes/v/options", CHANGE, timeout="2")

@@ -177,7 +177,7 @@ def test_an_aborted_stuck_command_frees_its_locks_and_is_undone_when_the_disk_is
     aborted = cast.asked.gd2_done("transaction", "abort", identity)
     assert "failed" in aborted.out
     left = f"{cast.dead.address}: directory {cast.dead.brick_directory('v1')} is still marked as a brick of volume v1"
-    assert left in aborted.out, "what is left where is not said"
+    assert left in aborted.out, "the output does not name what was left behind"
     status = cast.asked.status
     assert (status["locks"], status["transactions"]) == ([], [])
     assert status["leftovers"] == [f"{dead_id(cast)}/{identity}"]

@@ -59,7 +59,7 @@ def test_without_a_previous_leader_the_voters_are_assumed_online() -> None:
 def test_the_upstreams_online_list_is_valid_while_the_upstream_sends_anything() -> None:
     online_peers = OnlinePeers("me")
     online_peers.hear_again(0.0)
-    assert seen(online_peers, 0.1) == {"me"}, "it has said nothing yet"
+    assert seen(online_peers, 0.1) == {"me"}, "the other peer has not reported yet"
     online_peers.hear(state(["a"]), 0.1)
     online_peers.hear_again(4.0)
     assert seen(online_peers, 4.0 + STATE_VALID_S) == {"me", "a"}

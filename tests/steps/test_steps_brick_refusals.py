@@ -104,7 +104,7 @@ def test_the_root_partition_is_refused_without_force(place: Place) -> None:
         )
     mark(place.brick)
     assert "is already part of a volume" in str(place.refused(allow_root=False)), (
-        "force would be said without having seen it"
+        "the user would add force without having seen this reason"
     )
 
 

@@ -455,7 +455,7 @@ def test_refresh_continues_past_a_volfile_that_cannot_be_generated() -> None:
             assert await h.server.refresh(lambda _: True) == 0
             h.backend.broken = False
             del h.backend.specs["v1"]
-            assert await h.server.refresh(lambda _: True) == 0, "a volfile that is gone is not told"
+            assert await h.server.refresh(lambda _: True) == 0, "a deleted volfile is not announced"
             assert await client.alive()
 
     asyncio.run(main())

@@ -14,7 +14,7 @@ function toHttps() {
 
 export function login(done) {
   if (!window.isSecureContext) return toHttps();
-  const said = h("p", { class: "said", role: "alert" });
+  const outcome = h("p", { class: "outcome", role: "alert" });
   const form = h("form", {
     class: "login card",
     onsubmit: async (event) => {
@@ -23,8 +23,8 @@ export function login(done) {
       try {
         done((await ask("POST", "/ui/session", { user, secret })).data);
       } catch (error) {
-        said.className = "said wrong";
-        said.textContent = error.status === 401 ? "The user name or the secret is incorrect." : error.message;
+        outcome.className = "outcome wrong";
+        outcome.textContent = error.status === 401 ? "The user name or the secret is incorrect." : error.message;
       }
     },
   },
@@ -33,7 +33,7 @@ export function login(done) {
     h("label", {}, "User", h("input", { name: "user", value: "gd2", required: true, autocomplete: "username" })),
     h("label", {}, "Secret", h("input", { name: "secret", type: "password", required: true, autocomplete: "current-password", autofocus: true })),
     h("p", { class: "quiet" }, "To get the secret of user gd2, run this as root on any peer:", h("br"), h("code", {}, "cat /var/lib/gd2raft/auth")),
-    said,
+    outcome,
     h("button", { class: "primary" }, "Log in"));
   return h("main", { class: "center" }, form);
 }

@@ -107,34 +107,34 @@ function hint_for(form, hint) {
 
 // Open a dialog that runs an action and shows any error. `confirm` is a name that the user must type.
 export function dialog({ title, text, fields = [], confirm, verb, danger = false, run }) {
-  const said = h("div", { class: "said", role: "alert" });
+  const outcome = h("div", { class: "outcome", role: "alert" });
   const button = h("button", { class: danger ? "danger" : "primary", disabled: Boolean(confirm) }, verb);
   const typed = confirm && h("label", {}, `Type ${confirm} to confirm`,
     h("input", { name: "confirm", autocomplete: "off", spellcheck: "false", oninput: (e) => { button.disabled = e.target.value !== confirm; } }));
   const box = h("dialog", { onclose: () => box.remove(), "aria-label": title },
     h("form", {
       method: "dialog",
-      oninput: () => { if (said.matches(".wrong")) said.replaceChildren(); },
+      oninput: () => { if (outcome.matches(".wrong")) outcome.replaceChildren(); },
       onsubmit: async (event) => {
         event.preventDefault();
         button.disabled = true;
-        said.className = "said";
-        said.textContent = "Working …";
+        outcome.className = "outcome";
+        outcome.textContent = "Working …";
         try {
           await run(Object.fromEntries(new FormData(event.target)));
           box.close();
           look();
         } catch (error) {
-          said.className = "said wrong";
-          said.replaceChildren(h("p", {}, sentence(error.message)));
-          if (error.hint) said.append(h("p", { class: "advice" }, prose(hint_for(event.target, error.hint))));
+          outcome.className = "outcome wrong";
+          outcome.replaceChildren(h("p", {}, sentence(error.message)));
+          if (error.hint) outcome.append(h("p", { class: "advice" }, prose(hint_for(event.target, error.hint))));
           button.disabled = false;
           if (!box.contains(document.activeElement)) button.focus(); // disabling it took the focus away
           box.scrollTop = box.scrollHeight;
         }
       },
     },
-      h("h2", {}, title), text && h("p", {}, text), fields, typed, said,
+      h("h2", {}, title), text && h("p", {}, text), fields, typed, outcome,
       h("div", { class: "buttons" }, h("button", { type: "button", onclick: () => box.close() }, "Cancel"), button)));
   document.body.append(box);
   box.showModal();
