@@ -161,6 +161,27 @@ def test_a_new_worker_finds_the_holes_that_its_predecessor_may_have_missed(tmp_p
     assert search.records(1000, 1003, set()) == [punched]
 
 
+@pytest.mark.real
+def test_a_period_counts_as_searched_only_after_its_changes_were_sent(tmp_path: Path) -> None:
+    os.setxattr(tmp_path, "trusted.a.xtime", struct.pack("!II", 995, 0))
+    punched, notes = brick_file(tmp_path, "punched", on_disk=995, for_clients=100), {}
+    search = unlogged.Unlogged(brick_files.Brick(str(tmp_path)), "trusted.a.b", notes.update, 990)
+    assert search.records(1000, 1003, set()) == [punched]
+    assert notes["unsearched"] == 990
+    assert search.records(1003, 1003, set()) == []
+    assert notes["unsearched"] == 0
+
+
+@pytest.mark.real
+def test_an_arbiter_finds_a_hole_by_the_markers_time(tmp_path: Path) -> None:
+    punched = brick_file(tmp_path, "punched", on_disk=100, for_clients=100)
+    os.truncate(tmp_path / "punched", 0)
+    for path in (tmp_path, tmp_path / "punched"):
+        os.setxattr(path, "trusted.a.xtime", struct.pack("!II", 1001, 0))
+    search = unlogged.Unlogged(brick_files.Brick(str(tmp_path)), "trusted.a.b", lambda **_: None)
+    assert search.records(1000, 1003, set()) == [punched]
+
+
 def test_the_receiver_sets_no_attribute_that_glusterfs_takes_for_a_command() -> None:
     assert all(map(attributes.is_copied, ("security.NTACL", "system.posix_acl_default")))
     assert not any(

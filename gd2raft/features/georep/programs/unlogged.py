@@ -14,6 +14,7 @@ import contextlib
 import math
 import os
 import stat
+import struct
 import time
 from collections.abc import Callable, Iterator
 
@@ -54,17 +55,19 @@ class Unlogged:
         if end <= self._searched or (began := time.monotonic()) < self._not_before:
             self._note_pause(self._searched if end > self._searched else 0)
             return []
-        changed = _changed(self._brick, self._searched, end, self._is_marked)
+        changed = _changed(self._brick, self._searched, end, self._is_marked, self._time_of_change)
         if moves:
-            changed = _changed(self._brick, self._searched, math.inf, lambda _: True, "st_ctime")
+            changed = _changed(
+                self._brick, self._searched, math.inf, lambda _: True, _time_of_arrival
+            )
         found = [gfid for gfid, moment in changed if moment >= self._compared.get(gfid, 0)]
         self._compared.update(dict.fromkeys(found if moves else (), time.time()))
         self._compared = {gfid: at for gfid, at in self._compared.items() if at >= end}
-        self._searched = end
+        since, self._searched = self._searched, end
         self._not_before = began + (time.monotonic() - began) * PAUSE_FACTOR
         if found:
             self._note(unlogged=end)
-        self._note_pause(0)
+        self._note_pause(since if found else 0)  # The next call comes after they were sent.
         return found
 
     def has_searched(self, end: int) -> bool:
@@ -79,13 +82,29 @@ class Unlogged:
     def _is_marked(self, directory: str) -> bool:
         return int.from_bytes(os.getxattr(directory, self._xtime)[:4], "big") >= self._searched
 
+    def _time_of_change(self, path: str, status: os.stat_result) -> float:
+        """An arbiter's files are empty and are never written, so only the marker has their time."""
+        if not status.st_size:
+            with contextlib.suppress(OSError, struct.error):
+                seconds, microseconds = struct.unpack("!II", os.getxattr(path, self._xtime))
+                return float(seconds + microseconds / 1e6)
+        return _time_of_write(path, status)
+
+
+def _time_of_write(_: str, status: os.stat_result) -> float:
+    return status.st_mtime if status.st_size else -math.inf
+
+
+def _time_of_arrival(_: str, status: os.stat_result) -> float:
+    return status.st_ctime if status.st_size else -math.inf
+
 
 def hidden_changes(brick: Brick, since: int) -> Iterator[str]:
     """Yield every file of the brick whose contents changed later than the time that clients see.
 
     A punched hole is such a change. No comparison of sizes and times can find it.
     """
-    for gfid, moment in _changed(brick, since, math.inf, lambda _: True):
+    for gfid, moment in _changed(brick, since, math.inf, lambda _: True, _time_of_write):
         if (times := brick.client_times(gfid)) and moment > times[1] + WRITE_DELAY_S:
             yield gfid
 
@@ -95,7 +114,7 @@ def _changed(
     since: int,
     until: float,
     is_searched: Callable[[str], bool],
-    stamp: str = "st_mtime",
+    time_of: Callable[[str, os.stat_result], float],
 ) -> Iterator[tuple[str, float]]:
     """Yield the gfid and the time of each file that was last changed on the disk in a period."""
     pending = [brick.path]
@@ -106,10 +125,12 @@ def _changed(
                 name = path.removeprefix(brick.path)
                 if stat.S_ISDIR(status.st_mode) and not name.startswith("/.glusterfs"):
                     pending.append(path)
-                elif stat.S_ISREG(status.st_mode) and since <= getattr(status, stamp) < until:
+                elif (
+                    stat.S_ISREG(status.st_mode) and since <= (at := time_of(path, status)) < until
+                ):
                     gfid = brick.gfid_at(name)
-                    if gfid and status.st_size and brick.status(gfid):
-                        yield gfid, getattr(status, stamp)
+                    if gfid and brick.status(gfid):
+                        yield gfid, at
 
 
 def _listing(directory: str) -> Iterator[tuple[str, os.stat_result]]:
