@@ -30,6 +30,8 @@ class Names:
     def __init__(self, brick: Brick, delivery: Delivery) -> None:
         self._brick, self._delivery = brick, delivery
         self._attempt = 0
+        self._unplaced: set[tuple[str, str]] = set()
+        """The gfids and former names of files that were renamed into an unrecorded directory."""
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._settle)
@@ -52,7 +54,7 @@ class Names:
         self._give_up(crawler, [each for each in failures if _has_lost_source(each[0])])
         time.sleep(CACHE_S if failures else 0)
         records = [record for each in failures for record in self._records(each[0])]
-        if records := [*records, *self._outdated(applied), *_displaced(applied)]:
+        if records := [*records, *self._outdated(applied), *self._displaced(applied)]:
             self._attempt += 1
             hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
             self._attempt -= 1
@@ -91,16 +93,32 @@ class Names:
             if not is_here and not _unless_gone(gfid_of, name) and is_complete():
                 yield f"E {gfid} UNLINK {hints.escaped(name.removeprefix(BY_GFID))}"
 
+    def _displaced(self, applied: Iterable[Entry]) -> Iterator[str]:
+        """Yield the deletions of files that were replaced by a rename which gsyncd cannot repeat.
 
-def _displaced(applied: Iterable[Entry]) -> Iterator[str]:
-    """Yield the deletions of files that were replaced by a file which has since been deleted.
+        No record names the replaced file. A deletion with the wrong gfid makes gsyncd look at the
+        file that has the name, and remove it if the primary disagrees.
+        """
+        for name in self._targets_of_lost_renames(applied):
+            if not name.startswith(NO_PARENT) and not _unless_gone(gfid_of, name) and is_complete():
+                yield f"E {ROOT} UNLINK {hints.escaped(name.removeprefix(BY_GFID))}"
 
-    gsyncd skips such a rename, and no record names the replaced file. A deletion with the wrong
-    gfid makes gsyncd look at the file that has the name, and remove it if the primary disagrees.
-    """
-    for name in (e["entry1"] for e in applied if e["op"] == "RENAME" and not e["stat"]):
-        if not name.startswith(NO_PARENT) and not _unless_gone(gfid_of, name) and is_complete():
-            yield f"E {ROOT} UNLINK {hints.escaped(name.removeprefix(BY_GFID))}"
+    def _targets_of_lost_renames(self, applied: Iterable[Entry]) -> Iterator[str]:
+        """A rename is lost if its file has since been deleted, or if its record lacks the directory.
+
+        In the second case, the operation that takes the name away again reveals the directory.
+        """
+        for operation in applied:
+            gfid, target = operation["gfid"], operation.get("entry1", "")
+            if (left := (gfid, os.path.basename(operation["entry"]))) in self._unplaced:
+                self._unplaced.remove(left)
+                yield operation["entry"]
+            if target.startswith(NO_PARENT):
+                name = os.path.basename(target)
+                if name not in map(os.path.basename, self._brick.names(gfid)):
+                    self._unplaced.add((gfid, name))
+            elif target and not operation["stat"]:
+                yield target
 
 
 def _has_lost_source(operation: Entry) -> bool:
