@@ -121,7 +121,8 @@ def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -
         until("the old primary knows", lambda: "was promoted" in json.dumps(session(primary)))
         assert not (there / "unsent").exists()
 
-        with secondary.hosts[0].path(f"{machine.BRICKS}/w/rots").open("r+b") as file:
+        rotten = secondary.hosts[0].path(f"{machine.BRICKS}/w/rots")
+        with rotten.open("r+b") as file:
             file.write(b"rot")
         for site, name in ((primary, "v"), (secondary, "w")):  # Workers compare recent files again.
             os.utime(site.hosts[0].path(f"{machine.BRICKS}/{name}/rots"), (1, 1))
@@ -129,7 +130,7 @@ def test_a_failback_after_a_forced_failover_merges_the_changes_of_both_sites() -
         assert "'/unsent' was created" in refusal(primary, "georep", "failback", "v")
         assert "deep check" in primary.gd2("georep", "failback", "v", "force").stderr
         until("the merged sites are compared", lambda: "/rots (contents)" in health(primary))
-        assert (there / "rots").read_text().startswith("rot")
+        assert rotten.read_text().startswith("rot")  # A mount would keep these bytes in its cache.
         primary.gd2("georep", "repair", "v", "--wait")
         assert_read_only(there)
         assert (here / "before/empty").read_text() == "no longer empty"
@@ -198,6 +199,9 @@ def test_a_session_survives_a_replaced_brick_a_lost_host_a_dead_monitor_and_a_re
         until("the roles settle", lambda: states(primary) == ["Active", "Passive"])
 
         primary.gd2("georep", "pause", "v")
+        passive = primary.hosts[1].path(f"{machine.BRICKS}/v")
+        for name in (name for name in os.listxattr(passive) if name.endswith(".stime")):
+            os.removexattr(passive, name)  # A passive brick copies this mark only now and then.
         trees.change(here / "before")  # Only the changelogs know these deletions and renames.
         primary.gluster(
             "volume",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import random
@@ -81,6 +82,12 @@ def connect(primary: Site, secondary: Site, *options: str, before: str = "") -> 
     token = secondary.gd2("georep", "invite", "w").stdout.strip()
     assert "arrived intact" in primary.gd2("georep", "create", "v", token).stdout
     return pair
+
+
+def read_open_changelog(directory: Path) -> bytes:
+    with contextlib.suppress(FileNotFoundError):
+        return (directory / "CHANGELOG").read_bytes()
+    return b""
 
 
 def write_images(top: Path, count: int) -> None:
@@ -233,7 +240,7 @@ def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_betwe
             primary,
             secondary,
             *SHARDED,
-            before=each("echo $i | tee a$i d$i o$i h$i r$i; mkdir x$i"),
+            before=each("echo $i | tee a$i d$i o$i h$i q$i r$i; mkdir x$i"),
         )
         pair.catch_up()
         primary.gd2("georep", "pause", "v")
@@ -241,7 +248,10 @@ def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_betwe
         primary.gluster("volume", "add-brick", "v", primary.brick("v2"), "force")
         primary.gd2("volume", "rebalance", "v", "start", "--wait")
         pair.shell(each("mv b$i c$i; rm d$i; mv n$i o$i; mv y$i z$i"))
-        pair.shell(each("echo new > s$i; mv s$i r$i; rm r$i"))
+        pair.shell(each("echo new > s$i; mv s$i r$i; rm r$i; echo new > t$i; mv t$i q$i"))
+        changelogs = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs")
+        wait_for("the changelog is closed", lambda: b"/q" not in read_open_changelog(changelogs))
+        pair.shell(each("rm q$i"))
         primary.gd2("georep", "resume", "v")
         assert pair.differences() == []
         assert "given up" not in primary.gd2("georep", "status", "v").stdout
@@ -273,6 +283,27 @@ def test_files_arrive_whole_after_the_secondary_was_full() -> None:
         assert secondary.hosts[0].path(f"{disk}/1").read_bytes().startswith(b"rot")
         assert pair.run("repair", "v", "--no-copies")[0] == 0
         assert pair.differences() == []
+
+
+@long
+def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(1, 2)) as (primary, secondary):
+        disk = f"{machine.BRICKS}/w"
+        for at in (0, 1):
+            secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=6m", "tmpfs", disk, at=at)
+        pair = connect(primary, secondary)
+        pair.shell("head -c 8M /dev/urandom > f")
+        wait_for("health names the cause", lambda: "No space left" in pair.health(), 90, every=1.0)
+        primary.gd2("georep", "pause", "v")
+        copies = [host.path(f"{disk}/f") for host in secondary.hosts]
+        for at, copy in enumerate(copies):
+            with copy.open("r+b") as file:
+                file.seek(at * MIB)
+                file.write(bytes(4096))
+            secondary.run("mount", "-o", "remount,size=20m", disk, at=at)
+        primary.gd2("georep", "resume", "v")
+        assert pair.differences() == []
+        assert len({path.read_bytes() for path in (pair.here / "f", *copies)}) == 1
 
 
 @long

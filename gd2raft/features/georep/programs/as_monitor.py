@@ -10,7 +10,7 @@ import socket
 import time
 
 from . import patches
-from .session_files import launch, session_file
+from .session_files import launch, reset_notes
 
 CONNECT_S = 5.0
 
@@ -21,7 +21,7 @@ def adjust() -> None:
         time.sleep(patches.POLL_S)
     stop_other_monitor(wanted["pid_file"])
     for brick in wanted["sockets"]:
-        session_file("worker", brick, ".json").unlink(missing_ok=True)
+        reset_notes(brick)
     patches.wrap("monitor.startup", lambda startup, go_daemon: startup(False))
     socket.setdefaulttimeout(CONNECT_S)  # It tries each host of the secondary without a timeout.
 

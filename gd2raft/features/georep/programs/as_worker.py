@@ -48,10 +48,11 @@ def apply_position(brick: str, wanted: dict[str, Any]) -> None:
 
 
 def note_if_added(notes: Notes, wanted: dict[str, Any]) -> None:
-    """Note whether the brick has joined during the session and has yet to finish its full crawl.
+    """Note whether the brick is new to the session and has yet to finish its first full crawl.
 
-    A rebalance can move a file there that the secondary already has, and a full crawl would not
-    notice that it was then renamed or deleted. Such a brick also sends all of its changelogs.
+    The secondary may already have its files, from an interrupted crawl, from another replica or
+    from before a rebalance. A full crawl would not notice that they were then renamed or deleted,
+    so such a brick also sends all the changelogs that it has recorded during the session.
     """
     brick, prefix = notes.brick.path, wanted["xattr_prefix"]
     is_new = f"{prefix}.stime" not in os.listxattr(brick)
@@ -132,7 +133,7 @@ def adjust() -> None:
     patches.poll_quickly("primary", "crawl")
     read_changelogs_directly(role, notes)
     delivery = Delivery(brick, notes, wanted["invited"])
-    hints.install(brick, delivery.written)
+    hints.install(brick, delivery.transfers.written)
     delivery.install()
     Names(brick, delivery).install()
     Unwritable(notes, delivery).install()
@@ -172,10 +173,11 @@ def read_changelogs_directly(role: Role, notes: Notes) -> None:
 
     def register_with_notes(brick: str, work: str, *_: object) -> None:
         register(brick, work)
-        created = Index(index_paths(brick)[-1]).created
-        if notes.notes["added"] and created > wanted["first_started"]:
-            reader.continue_from(created)
-            patches.wrap("primary.GPrimaryCommon.crawlwrap", partial(_crawl_until, created))
+        if notes.notes["added"]:
+            started = int(min(wanted["first_started"], time.time()))  # It is another peer's time.
+            first = max(Index(index_paths(brick)[-1]).created, started)
+            reader.continue_from(first)
+            patches.wrap("primary.GPrimaryCommon.crawlwrap", partial(_crawl_until, first))
         threading.Thread(target=reader.rescue.run, daemon=True).start()
         notes.update(registered=int(time.time()))
 

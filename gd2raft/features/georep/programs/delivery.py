@@ -7,25 +7,17 @@ import errno
 import os
 import re
 import stat
-import threading
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
 from . import attributes, patches
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS, Brick, gfid_of
-from .session_files import Notes, printable
+from .session_files import Notes
 from .shards import DIRECTORY
+from .transfers import GONE, OF_VOLUME, Transfers
 
-OF_VOLUME = (
-    *(errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.ENOMEM, errno.EPIPE),
-    *(errno.ENOTCONN, errno.ECONNABORTED),
-)
-"""The errors that are not one file's fault. The worker exits, and repeats its batch later."""
-GONE = (errno.ENOENT, errno.ESTALE)
-RSYNC_COST_BYTES, FILE_COST_BYTES, BATCH_MAX = 4 << 20, 128 << 10, 500
-RSYNC_FATAL, RSYNC_PARTIAL = 11, 23
-RSYNC_ERROR = re.compile(r'"(.+)".*: (.+) \((\d+)\)$', re.MULTILINE)
+BATCH_MAX = 500
 IN_SHARDS = f"{BY_GFID}{SHARDS}/"
 
 Entry = dict[str, Any]
@@ -35,22 +27,17 @@ Entry = dict[str, Any]
 class Delivery:
     def __init__(self, brick: Brick, notes: Notes, invited: bool) -> None:
         self._brick, self._notes = brick, notes
-        self.written: set[str] = set()
-        """The gfids in the current batch whose contents must be compared."""
-        self.failed: dict[str, int] = {}
-        """The gfids that rsync could not copy in the current try, each with its error number."""
+        self.transfers = Transfers(notes, lambda: self.has_receiver)
         self.has_receiver = invited
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
         self.applied: list[Entry] = []
         """The latest operations on names, without those on shards."""
         self._server: Any = None
-        self._rsync = threading.local()
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
-        patches.wrap("resource.SSH.rsync", self._transfer)
-        patches.wrap("syncdutils.Popen.__init__", self._start_program)
+        self.transfers.install()
 
     def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
         self._server = remote.server
@@ -112,7 +99,7 @@ class Delivery:
                         {"gfid_mismatch": False, "name_mismatch": False, "dst": False},
                     )
                 ]
-            is_written = subject(items[0]).removeprefix(BY_GFID) in self.written
+            is_written = subject(items[0]).removeprefix(BY_GFID) in self.transfers.written
             if method == "meta_ops" and error.errno == errno.EIO and is_written:
                 return []  # rsync sets the same attributes, or reports the file.
             # The worker of another brick may not have created the file yet, and then sends it all.
@@ -129,106 +116,18 @@ class Delivery:
     def skip(self, name: str, reason: str) -> None:
         self._notes.skip(self._brick.with_paths(name), reason)
 
-    def _start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
-        if (options := getattr(self._rsync, "options", None)) is not None:
-            argv = [argv[0], *options, *argv[1:]] if "--files-from=-" in argv else argv
-            communicate = program.communicate
-
-            def keep_errors() -> tuple[Any, Any]:
-                output, self._rsync.errors = communicate()
-                return output, self._rsync.errors
-
-            program.communicate = keep_errors
-        text = {"errors": "surrogateescape"} if named.get("universal_newlines") else {}
-        start(program, argv, **named | text)
-
-    def _transfer(self, rsync: Any, remote: Any, files: list[str], last_try: bool = False) -> Any:
-        """Run rsync so that it compares contents, and does not trust a file's size and time."""
-        gfids = dict.fromkeys(name.removeprefix(BY_GFID) for name in files)
-        # Files without a data record get a second rsync if that is cheaper than reading them.
-        unwritten = {gfid: self._brick.status(gfid) for gfid in gfids if gfid not in self.written}
-        cost = sum(FILE_COST_BYTES + (each.st_size if each else 0) for each in unwritten.values())
-        groups: dict[str, dict[str, str]] = {}
-        for gfid in gfids:
-            trusted = gfid in unwritten and cost > RSYNC_COST_BYTES
-            name, option = self._path_for_rsync(gfid), "" if trusted else "--ignore-times"
-            if gfid == ROOT:
-                name, option = ".", "--exclude=/*"
-            groups.setdefault(option, {})[name] = gfid
-        runs = [self._run(partial(rsync, remote), n, o, last_try) for o, n in groups.items()]
-        return max(runs, key=lambda run: (run.returncode not in (0, 23, 24), run.returncode != 0))
-
-    def _path_for_rsync(self, gfid: str) -> str:
-        """Name a directory or a shard by its path, and any other file by its gfid.
-
-        rsync 3.5 opens a directory to set its attributes and ACLs, and silently skips them if it
-        cannot. A directory cannot be opened by its gfid.
-        """
-        for entry in self._entries(gfid) if self.has_receiver else ():
-            if entry.startswith(SHARDS):
-                return DIRECTORY + entry.removeprefix(SHARDS)
-        return self._brick.directory(gfid).removeprefix("/") or BY_GFID + gfid
-
-    def _entries(self, gfid: str) -> list[str]:
-        """Return a file's names. If a rebalance has moved it, ask the mount whether it is a shard."""
-        if self._brick.status(gfid):
-            return self._brick.entries(gfid)
-        with contextlib.suppress(OSError):
-            path = os.fsdecode(os.getxattr(BY_GFID + gfid, "glusterfs.gfid2path")).rstrip("\0")
-            return [path.replace(f"/{DIRECTORY}", SHARDS, 1)]
-        return []
-
-    def _run(
-        self, rsync: Callable[..., Any], gfids: dict[str, str], option: str, last_try: bool
-    ) -> Any:
-        """Copy the files, given by their names for rsync. Continue after one that stops rsync."""
-        run, others = self._run_once(rsync, gfids, option, last_try)
-        has_failed = False
-        while run.returncode == RSYNC_FATAL and len(others) < len(gfids):
-            gfids, has_failed, run.returncode = others, True, RSYNC_PARTIAL
-            if gfids:
-                run, others = self._run_once(rsync, gfids, option, last_try)
-        if has_failed:
-            run.returncode = run.returncode or RSYNC_PARTIAL
-        return run
-
-    def _run_once(
-        self, rsync: Callable[..., Any], gfids: dict[str, str], option: str, last_try: bool
-    ) -> tuple[Any, dict[str, str]]:
-        """Return the finished rsync, and the files that had no error of their own."""
-        self._rsync.options, self._rsync.errors = option.split(), ""
-        run, others = rsync(list(gfids), log_err=last_try), dict(gfids)
-        found = RSYNC_ERROR.findall(self._rsync.errors or "") if run.returncode else []
-        for path, reason, number in found:
-            name = re.sub(rf"^.*((\.gfid|\.shard)/{GFID})", r"\1", path)
-            if int(number) in OF_VOLUME:
-                run.returncode = RSYNC_FATAL
-                self._notes.update(cause=f"cannot copy {self._printable(name)}: {reason}")
-                return run, gfids
-            if int(number) in GONE:
-                continue
-            if gfid := others.pop(name, ""):
-                self.failed[gfid] = int(number)
-            if last_try:
-                self.skip(name, reason)
-        return run, others
-
-    def _printable(self, name: str) -> str:
-        return printable(self._brick.with_paths(name))
-
     def _finish_batch(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
         """Send the remaining attributes after the data, because a write removes some of them."""
         done = wait(crawler)
-        names = crawler.datas_in_batch if self.has_receiver else ()
-        gfids = sorted({name.removeprefix(BY_GFID) for name in names} - set(self.failed))
-        gfids = [
-            gfid for gfid in gfids if not self._path_for_rsync(gfid).startswith(f"{DIRECTORY}/")
-        ]
+        sent = {name.removeprefix(BY_GFID) for name in crawler.datas_in_batch}
+        gfids = sorted(sent - set(self.transfers.failed)) if self.has_receiver else []
+        path_of = self.transfers.path_for_rsync
+        gfids = [gfid for gfid in gfids if not path_of(gfid).startswith(f"{DIRECTORY}/")]
         for start in range(0, len(gfids), BATCH_MAX):
             self._send_times(gfids[start : start + BATCH_MAX])
             self._send_attributes(gfids[start : start + BATCH_MAX])
         if done:
-            self.written.clear()
+            self.transfers.finish_batch(sent)
         return done
 
     def _send_times(self, gfids: Iterable[str]) -> None:

@@ -16,9 +16,10 @@ from typing import Any
 
 from . import attributes, hints
 from .brick_files import ROOT, Brick, gfid_of, is_complete
-from .delivery import BATCH_MAX, OF_VOLUME, Delivery
+from .delivery import BATCH_MAX, Delivery
 from .session_files import session_file
 from .shards import last_shard, shard_path
+from .transfers import OF_VOLUME
 from .unlogged import hidden_changes
 
 RECORDS_FILE = "RESEND.0"

@@ -21,6 +21,8 @@ from urllib.parse import quote_plus
 from .brick_files import Brick
 
 UNSUPPORTED_FILE = "unsupported"
+LASTING_NOTES = ("added", "removed", "rewrite")
+"""The notes about unfinished work, which outlast a pause and a reboot."""
 CLEAN_UP = """
 read -r _
 for mount in "$1"/gsyncd-aux-mount-*; do umount -l "$mount"; rmdir "$mount"; done
@@ -56,6 +58,18 @@ def note_unsupported(text: str) -> None:
         path.unlink(missing_ok=True)
 
 
+def _write_json(path: Path, values: dict[str, Any]) -> None:
+    draft = path.with_suffix(".new")
+    draft.write_text(json.dumps(values))
+    draft.replace(path)
+
+
+def reset_notes(brick: str) -> None:
+    """Forget the process and the faults of a brick's earlier worker."""
+    notes = read_json(path := session_file("worker", brick, ".json"))
+    _write_json(path, {name: notes[name] for name in LASTING_NOTES if name in notes})
+
+
 class Notes(logging.Handler):
     """Records what gsyncd reports only in its log."""
 
@@ -65,14 +79,12 @@ class Notes(logging.Handler):
         self.path = session_file("worker", brick.path, ".json")
         self.notes = read_json(self.path)
         host = option("--resource-remote").rpartition("@")[2]
-        attempts = max(self.notes.get("attempts", 0), 1) + 1 if self.notes else 1
+        attempts = max(self.notes.get("attempts", 0), 1) + 1 if "pid" in self.notes else 1
         self.update(pid=os.getpid(), host=host, registered=0, attempts=attempts)
 
     def update(self, **values: object) -> None:
         self.notes.update(values)
-        draft = self.path.with_suffix(".new")
-        draft.write_text(json.dumps(self.notes))
-        draft.replace(self.path)
+        _write_json(self.path, self.notes)
 
     def progressed(self) -> None:
         """Record that the worker has done its work, which alone ends an earlier fault."""

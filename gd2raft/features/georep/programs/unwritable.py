@@ -47,9 +47,9 @@ class Unwritable:
 
     def _finish_try(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
         """Replace the damaged copies whose contents this batch would overwrite anyway."""
-        done, failed = wait(crawler), self._delivery.failed
+        done, failed = wait(crawler), self._delivery.transfers.failed
         damaged = {gfid for gfid, number in failed.items() if number == errno.EIO}
-        damaged = (damaged & self._delivery.written) - self._replaced
+        damaged = (damaged & self._delivery.transfers.written) - self._replaced
         self._replaced |= damaged
         failed.clear()
         if gfids := [gfid for gfid in damaged if self._brick.status(gfid) and _is_readable(gfid)]:
@@ -78,11 +78,12 @@ class Unwritable:
         ]
 
     def _report_if_passive(self, is_active: Callable[[Any], bool], crawler: Any) -> bool:
-        """Report the removed copies if another worker has taken over, which does not know of them."""
-        if not (active := is_active(crawler)) and self._notes.notes.get("removed"):
-            for gfid in self._notes.notes["removed"]:
-                self._delivery.skip(BY_GFID + gfid, "its damaged copy was removed")
-            self._notes.update(removed=[])
+        """Report the unfinished copies if another worker has taken over, which has no such notes."""
+        notes, active = self._notes.notes, is_active(crawler)
+        if not active and (gfids := {*notes.get("removed", ()), *notes.get("rewrite", ())}):
+            for gfid in gfids:
+                self._delivery.skip(BY_GFID + gfid, "a write to its copy failed")
+            self._notes.update(removed=[], rewrite=[])
         return active
 
 
