@@ -356,8 +356,8 @@ def test_a_tmpfs_without_extended_attributes_is_not_used(
         ("test", "git glusterfs-client glusterfs-server procps", "test"),
         ("check", "", "dev"),
         ("docs", "", ""),
-        ("package", "binutils git", ""),
-        ("bundle", "", ""),
+        ("package", "binutils git", "csi"),
+        ("bundle", "", "csi"),
     ],
 )
 def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, packages, extra):

@@ -1,5 +1,5 @@
 """Builds dist/gd2raft-VERSION.tar, which contains the wheel of this checkout, the wheels of its
-locked dependencies, and the install script.
+locked dependencies (including those of the Kubernetes driver), and the install script.
 
     .venv/bin/python docs/deploy/package/bundle.py [FILE]
 
@@ -56,11 +56,11 @@ def normal(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def needed(name: str, found: set[str]) -> set[str]:
+def needed(name: str, found: set[str], extra: str = "") -> set[str]:
     """Collect the dependencies of `name` from the metadata in this environment."""
     for line in distribution(name).requires or []:
         wanted = Requirement(line)
-        if (wanted.marker is None or wanted.marker.evaluate({"extra": ""})) and normal(
+        if (wanted.marker is None or wanted.marker.evaluate({"extra": extra})) and normal(
             wanted.name
         ) not in found:
             found.add(normal(wanted.name))
@@ -77,7 +77,7 @@ def locked(names: set[str]) -> str:
 
 
 def dependencies() -> list[Path]:
-    requirements = locked(needed("gd2raft", set()))
+    requirements = locked(needed("gd2raft", set(), "csi"))
     directory = (
         KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
     )

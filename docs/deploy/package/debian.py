@@ -3,162 +3,27 @@ release whose Python version is in PYTHONS.
 
     .venv/bin/python docs/deploy/package/debian.py [FILE]
 
-The package includes all Python dependencies in their locked versions, so it installs offline.
-/usr/lib/gd2raft is a virtual environment like that of `python3 -m venv`, but it has site-packages
-for several Python versions. /usr/bin/python3 therefore finds matching packages even after a system
-upgrade. Files that are the same for all versions are stored once, in `shared`.
-
-    /usr/lib/gd2raft/bin/                           python3, and the commands that /usr/bin links to
-    /usr/lib/gd2raft/shared/                        gd2raft, and packages for any Python
-    /usr/lib/gd2raft/lib/python3.N/site-packages/   packages compiled for Python 3.N
-
-The maintainer scripts are in debian/, next to this file. The build is reproducible.
+file_tree.py lays out the files, and the maintainer scripts are in debian/. The build is reproducible.
 """
 
 from __future__ import annotations
 
-import gzip
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
-import zipfile
 from importlib.metadata import version
 from pathlib import Path
 
 import bundle
-from packaging.tags import Tag, compatible_tags, cpython_tags, platform_tags
-from packaging.utils import parse_wheel_filename
+import file_tree
+from file_tree import PYTHONS, committed, names, packed, write
 
-PYTHONS = ((3, 11), (3, 12), (3, 13))
-"""Debian 12, Ubuntu 24.04, Debian 13."""
 PARTS = bundle.ROOT / "docs/deploy/package/debian"
-HOME = Path("usr/lib/gd2raft")
-SHARED = HOME / "shared"
-PROGRAMS = {
-    "gd2": "gd2cli.main",
-    "gd2raft": "gd2raft.main",
-    "gd2raft-glusterd": "gd2raft.as_glusterd",
-}
-OWN_FILES = re.compile(r"gd2raft-[^/]*\.data/data/share/gd2raft/root/(.*[^/])")
-MOVES = {
-    "usr/local/lib/systemd/system/": "usr/lib/systemd/system/",
-    "usr/local/share/zsh/site-functions/": "usr/share/zsh/vendor-completions/",
-    "usr/local/share/": "usr/share/",
-}
-"""Maps the wheel's locations for system files to Debian's locations."""
 COMPRESSION = {"DPKG_DEB_COMPRESSOR_TYPE": "xz", "DPKG_DEB_COMPRESSOR_LEVEL": "2"}
 """Defaults for the variables of dpkg-deb(1), which the environment can override."""
-LIBC = re.compile(r"manylinux_2_(\d+)_")
-
-
-def names(python: tuple[int, int]) -> str:
-    return f"{python[0]}.{python[1]}"
-
-
-def tags_of(python: tuple[int, int]) -> set[Tag]:
-    """Return the wheel tags that this Python version supports on this platform."""
-    platforms = list(platform_tags())
-    return {
-        *cpython_tags(python, platforms=platforms),
-        *compatible_tags(python, platforms=platforms),
-    }
-
-
-def fits(wheel: Path, python: tuple[int, int]) -> bool:
-    return not parse_wheel_filename(wheel.name)[3].isdisjoint(tags_of(python))
-
-
-def wheels_for(python: tuple[int, int], here: list[Path]) -> list[Path]:
-    """Return the wheels for another Python, given the wheels `here` for the running one.
-
-    Compiled wheels are downloaded once for each lock file.
-    """
-    if python == sys.version_info[:2]:
-        return here
-    same = [wheel for wheel in here if fits(wheel, python)]
-    absent = {bundle.normal(wheel.name.split("-")[0]) for wheel in here if wheel not in same}
-    directory = here[0].parent.with_name(f"{here[0].parent.name}-{names(python)}")
-    if absent and not directory.exists():
-        print(f"package: fetching wheels for Python {names(python)} (once)", file=sys.stderr)
-        download(bundle.locked(absent), python, directory)
-    return sorted([*same, *directory.glob("*.whl")])
-
-
-def download(requirements: str, python: tuple[int, int], directory: Path) -> None:
-    new = directory.with_suffix(".new")
-    shutil.rmtree(new, ignore_errors=True)
-    with tempfile.NamedTemporaryFile("w", suffix=".txt") as file:
-        file.write(requirements)
-        file.flush()
-        words = [sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check"]
-        words += ["--no-deps", "--require-hashes", "--only-binary=:all:", "--dest", str(new)]
-        words += [f"--python-version={names(python)}", "--implementation=cp"]
-        words += [f"--abi=cp{python[0]}{python[1]}", "--abi=abi3", "--abi=none"]
-        words += [f"--platform={platform}" for platform in platform_tags()]
-        bundle.run([*words, "-r", file.name])
-    new.rename(directory)
-
-
-# ---- the tree of files
-
-
-def unpack(wheel: Path, target: Path) -> None:
-    """Unpack a wheel. None of our dependencies has data files or scripts that we need."""
-    with zipfile.ZipFile(wheel) as archive:
-        members = [name for name in archive.namelist() if ".data/" not in name.split("/")[0] + "/"]
-        archive.extractall(target, members)
-
-
-def lay_out(root: Path, own: Path, here: list[Path]) -> None:
-    sets = {python: wheels_for(python, here) for python in PYTHONS}
-    shared = set.intersection(*(set(wheels) for wheels in sets.values()))
-    for wheel in (own, *sorted(shared)):
-        unpack(wheel, root / SHARED)
-    for python, wheels in sets.items():
-        packages = root / HOME / "lib" / f"python{names(python)}" / "site-packages"
-        packages.mkdir(parents=True)
-        (packages / "shared.pth").write_text(f"/{SHARED}\n")
-        for wheel in wheels:
-            if wheel not in shared:
-                unpack(wheel, packages)
-    (root / HOME / "pyvenv.cfg").write_text(
-        "home = /usr/bin\ninclude-system-site-packages = false\n"
-    )
-    programs(root)
-    files_of_the_machine(root, own)
-    documentation(root)
-
-
-def programs(root: Path) -> None:
-    directory = root / HOME / "bin"
-    directory.mkdir()
-    (directory / "python3").symlink_to("/usr/bin/python3")
-    (root / "usr/bin").mkdir()
-    for name, module in PROGRAMS.items():
-        text = (
-            f"#!/{HOME}/bin/python3\nimport sys\n\nfrom {module} import main\n\nsys.exit(main())\n"
-        )
-        (directory / name).write_text(text)
-        (directory / name).chmod(0o755)
-        (root / "usr/bin" / name).symlink_to(f"../lib/gd2raft/bin/{name}")
-
-
-def files_of_the_machine(root: Path, own: Path) -> None:
-    """Install the units, the man pages, shell completion and the logrotate file."""
-    with zipfile.ZipFile(own) as archive:
-        for member in archive.namelist():
-            if (found := OWN_FILES.fullmatch(member)) is None:
-                continue
-            path = found[1]
-            for old, new in MOVES.items():
-                path = path.replace(old, new)
-            data = archive.read(member).replace(b"/opt/gd2raft/bin/", f"/{HOME}/bin/".encode())
-            if path.startswith("usr/share/man/"):
-                path, data = f"{path}.gz", packed(data)
-            write(root / path, data)
 
 
 def documentation(root: Path) -> None:
@@ -167,25 +32,7 @@ def documentation(root: Path) -> None:
     entry = f"gd2raft ({version('gd2raft')}) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n"
     entry += f" -- {maintainer()}  {committed('%cD')}\n"
     write(directory / "changelog.gz", packed(entry.encode()))
-    write(directory / "CHANGELOG.md.gz", packed((bundle.ROOT / "CHANGELOG.md").read_bytes()))
     write(root / "usr/share/lintian/overrides/gd2raft", (PARTS / "lintian-overrides").read_bytes())
-
-
-def packed(data: bytes) -> bytes:
-    return gzip.compress(data, 9, mtime=0)
-
-
-def write(path: Path, data: bytes) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_bytes(data)
-
-
-def committed(form: str) -> str:
-    """Return the last commit's time, which files get so that older bytecode is seen as stale."""
-    words = ["git", "log", "-1", f"--format={form}"]
-    return subprocess.run(
-        words, cwd=bundle.ROOT, check=True, capture_output=True, text=True
-    ).stdout.strip()
 
 
 # ---- control files for dpkg
@@ -209,7 +56,7 @@ def control(root: Path, wheels: list[Path]) -> None:
         "ARCHITECTURE": architecture,
         "PYTHON_MIN": names(PYTHONS[0]),
         "PYTHON_END": names((PYTHONS[-1][0], PYTHONS[-1][1] + 1)),
-        "LIBC": f"2.{max(int(found) for wheel in wheels for found in LIBC.findall(wheel.name)[:1])}",
+        "LIBC": file_tree.libc_needed(wheels),
         "SIZE": str(sum(path.lstat().st_size for path in files) // 1024),
     }
     text = (PARTS / "control").read_text()
@@ -234,24 +81,14 @@ def md5sums(root: Path, files: list[Path]) -> str:
     )
 
 
-def tidy(root: Path) -> None:
-    """Make modes and times reproducible, and strip debugging symbols."""
-    time = int(committed("%ct"))
-    libraries = [path for path in root.rglob("*.so*") if path.is_file()]
-    subprocess.run(["strip", "--strip-unneeded", *libraries], check=True)
-    for path in [root, *root.rglob("*")]:
-        if not path.is_symlink():
-            program = path.is_dir() or (path.stat().st_mode & 0o100 and path.suffix != ".so")
-            path.chmod(0o755 if program else 0o644)
-        os.utime(path, (time, time), follow_symlinks=False)
-
-
 def build(own: Path, here: list[Path], target: Path | None) -> Path:
     with tempfile.TemporaryDirectory(prefix="gd2-deb-") as temporary:
         root = Path(temporary) / "root"
         root.mkdir()
-        lay_out(root, own, here)
-        tidy(root)
+        file_tree.lay_out(root, own, here)
+        (root / "usr/share/zsh/site-functions").rename(root / "usr/share/zsh/vendor-completions")
+        documentation(root)
+        file_tree.tidy(root)
         control(root, here)
         made = Path(temporary) / "made"
         made.mkdir()
@@ -259,23 +96,13 @@ def build(own: Path, here: list[Path], target: Path | None) -> Path:
         environment = {**COMPRESSION, **os.environ, "SOURCE_DATE_EPOCH": committed("%ct")}
         subprocess.run(words, check=True, env=environment, stdout=subprocess.DEVNULL)
         (file,) = made.iterdir()
-        target = target or bundle.ROOT / "dist" / file.name
-        target.parent.mkdir(parents=True, exist_ok=True)
-        new = target.with_suffix(".new")
-        shutil.copyfile(file, new)
-        new.replace(target)
-    return target
+        return file_tree.publish(file, target)
 
 
 def main(words: list[str]) -> None:
-    if len(words) > 1 or words[:1] == ["--help"]:
-        raise SystemExit("usage: ./dev package [FILE]")
     if absent := [name for name in ("dpkg-deb", "strip") if shutil.which(name) is None]:
         raise SystemExit(f"package: needs {' and '.join(absent)} (Debian: dpkg, binutils)")
-    with bundle.alone():
-        own = bundle.own_wheel(bundle.ROOT / ".dev" / "wheel")
-        made = build(own, bundle.dependencies(), Path(words[0]).absolute() if words else None)
-    print(f"package: {made} for Python {', '.join(map(names, PYTHONS))}")
+    file_tree.run_builder(build, words)
 
 
 if __name__ == "__main__":
