@@ -1,0 +1,1 @@
+"""The protocol messages, which `./dev csi` generates."""
