@@ -134,7 +134,9 @@ def _unauthorized(
     # In these cases the daemon knows the cause, and the pool's secret is not the answer.
     if _field(items, "kind") or older_daemons.unauthorized_has_own_hint(reason, own_hint):
         hint = own_hint
-    return Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
+    problem = Problem(f"401 {reason}", hint=hint, lines=[used], trail=trail)
+    problem.code = _field(items, "code")
+    return problem
 
 
 def _items(body: Any) -> list[Mapping[str, Any]]:

@@ -281,6 +281,10 @@ TREE = {
             ),
         },
     ),
+    "csi": Branch(
+        "Provide volumes to Kubernetes.",
+        {"serve": Leaf("csi.command:serve", "Run the CSI driver on a Kubernetes node.")},
+    ),
     "takeover": Branch(
         "Switch from glusterd to gd2raft, or back.",
         {

@@ -28,6 +28,8 @@ ONLY_IN = {
     "cbor2": ("gd2raft/rpc", "gd2raft/store"),
     "jinja2": ("volgen/gd2volgen",),
     "click": ("cli/gd2cli",),
+    "grpclib": ("cli/gd2cli/csi",),
+    "google": ("cli/gd2cli/csi",),
     "rich": (),  # only bench/ uses it
     "pickle": ("gd2raft/features/georep/programs",),  # It restricts what gsyncd may unpickle.
     "marshal": (),

@@ -86,7 +86,8 @@ def load_cli() -> Callable[[], int]:
 
 def import_all(package: str) -> None:
     for module in pkgutil.walk_packages(importlib.import_module(package).__path__, f"{package}."):
-        if not module.name.endswith("__main__"):
+        # The CSI driver needs an extra that the first tier does not install.
+        if not module.name.endswith("__main__") and not module.name.startswith("gd2cli.csi."):
             importlib.import_module(module.name)
 
 

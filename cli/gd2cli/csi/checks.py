@@ -1,0 +1,43 @@
+"""The checks that several calls make before they change anything."""
+
+import threading
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+from grpclib import GRPCError, Status
+
+from gd2cli.csi.generated import csi_pb2 as csi
+
+_busy: dict[str, int] = {}
+
+
+def invalid(message: str) -> GRPCError:
+    return GRPCError(Status.INVALID_ARGUMENT, message)
+
+
+def require(request: object, *fields: str) -> None:
+    if missing := [field for field in fields if not getattr(request, field)]:
+        raise invalid(f"the request lacks {' and '.join(missing)}")
+
+
+def unsupported(capabilities: Iterable[csi.VolumeCapability]) -> str:
+    """Return why the driver cannot provide one of the capabilities, or ""."""
+    for capability in capabilities:
+        if not capability.HasField("mount"):
+            return "only volumeMode: Filesystem is supported"
+        if not capability.access_mode.mode:
+            return "the request lacks an access mode"
+        if "subdir-mount" in ",".join(capability.mount.mount_flags):
+            return "subdir-mount is not supported; name the directory in the volume handle"
+    return ""
+
+
+@contextmanager
+def exclusive(subject: str) -> Iterator[None]:
+    """Refuse other calls for this subject meanwhile, even after the caller has given up."""
+    if _busy.setdefault(subject, threading.get_ident()) != threading.get_ident():
+        raise GRPCError(Status.ABORTED, f"an earlier call for {subject} is still running")
+    try:
+        yield
+    finally:
+        del _busy[subject]

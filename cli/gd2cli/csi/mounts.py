@@ -1,0 +1,105 @@
+"""Starts GlusterFS clients, and binds their directories to other paths.
+
+GlusterFS's own subdirectory mounts fail while any brick lacks the directory, as after add-brick.
+The driver therefore mounts a volume's root temporarily. The client exits with its last mount.
+"""
+
+import ctypes
+import errno
+import os
+import signal
+import socket
+import subprocess
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+from grpclib import GRPCError, Status
+
+from gd2cli.csi.handles import Handle
+from gd2cli.wire import Endpoint
+from gd2raft import mount_table
+
+TEMPORARY = Path("/run/gd2raft-csi")
+LOGS = Path("/var/log/glusterfs")
+CONNECT_S, MOUNT_S = 2.0, 90.0
+MS_BIND, MNT_DETACH, UMOUNT_NOFOLLOW = 4096, 2, 8
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+@contextmanager
+def opened(peers: Sequence[Endpoint], handle: Handle, options: Sequence[str] = ()) -> Iterator[str]:
+    """Start a client, and yield a path that keeps meaning the handle's directory."""
+    with ExitStack() as stack:
+        path = tempfile.mkdtemp(dir=TEMPORARY)
+        stack.callback(remove, path)
+        _mount(peers, handle.volume, path, options)
+        for name in (".", *handle.parts):
+            try:  # A pod could have replaced a directory with a link to the node's own files.
+                descriptor = os.open(f"{path}/{name}", os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW)
+            except OSError as error:
+                raise OSError(error.errno, error.strerror, str(handle)) from None
+            stack.callback(os.close, descriptor)
+            path = f"/proc/self/fd/{descriptor}"
+        yield path
+
+
+def _mount(peers: Sequence[Endpoint], volume: str, point: str, options: Sequence[str]) -> None:
+    # A client would wait for a silent server for minutes before it tried the next one.
+    if (first := next(filter(_answers, peers), None)) is None:
+        hosts = ", ".join(peer.host for peer in peers)
+        raise GRPCError(Status.UNAVAILABLE, f"no peer answered at {hosts}; check GD2_ENDPOINTS")
+    servers = ",".join(dict.fromkeys(peer.host for peer in (first, *peers)))
+    log = LOGS / f"gd2raft-csi-{volume}.log"
+    joined = ",".join((f"log-file={log}", f"server-port={first.port}", *options))
+    done = run(["mount", "-t", "glusterfs", "-o", joined, f"{servers}:/{volume}", point], MOUNT_S)
+    if done.returncode or not at(point):  # `mount` can exit with 0 without mounting.
+        message = f"cannot mount volume {volume}; check that it is started: {done.stdout}"
+        raise GRPCError(Status.UNAVAILABLE, message)
+
+
+def _answers(peer: Endpoint) -> bool:
+    with suppress(OSError), socket.create_connection((peer.host, peer.port), CONNECT_S):
+        return True
+    return False
+
+
+def run(command: list[str], timeout_s: float, cwd: str = "/") -> subprocess.CompletedProcess[str]:
+    """Run a program. After a timeout, do not wait for it, because a hung mount defers SIGKILL."""
+    with tempfile.TemporaryFile("w+", errors="replace") as output:  # A client would hold a pipe.
+        process = subprocess.Popen(command, stdout=output, stderr=output, cwd=cwd, process_group=0)
+        try:
+            code = process.wait(timeout_s)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            message = f"{command[0]} did not finish within {timeout_s:g} s; check `gd2 health`"
+            raise GRPCError(Status.UNAVAILABLE, message) from None
+        output.seek(0)
+        return subprocess.CompletedProcess(command, code, output.read(1000).strip())
+
+
+def at(point: str) -> mount_table.Mount | None:
+    """Return the topmost mount at this path, without accessing it."""
+    parent, name = os.path.split(point.rstrip("/"))
+    real = os.path.join(os.path.realpath(parent), name)
+    return next((mount for mount in reversed(mount_table.mounts()) if mount.point == real), None)
+
+
+def shows(mount: mount_table.Mount, handle: Handle) -> bool:
+    return mount.source.endswith(f":/{handle.volume}") and mount.root == handle.path
+
+
+def bind(directory: str, point: str) -> None:
+    if _libc.mount(directory.encode(), os.fsencode(point), None, ctypes.c_ulong(MS_BIND), None):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), point)
+
+
+def remove(point: str) -> None:
+    """Unmount without asking the client, and remove the empty mount point."""
+    while _libc.umount2(os.fsencode(point), MNT_DETACH | UMOUNT_NOFOLLOW) == 0:
+        pass
+    if (number := ctypes.get_errno()) not in (errno.EINVAL, errno.ENOENT):
+        raise OSError(number, os.strerror(number), point)
+    with suppress(FileNotFoundError):
+        os.rmdir(point)
