@@ -36,6 +36,11 @@ root=$1/root group=$2 version=$3
 shift 3
 mkdir "$group"
 echo $$ > "$group/cgroup.procs"
+for own in $CONTROLLERS; do
+  mkdir "$own"
+  for file in cpuset.cpus cpuset.mems; do [ ! -e "$own/$file" ] || cat "$own/../$file" > "$own/$file"; done
+  echo $$ > "$own/cgroup.procs"
+done
 exec unshare --mount --cgroup --pid --fork --kill-child=KILL bash -c '
 set -e
 root=$0 version=$1
@@ -178,22 +183,25 @@ def _hierarchy() -> tuple[Path | None, str]:
 
 @contextlib.contextmanager
 def systemd_machine(
-    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0
+    disk_bytes: int, system: Path = Path("/"), neighbours: int = 0, controllers: bool = False
 ) -> Iterator[SystemdMachine]:
     """Boot a machine with an empty disk of that size as /dev/sdb.
 
     `system` is the directory with its root, which is not modified. The default is this machine's
-    root. `neighbours` is the number of further hosts in its rig, which have no systemd.
+    root. `neighbours` is the number of further hosts in its rig, which have no systemd. With
+    `controllers`, it gets its own group in every hierarchy of cgroup v1, as containers require.
     """
     base, version = _hierarchy()
     assert base is not None
     with Rig(1 + neighbours) as rig:
         host, group = rig.hosts[0], base / f"gd2-test-{os.getpid()}"
+        others = _controller_groups(group.name) if controllers else []
         make_root(host, system)
         host.run(["mkdir", "-p", f"{host.directory}/root{HERE}"])
         with _loop(host.directory / "disk", disk_bytes) as loop:
             words = ["bash", "-c", _BOOT_SCRIPT, "boot", host.directory, group, version, *DEVICES]
-            process = host.popen(["env", f"LOOP={loop}", *words], log="systemd.log")
+            variables = [f"LOOP={loop}", f"CONTROLLERS={' '.join(map(str, others))}"]
+            process = host.popen(["env", *variables, *words], log="systemd.log")
             try:
                 machine = SystemdMachine(rig, process)
                 until(machine.booted, "systemd is process 1", BOOT_S)
@@ -201,7 +209,17 @@ def systemd_machine(
             finally:
                 process.kill()
                 process.wait(BOOT_S)
-                until(lambda: _emptied(group), "the control group is empty", BOOT_S)
+                until(lambda: all(map(_emptied, [group, *others])), "the groups are empty", BOOT_S)
+
+
+def _controller_groups(name: str) -> list[Path]:
+    """Name a group below each of this process's own, so that their limits still apply."""
+    lines = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
+    return [
+        Path(f"/sys/fs/cgroup/{controllers}{path}", name)
+        for _, controllers, path in lines
+        if controllers not in ("", "name=systemd")
+    ]
 
 
 @contextlib.contextmanager
