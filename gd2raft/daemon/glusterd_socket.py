@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import socket
@@ -14,9 +15,12 @@ from gd2raft.daemon import process_name
 from gd2raft.feature_context import FeatureContext
 from gd2raft.port_mux import Handoff, PortMux
 from gd2raft.sunrpc.addresses import CREDENTIALS
+from gd2raft.tasks import cancel_tasks
 
 QUIET_S = 86_400.0
 """Idle timeout. An interactive `gluster` connects first and then waits for input."""
+CHECK_S = 1.0
+"""Interval between checks of the socket's file, which each upgrade of GlusterFS's RPM deletes."""
 
 log = structlog.get_logger("glusterd-socket")
 
@@ -45,14 +49,36 @@ async def serve(config: Config, context: FeatureContext, *, http: Handoff, sunrp
         return checked
 
     handoffs = {"http": for_root(http), "sunrpc": for_root(sunrpc)}
-    mux = PortMux(listener, handoffs, log=log, decide_s=QUIET_S)
-    inode = os.stat(path).st_ino
+    while listener is not None:
+        await _serve_until_lost(PortMux(listener, handoffs, log=log, decide_s=QUIET_S), Path(path))
+        log.info("another program removed the `gluster` command's socket; recreating it", path=path)
+        listener = listen(Path(path))
+
+
+async def _serve_until_lost(mux: PortMux, path: Path) -> None:
+    """Serve until the path no longer leads to this socket and no other process listens there."""
+    inode, serving = _inode(path), asyncio.create_task(mux.run())
+
+    def is_ours() -> bool:
+        return inode is not None and _inode(path) == inode
+
     try:
-        await mux.run()
+        while is_ours() or in_the_way(path):
+            await asyncio.wait([serving], timeout=CHECK_S)
+            if serving.done():
+                return serving.result()
     finally:
-        with contextlib.suppress(OSError):
-            if os.stat(path).st_ino == inode:  # Do not remove another process's socket.
-                os.unlink(path)
+        if is_ours():
+            with contextlib.suppress(OSError):
+                path.unlink()
+        await cancel_tasks(serving)
+
+
+def _inode(path: Path) -> int | None:
+    try:
+        return path.stat().st_ino
+    except OSError:
+        return None
 
 
 def listen(path: Path) -> socket.socket | None:
