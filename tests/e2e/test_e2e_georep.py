@@ -12,10 +12,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from kit import system_python
 from kit.georep import WAIT_S, assert_read_only, gsyncd_pids, session, until
 
 from bench.georep import machine, sessions, trees
 from bench.georep.sites import GD2RAFT, Site, sites
+from bench.rig.namespaces import Host
 from gd2raft.features.georep import records, turns
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
@@ -93,6 +95,29 @@ def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_los
         for site in (primary, secondary):
             until("no account is left", lambda site=site: "gd2geo-" not in passwd(site))  # type: ignore[misc]
             assert token not in site.gd2("--json", "events").stdout + site.logs()
+
+
+@long
+def test_replication_and_failover_work_where_the_systems_python_is_3_9(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    layer, furnish = system_python.layer("3.9", tmp_path), machine.furnish
+
+    def furnish_with_old_python(host: Host, release: int | None) -> None:
+        system_python.install(host, layer)
+        furnish(host, release)
+
+    monkeypatch.setattr(machine, "furnish", furnish_with_old_python)
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        here, there, _ = connect(primary, secondary)
+        worker = gsyncd_pids(primary, "worker")[0]
+        assert primary.run("readlink", f"/proc/{worker}/exe").stdout.endswith("python3.9\n")
+        for site in (primary, secondary):  # An upgrade of GlusterFS's RPM kills what this finds.
+            assert site.hosts[0].run(["pgrep", "-af", "gsyncd.py"], check=False).stdout == ""
+        trees.change(here / "before")
+        primary.gd2("georep", "failover", "v")
+        (there / "before/large").rename(there / "renamed")
+        trees.until_equal(there, here)
 
 
 def passwd(site: Site) -> str:
