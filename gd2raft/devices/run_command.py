@@ -11,17 +11,9 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from gd2raft import subprocesses
+from gd2raft.process.packages import install_hint
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-PACKAGES = {
-    "mkfs.xfs": "xfsprogs",
-    "xfs_growfs": "xfsprogs",
-    "resize2fs": "e2fsprogs",
-    "mount": "mount",
-    "umount": "mount",
-    "lvm": "lvm2",
-}
-"""The Debian package that provides each program."""
 COMMAND_S = 25.0
 OUTPUT_CHARS_MAX = 16 << 20
 SHOWN_CHARS_MAX = 400
@@ -84,10 +76,7 @@ async def run(words: Sequence[str], timeout_s: float = COMMAND_S, *, kill: bool 
     try:
         process = await subprocesses.start(words, env=system_environment())
     except FileNotFoundError:
-        package = PACKAGES.get(words[0])
-        raise NotInstalled(
-            f"{words[0]} is not installed", hint=f"apt-get install {package}" if package else ""
-        ) from None
+        raise NotInstalled(f"{words[0]} is not installed", hint=install_hint(words[0])) from None
     except OSError as error:
         raise ProvisionFailed(
             f"{words[0]} can't be started: {error.strerror}",

@@ -27,6 +27,7 @@ from gd2raft.process.command_line import (
     parse_command_line,
 )
 from gd2raft.process.handle import open_verified
+from gd2raft.process.packages import install_hint
 from gd2raft.process.pidfd import pidfd_open
 from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
@@ -34,11 +35,6 @@ from gd2raft.process.specs import Refusal
 _SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
 # Signals to reset in the child. Python ignores the first two.
 _SIGNALS = (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
-_PACKAGE = {
-    "glusterfsd": "glusterfs-server",
-    "glusterfs": "glusterfs-client",
-    "setsid": "util-linux",
-}
 
 
 class Spawned(msgspec.Struct, frozen=True):
@@ -159,12 +155,7 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
 def find_program(name: str) -> str:
     if found := shutil.which(name, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}"):
         return found
-    raise Refusal(
-        f"{name} was not found in PATH or in {_SYSTEM_PATH}",
-        f"install it (Debian: apt install {_PACKAGE[name]})"
-        if name in _PACKAGE
-        else "install the package that provides this program",
-    )
+    raise Refusal(f"{name} was not found in PATH or in {_SYSTEM_PATH}", install_hint(name))
 
 
 def check_brick(path: str) -> None:

@@ -12,6 +12,7 @@ from gd2raft.durable_files import write_durably
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process import installed
+from gd2raft.process.packages import install_hint
 from gd2raft.subprocesses import Outcome
 
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -19,16 +20,6 @@ PYTHON = "/usr/bin/python3"
 """The interpreter for which GlusterFS's packages install gsyncd."""
 PROGRAMS = Path(__file__).with_name("programs")
 SHIM, GATE = PROGRAMS / "gsyncd_shim.py", PROGRAMS / "gate.py"
-PACKAGES = {
-    "rsync": "rsync",
-    "ssh": "openssh-client",
-    "ssh-keyscan": "openssh-client",
-    "sshd": "openssh-server",
-    "gluster": "glusterfs-cli",
-    "useradd": "passwd",
-    "setpriv": "util-linux",
-    PYTHON: "python3",
-}
 Ran = Outcome
 FOR_PRIMARY = ("rsync", "ssh", PYTHON)
 FOR_SECONDARY = ("rsync", "sshd", "ssh-keyscan", "gluster", "useradd", "setpriv", PYTHON)
@@ -51,12 +42,12 @@ def check_installed(context: FeatureContext, programs: Sequence[str]) -> None:
         if shutil.which(program, path=PATH) is None:
             raise QueryFailed(
                 f"{program} is not installed on peer {peer}",
-                f"run `apt install {PACKAGES[program]}` there",
+                f"{install_hint(program)} there",
             )
     if not (syncdaemon() / "gsyncd.py").exists():
         raise QueryFailed(
             f"GlusterFS's gsyncd is not installed on peer {peer}",
-            "install glusterfs-server (Debian) or glusterfs-geo-replication (RPM) there",
+            f"{install_hint('gsyncd')} there",
         )
 
 

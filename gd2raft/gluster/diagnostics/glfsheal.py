@@ -23,6 +23,7 @@ from gd2raft.gluster.diagnostics.glfsheal_output import PENDING, SPLIT_BRAIN, re
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.process.installed import LIBEXEC_PLACES
 from gd2raft.process.log_errors import can_log
+from gd2raft.process.packages import install_hint
 from gd2raft.queries.built_in import (
     GlfshealArguments,
     GlfshealResult,
@@ -52,9 +53,7 @@ async def info(
     )
     if not bricks and not late:
         raise QueryFailed(
-            "GlusterFS's program glfsheal, which lists the files that need healing, failed "
-            f"(glfsheal exited with status {code}: {text.strip()[:500] or 'no output'}); see its "
-            f"log in {LOG_DIRECTORY}"
+            f"GlusterFS's program glfsheal is not installed on this peer; {install_hint('glfsheal')}"
         )
     return {"bricks": msgspec.convert(bricks, list[PendingOnBrick]), "late": late}
 

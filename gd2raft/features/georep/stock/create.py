@@ -25,6 +25,7 @@ from gd2raft.features.georep.stock import names
 from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
 from gd2raft.process.mount import MountFailed, MountPlace
+from gd2raft.process.packages import install_hint_for
 
 COMMON_KEYS = Path(WORKDIR, "geo-replication", "common_secret.pem.pub")
 ROOT_GATE = tools.PROGRAMS / "root_gate.py"
@@ -89,7 +90,7 @@ class Secondary:
             if (await self.ssh(f"command -v {program}")).code:
                 raise Refused(
                     f"{program} command not found on {self.url.host} for user {self.url.user}.",
-                    hint=f"run `apt install {tools.PACKAGES[program]}` on the secondary's peers",
+                    hint=f"{install_hint_for(program, os_release={})} on the secondary's peers",
                 )
 
     async def push_keys(self, primary: str, keys: bytes) -> None:
