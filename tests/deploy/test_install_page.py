@@ -109,6 +109,25 @@ def test_the_pages_commands_install_upgrade_and_remove_and_systemd_behaves_as_do
     assert left == set(), "but configuration, state, logs and files on bricks nothing is left"
 
 
+@pytest.mark.real
+@pytest.mark.long
+def test_the_installer_finds_its_python_or_names_the_version(machine: SystemdMachine) -> None:
+    machine.done(f"tar -xf gd2raft-{__version__}.tar --strip-components=1")
+    version = machine.done("cat python-version.txt")
+    machine.done(
+        f"ln -sf /bin/false /usr/bin/python3 && mv /usr/bin/python{version} /usr/bin/moved"
+    )
+    missing = machine.type("./install")
+    assert missing.code == 1 and f"apt-get install python{version}-venv" in missing.out
+    wrong = machine.type("PYTHON=/usr/bin/python3 ./install")
+    assert wrong.code == 1 and f"needs Python {version}" in wrong.out
+    assert not machine.path("/opt/gd2raft").exists()
+
+    machine.done("PIP_NO_COMPILE=1 PYTHON=/usr/bin/moved ./install && gd2 --version")
+    machine.done(f"mv /usr/bin/moved /usr/bin/python{version}")
+    assert "recreating /opt/gd2raft" in machine.done("PIP_NO_COMPILE=1 ./install && gd2 --version")
+
+
 def written(machine: SystemdMachine) -> set[str]:
     """List the files that the machine has written or deleted."""
     found = machine.host.run(

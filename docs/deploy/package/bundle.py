@@ -17,6 +17,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tarfile
 import time
 from collections.abc import Iterator
@@ -139,6 +140,7 @@ def pack(wheels: list[Path], target: Path) -> None:
     files = {"install": (INSTALL.read_bytes(), 0o755), "wheels.txt": (names, 0o644)} | {
         w.name: (w.read_bytes(), 0o644) for w in wheels
     }
+    files["python-version.txt"] = (f"{sysconfig.get_python_version()}\n".encode(), 0o644)
     new = target.with_suffix(".new")
     with tarfile.open(new, "w") as tar:
         for name, (data, mode) in files.items():
