@@ -9,5 +9,7 @@ galaxy_info:
   platforms:
     - name: Debian
       versions: [bookworm]
+    - name: EL
+      versions: ["9"]
   galaxy_tags: [glusterfs, storage]
 dependencies: []

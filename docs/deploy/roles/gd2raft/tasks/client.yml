@@ -1,10 +1,9 @@
 ---
 # Mounts volumes on a client, now and at every boot. The first peer is the volfile server, and the others are its backups.
 - name: Install the GlusterFS client
-  ansible.builtin.apt:
-    name: "{{ gd2raft_client_packages }}"
-    install_recommends: false
-    cache_valid_time: "{{ gd2raft_packages_age }}"
+  ansible.builtin.import_tasks: packages.yml
+  vars:
+    gd2raft_wanted_packages: "{{ gd2raft_client_packages }}"
 
 - name: List the mounted volumes
   ansible.builtin.command: findmnt --noheadings --output TARGET --types fuse.glusterfs

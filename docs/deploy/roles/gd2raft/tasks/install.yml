@@ -16,11 +16,10 @@
     follow: false
     force: true
 
-- name: Install Debian packages
-  ansible.builtin.apt:
-    name: "{{ gd2raft_packages }}"
-    install_recommends: false
-    cache_valid_time: "{{ gd2raft_packages_age }}"
+- name: Install system packages
+  ansible.builtin.import_tasks: packages.yml
+  vars:
+    gd2raft_wanted_packages: "{{ gd2raft_packages }}"
 
 - name: Install the daemon
   ansible.builtin.include_tasks: daemon.yml

@@ -9,11 +9,10 @@
       gd2raft_bundle to an existing one.
     quiet: true
 
-- name: Install the Debian packages that the daemon needs
-  ansible.builtin.apt:
-    name: [python3-venv, logrotate]
-    install_recommends: false
-    cache_valid_time: "{{ gd2raft_packages_age }}"
+- name: Install the system packages that the daemon needs
+  ansible.builtin.import_tasks: packages.yml
+  vars:
+    gd2raft_wanted_packages: "{{ gd2raft_family.bundle }}"
 
 - name: Install the daemon
   ansible.builtin.include_tasks: daemon.yml

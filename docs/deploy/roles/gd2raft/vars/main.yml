@@ -58,3 +58,9 @@ gd2raft_stop_arguments: >-
   {{ ['--wait', 'for', gd2raft_maintenance_wait]
      + (['accept', gd2raft_accept_offline | join(',')] if gd2raft_accept_offline else [])
      + (['keep-bricks'] if gd2raft_keep_bricks | bool else []) }}
+
+# The packages whose names depend on the system. Ansible validates the role's variables before packages.yml has detected the system.
+gd2raft_families:
+  Debian: {client: [glusterfs-client], bundle: [python3-venv, logrotate]}
+  RedHat: {client: [glusterfs-fuse], bundle: ["{{ gd2raft_rpm_python }}", diffutils, tar, logrotate]}
+gd2raft_family: "{{ gd2raft_families[ansible_facts.os_family | default('Debian')] | default(gd2raft_families.Debian) }}"
