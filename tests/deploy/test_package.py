@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from deploy_machines import ROOT
 from kit.waiting import until
-from playbook_kit import INSTALL_S
+from package_kit import BRICKS, DISK_BYTES, LINKS, WAIT_S, main_job, run, without_a_daemon
 from systemd_machine import SystemdMachine, systemd_machine, why_not
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
-DISK_BYTES, WAIT_S = 1 << 30, 60.0
-PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
 NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
-BRICKS = "pgrep -x glusterfsd"
-LINKS = "find /var/lib/glusterd /var/log/glusterfs /run/gluster -lname '*gd2raft*'"
 GLUSTERD_STATE = "find /var/lib/glusterd -type f | sort | xargs sha256sum"
 AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
@@ -47,11 +42,6 @@ def add_newer_package(package: Path, machine: SystemdMachine) -> None:
     shutil.rmtree(tree)
 
 
-def run(*words: str | Path) -> None:
-    done = subprocess.run(words, capture_output=True, text=True, timeout=INSTALL_S)
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 @pytest.fixture
 def machine(package: Path) -> Iterator[SystemdMachine]:
     if why := why_not():
@@ -66,40 +56,13 @@ def machine(package: Path) -> Iterator[SystemdMachine]:
 
 
 def test_the_installed_package_serves_a_replicated_volume(machine: SystemdMachine) -> None:
-    """The package's own unit runs the first peer. Two more peers use its programs."""
-    machine.done("mkdir -m 750 /etc/gd2raft")
-    machine.path("/etc/gd2raft/gd2raft.toml").write_text(
-        f'peeraddress = "{PEERS[0]}:24008"\nclientaddress = "{PEERS[0]}:24007"\n'
-    )
-    machine.done("dpkg --install ./now.deb")
-    gd2 = f"gd2 --endpoints {PEERS[0]} --mode=script"
-    for host in PEERS[1:]:
-        machine.done(
-            f"systemd-run --service-type=notify /usr/bin/gd2raft --logfile - "
-            f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
-            f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
-        )
-    bricks = ", ".join(f"{host}:/bricks/{host}" for host in PEERS)
-    machine.path("/root/here/pool.yaml").write_text(
-        f"peers: [{', '.join(PEERS)}]\n"
-        f"volumes:\n  v: {{replica: 3, bricks: [{bricks}], force: true, state: started}}\n"
-    )
-    machine.done(f"{gd2} apply -f pool.yaml")
-    machine.done(f"mkdir /srv/v && mount -t glusterfs {PEERS[0]}:/v /srv/v")
-    machine.done("echo one > /srv/v/file")
-    assert machine.done("cat /bricks/*/file").split() == ["one"] * 3
+    main_job(machine, "dpkg --install ./now.deb")
 
-    pids = machine.done(BRICKS)
-    machine.done("systemctl kill --kill-who=main --signal=KILL gd2raft")
-    machine.done("echo two > /srv/v/file && systemctl restart gd2raft")
-    assert machine.done("cat /bricks/*/file").split() == ["two"] * 3
-    until(lambda: machine.type(f"{gd2} health").code == 0, "the pool is healthy again", WAIT_S)
-    assert machine.done(BRICKS) == pids, "the bricks were restarted with the daemon"
 
-    machine.done(f"{gd2} volume quota v enable")  # The features are found in the installed tree.
-    machine.done("umount /srv/v")
-    machine.done(f"{gd2} volume stop v && {gd2} volume delete v")
-    assert machine.type(BRICKS).out == ""
+@pytest.mark.long
+def test_a_kubernetes_node_runs_only_the_driver(machine: SystemdMachine) -> None:
+    install = "dpkg --install ./now.deb"
+    without_a_daemon(machine, f"systemctl mask gd2raft && {install}", install, "dpkg -r gd2raft")
 
 
 def test_the_package_spares_its_own_volumes_and_those_of_glusterd(

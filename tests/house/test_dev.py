@@ -356,7 +356,7 @@ def test_a_tmpfs_without_extended_attributes_is_not_used(
         ("test", "git glusterfs-client glusterfs-server procps", "test"),
         ("check", "", "dev"),
         ("docs", "", ""),
-        ("package", "binutils git", "csi"),
+        ("package", "binutils git rpm", "csi"),
         ("bundle", "", "csi"),
     ],
 )
@@ -371,6 +371,15 @@ def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, 
         monkeypatch.setattr(module, name, lambda *words, **_: 0)
     module.COMMANDS[command]([])
     assert (installed, extras) == (packages.split(), [extra])
+
+
+def test_podman_is_installed_only_if_its_tests_run(module, monkeypatch):
+    monkeypatch.setattr(module, "ROOT", ROOT)
+    needed = module.programs_of_long_tests
+    assert "podman" in needed([], long=True)
+    assert "podman" in needed(["tests/deploy/test_container.py::test_it"], long=False)
+    assert "podman" not in needed(["tests/deploy"], long=False)
+    assert "podman" not in needed(["tests/store"], long=True)
 
 
 @pytest.mark.parametrize(("failures", "code", "second"), [(1, 0, "passed"), (2, 1, "FAILED AGAIN")])

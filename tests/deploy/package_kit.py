@@ -1,0 +1,79 @@
+"""Scenarios that both the Debian package and the RPM must pass."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from kit.waiting import until
+from playbook_kit import INSTALL_S
+from systemd_machine import SystemdMachine
+
+DISK_BYTES, WAIT_S = 1 << 30, 60.0
+PEERS = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
+BRICKS = "pgrep -x glusterfsd"
+LINKS = "find /var/lib/glusterd /var/log/glusterfs /run/gluster -lname '*gd2raft*'"
+
+
+def run(*words: str | Path) -> None:
+    done = subprocess.run(words, capture_output=True, text=True, timeout=INSTALL_S)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def main_job(machine: SystemdMachine, install: str) -> None:
+    """The package's own unit runs the first peer. Two more peers use its programs."""
+    machine.done("mkdir -m 750 /etc/gd2raft")
+    machine.path("/etc/gd2raft/gd2raft.toml").write_text(
+        f'peeraddress = "{PEERS[0]}:24008"\nclientaddress = "{PEERS[0]}:24007"\n'
+    )
+    machine.done(install)
+    gd2 = f"gd2 --endpoints {PEERS[0]} --mode=script"
+    for host in PEERS[1:]:
+        machine.done(
+            f"systemd-run --service-type=notify /usr/bin/gd2raft --logfile - "
+            f"--peeraddress {host}:24008 --clientaddress {host}:24007 "
+            f"--localstatedir /var/lib/{host} --rundir /run/{host} --logdir /var/log/{host}"
+        )
+    bricks = ", ".join(f"{host}:/bricks/{host}" for host in PEERS)
+    machine.path("/root/here/pool.yaml").write_text(
+        f"peers: [{', '.join(PEERS)}]\n"
+        f"volumes:\n  v: {{replica: 3, bricks: [{bricks}], force: true, state: started}}\n"
+    )
+    machine.done(f"{gd2} apply -f pool.yaml")
+    machine.done(f"mkdir /srv/v && mount -t glusterfs {PEERS[0]}:/v /srv/v")
+    machine.done("echo one > /srv/v/file")
+    assert machine.done("cat /bricks/*/file").split() == ["one"] * 3
+
+    pids = machine.done(BRICKS)
+    machine.done("systemctl kill --kill-who=main --signal=KILL gd2raft")
+    machine.done("echo two > /srv/v/file && systemctl restart gd2raft")
+    assert machine.done("cat /bricks/*/file").split() == ["two"] * 3
+    until(lambda: machine.type(f"{gd2} health").code == 0, "the pool is healthy again", WAIT_S)
+    assert machine.done(BRICKS) == pids, "the bricks were restarted with the daemon"
+
+    machine.done(f"{gd2} volume quota v enable")  # The features are found in the installed tree.
+    machine.done("umount /srv/v")
+    machine.done(f"{gd2} volume stop v && {gd2} volume delete v")
+    assert machine.type(BRICKS).out == ""
+
+
+def without_a_daemon(machine: SystemdMachine, install: str, upgrade: str, remove: str) -> None:
+    """Use the package as a Kubernetes node that is not a peer does."""
+    machine.done(install)
+    machine.done(upgrade)
+    assert machine.type("systemctl is-active gd2raft gd2raft-csi").out.split() == ["inactive"] * 2
+    assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
+    machine.done("/usr/lib/gd2raft/bin/python3 -c 'import grpclib.server, google.protobuf.any_pb2'")
+
+    machine.path("/etc/gd2raft/csi.env").write_text(f"GD2_ENDPOINTS={PEERS[0]}\n")
+    machine.done("mkdir -p /var/lib/kubelet/{plugins,plugins_registry}")
+    machine.done("systemctl enable --now gd2raft-csi")
+    sockets = "find /var/lib/kubelet -type s"
+    until(lambda: machine.done(sockets), "the driver listens", WAIT_S)
+    driver = "systemctl show --property MainPID --value gd2raft-csi"
+    before = machine.done(driver)
+    machine.done(upgrade)
+    assert machine.done(driver) not in ("0", before)
+    machine.done(remove)
+    assert machine.done(driver) == "0"
+    assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
