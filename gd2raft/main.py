@@ -39,11 +39,16 @@ def main(arguments: list[str] | None = None) -> int:
         from gd2raft.gluster.glusterd_files.removal import main as remove_glusterd_files
 
         return remove_glusterd_files(arguments[1:])
+    in_container = arguments[:1] == ["container"]
     try:
-        config, warnings = load(arguments)
+        config, warnings = load(arguments[1:] if in_container else arguments)
     except ConfigError as error:
         print(f"gd2raft: {error}", file=sys.stderr)
         return 2
+    if in_container:
+        from gd2raft.daemon import container
+
+        return container.run(config.state, lambda on_ready: serve(config, warnings, on_ready))
     return serve(config, warnings)
 
 

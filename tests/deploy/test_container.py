@@ -1,0 +1,160 @@
+"""The container image, built and run by Podman. debootstrap makes the base image."""
+
+from __future__ import annotations
+
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import psutil
+import pytest
+from deploy_machines import DEPLOY, ROOT
+from kit.waiting import until
+from package_kit import WAIT_S, run
+
+from bench import debian
+from bench.rig.namespaces import Host, Rig
+
+pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1800)]
+
+COMMAND_S = 900.0
+DOCUMENTED = (
+    "--network=host --uts=host --cap-add=SYS_ADMIN,MKNOD --device=/dev/fuse",
+    "--security-opt=apparmor=unconfined --security-opt=label=disable",
+    "--tmpfs=/run --stop-timeout=90",
+)
+VOLUMES = ("/var/lib/gd2raft", "/var/log/gd2raft", "/bricks")
+
+
+class Podman:
+    """Podman with its own storage."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self._words = ["podman", "--runtime=runc", "--cgroup-manager=cgroupfs"]
+        self._words += [f"--{name}={directory / name}" for name in ("root", "runroot", "tmpdir")]
+        self._words += ["--events-backend=none", "--storage-driver=overlay"]
+
+    def attempt(self, *words: str | Path, on: Host | None = None) -> tuple[int, str]:
+        enter = ["nsenter", f"--target={on.pid}", "--net", "--uts"] if on else []
+        command = [*enter, *self._words, *words]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
+        return done.returncode, done.stdout + done.stderr
+
+    def __call__(self, *words: str | Path) -> str:
+        code, output = self.attempt(*words)
+        assert code == 0, output
+        return output.strip()
+
+    def run(self, host: Host, *words: str) -> tuple[int, str]:
+        """Run a container on the host's network, within this process's own resource limits."""
+        options = [*" ".join(DOCUMENTED).split(), "--pull=never", "--log-driver=k8s-file"]
+        options += ["--cgroups=no-conmon", "--cgroup-parent=."]
+        # Podman's default limits are higher than some test machines allow.
+        options += ["--ulimit=nofile=4096", "--ulimit=nproc=4096"]
+        return self.attempt("run", *options, *words, on=host)
+
+    def start_peer(self, host: Host) -> None:
+        options = ["--detach", f"--name={host.name}"]
+        for path in VOLUMES:
+            (outside := self.directory / f"{host.name}{path}").mkdir(parents=True, exist_ok=True)
+            options.append(f"--volume={outside}:{path}")
+        code, output = self.run(host, *options, "gd2raft")
+        assert code == 0, output
+        until(lambda: "daemon is ready" in self("logs", host.name), "the daemon is ready", WAIT_S)
+
+
+@pytest.fixture(scope="module")
+def podman() -> Iterator[Podman]:
+    # pytest's directories may be in memory, where the daemon refuses to keep its state.
+    with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
+        made, base, context = Podman(Path(name)), f"{name}/base.tar", f"{name}/dist"
+        try:
+            run(ROOT / "dev", "package", f"{context}/gd2raft_test.deb")
+            run("tar", "-cf", base, "-C", debian.minimal_root(12), ".")
+            made("import", "--change=ENV PATH=/usr/sbin:/usr/bin", base, "localhost/base")
+            options = ("--isolation=chroot", "--pull=never", "--build-arg=BASE=localhost/base")
+            made("build", *options, "--tag=gd2raft", "--file", DEPLOY / "Containerfile", context)
+            yield made
+        finally:
+            made("rm", "--all", "--force", "--time=0")
+            subprocess.run(["umount", f"{name}/root/overlay"], capture_output=True)
+
+
+def test_the_manual_shows_the_tested_options() -> None:
+    page = (ROOT / "docs/install-container.md").read_text()
+    for options in (*DOCUMENTED, *(f"--volume={path}:{path}" for path in VOLUMES)):
+        assert options in page
+
+
+def test_a_container_that_cannot_work_exits_with_the_reason(podman: Podman) -> None:
+    (state := podman.directory / "state").mkdir()
+    volume = f"--volume={state}:/var/lib/gd2raft"
+    with Rig(1) as rig:
+        (host,) = rig.hosts
+        for options in ((), ("--tmpfs=/var/lib/gd2raft",)):
+            code, output = podman.run(host, "--rm", *options, "gd2raft")
+            assert code == 2 and "not on a persistent volume" in output, output
+        with host.new_socket() as taken:
+            taken.bind(("", 24007))
+            taken.listen()
+            code, output = podman.run(host, "--rm", volume, "gd2raft")
+        assert code == 1 and "24007" in output, output
+
+
+def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podman: Podman) -> None:
+    def gd2(line: str) -> str:
+        return podman("exec", "peer1", "gd2", "--mode=script", *line.split())
+
+    def until_healthy() -> None:
+        health = ("exec", "peer1", "gd2", "health")
+        until(lambda: podman.attempt(*health)[0] == 0, "the pool is healthy", 2 * WAIT_S)
+
+    def copies() -> list[str]:
+        return [file.read_text() for file in sorted(podman.directory.glob("peer?/bricks/v/file"))]
+
+    with Rig(4) as rig:
+        *peers, client = rig.hosts
+        for host in peers:
+            podman.start_peer(host)
+        for host in peers[1:]:
+            gd2(f"peer probe {host.address}")
+        gd2(f"volume create v replica 3 {' '.join(f'{p.address}:/bricks/v' for p in peers)}")
+        gd2("volume start v")
+        client.run(["mkdir", "/run/v"])
+        client.run(["mount", "-t", "glusterfs", f"{peers[0].address}:/v", "/run/v"])
+        file = client.path("/run/v/file")
+        file.write_text("one")
+        assert copies() == ["one"] * 3
+        client.run(["mknod", "/run/v/device", "c", "1", "3"])
+
+        first = psutil.Process(int(podman("inspect", "--format={{.State.Pid}}", "peer1")))
+        (daemon,) = (each for each in first.children() if each.name() == "gd2raft")
+        (brick,) = (each for each in daemon.children() if each.name() == "glusterfsd")
+        daemon.kill()
+        file.write_text("two")
+        assert copies() == ["two"] * 3
+        until_healthy()
+        assert brick.ppid() == first.pid
+        brick.kill()
+        until(lambda: not psutil.pid_exists(brick.pid), "process 1 reaps the orphan", WAIT_S)
+        until_healthy()
+
+        podman("stop", "peer3")
+        assert podman("inspect", "--format={{.State.ExitCode}}", "peer3") == "0"
+        (log,) = podman.directory.glob("peer3/var/log/gd2raft/bricks/*.log")
+        assert "received signum (15), shutting down" in log.read_text()
+        file.write_text("three")
+        assert copies() == ["three", "three", "two"]
+        podman("rm", "peer3")
+        podman.start_peer(peers[2])
+        until(lambda: copies() == ["three"] * 3, "the new container is healed", 2 * WAIT_S)
+        until_healthy()
+
+        gd2("volume quota v enable")
+        gd2("volume quota v limit-usage / 1GB")  # The daemon mounts the volume for this.
+        assert "Started" in podman("exec", "peer3", "gluster", "volume", "info", "v")
+        client.run(["umount", "/run/v"])
+        gd2("volume stop v")
+        gd2("volume delete v")
