@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import bisect
 import contextlib
 import os
 import struct
@@ -82,7 +81,11 @@ class Index:
         return 0
 
     def _count_before(self, moment: int) -> int:
-        return bisect.bisect_left(range(self._count), moment, key=self._time)
+        low, high = 0, self._count  # In Python 3.9, bisect does not accept a key.
+        while low < high:
+            middle = (low + high) // 2
+            low, high = (middle + 1, high) if self._time(middle) < moment else (low, middle)
+        return low
 
     def first(self) -> int:
         return self._time(0) if self._count else 0

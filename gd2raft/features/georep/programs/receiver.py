@@ -13,6 +13,7 @@ Everything that arrives from the gate or from the jail is controlled by the othe
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import json
 import os
@@ -105,8 +106,15 @@ class Receiver:
                 os.removexattr(mount / name, key, follow_symlinks=False)
 
 
+def _pidfd_open(pid: int) -> int:
+    """Call pidfd_open(2) by its number, because some builds of Python lack os.pidfd_open."""
+    if (descriptor := ctypes.CDLL(None, use_errno=True).syscall(434, pid, 0)) < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return int(descriptor)
+
+
 def _wait(child: subprocess.Popen[bytes], gate: socket.socket) -> int:
-    exited = os.pidfd_open(child.pid)
+    exited = _pidfd_open(child.pid)
     if exited not in select.select([exited, gate.fileno()], [], [])[0]:
         child.kill()
     os.close(exited)
