@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import tempfile
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -42,8 +43,8 @@ class Podman:
         done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
         return done.returncode, done.stdout + done.stderr
 
-    def __call__(self, *words: str | Path) -> str:
-        code, output = self.attempt(*words)
+    def __call__(self, *words: str | Path, on: Host | None = None) -> str:
+        code, output = self.attempt(*words, on=on)
         assert code == 0, output
         return output.strip()
 
@@ -71,7 +72,8 @@ def podman() -> Iterator[Podman]:
     with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
         made, base, context = Podman(Path(name)), f"{name}/base.tar", f"{name}/dist"
         try:
-            run(ROOT / "dev", "package", f"{context}/gd2raft_test.deb")
+            package = f"{context}/gd2raft_test.deb"
+            run("env", "DPKG_DEB_COMPRESSOR_TYPE=none", ROOT / "dev", "package", package)
             run("tar", "-cf", base, "-C", debian.minimal_root(12), ".")
             made("import", "--change=ENV PATH=/usr/sbin:/usr/bin", base, "localhost/base")
             options = ("--isolation=chroot", "--pull=never", "--build-arg=BASE=localhost/base")
@@ -105,14 +107,22 @@ def test_a_container_that_cannot_work_exits_with_the_reason(podman: Podman) -> N
 
 def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podman: Podman) -> None:
     def gd2(line: str) -> str:
-        return podman("exec", "peer1", "gd2", "--mode=script", *line.split())
+        return podman("exec", "peer1", "gd2", "--mode=script", *line.split(), on=peers[0])
+
+    def is_healthy() -> bool:
+        code, output = podman.attempt("exec", "peer1", "gd2", "health", on=peers[0])
+        print(output)
+        return code == 0
 
     def until_healthy() -> None:
-        health = ("exec", "peer1", "gd2", "health")
-        until(lambda: podman.attempt(*health)[0] == 0, "the pool is healthy", 2 * WAIT_S)
+        until(is_healthy, "the pool is healthy", 2 * WAIT_S)
 
     def copies() -> list[str]:
         return [file.read_text() for file in sorted(podman.directory.glob("peer?/bricks/v/file"))]
+
+    def writes_to_every_brick() -> bool:
+        client.path(f"/run/v/{(name := uuid.uuid4())}").touch()
+        return len(list(podman.directory.glob(f"peer?/bricks/v/{name}"))) == 3
 
     with Rig(4) as rig:
         *peers, client = rig.hosts
@@ -139,6 +149,7 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
         assert brick.ppid() == first.pid
         brick.kill()
         until(lambda: not psutil.pid_exists(brick.pid), "process 1 reaps the orphan", WAIT_S)
+        until(writes_to_every_brick, "the client has reconnected", WAIT_S)
         until_healthy()
 
         podman("stop", "peer3")
@@ -154,7 +165,7 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
 
         gd2("volume quota v enable")
         gd2("volume quota v limit-usage / 1GB")  # The daemon mounts the volume for this.
-        assert "Started" in podman("exec", "peer3", "gluster", "volume", "info", "v")
+        assert "Started" in podman("exec", "peer3", "gluster", "volume", "info", "v", on=peers[2])
         client.run(["umount", "/run/v"])
         gd2("volume stop v")
         gd2("volume delete v")
