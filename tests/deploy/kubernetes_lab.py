@@ -16,6 +16,7 @@ from kit.waiting import until
 from systemd_machine import HERE, SystemdMachine
 
 BUSYBOX = "lab.invalid/busybox:1"
+PAUSE = ("sh", "-c", "trap exit TERM; sleep inf & wait")  # Process 1 ignores untrapped signals.
 SIDECARS = ("csi-provisioner", "csi-resizer")
 WAIT_S = 200.0
 LOGS = """tail -n 15 /var/log/{kubelet,containerd}.log /var/log/pods/*/*/*.log | cut -c -400
@@ -98,7 +99,7 @@ def kubernetes(neighbours: int) -> Iterator[Cluster]:
         try:
             cluster.put("node.sh", Path(__file__).with_name("kubernetes_node.sh").read_text())
             node.done(f"bash node.sh {programs} {runtime} {node.host.address}")
-            cluster.import_image(BUSYBOX, next(runtime.glob("**/bin/busybox")), "sleep", "inf")
+            cluster.import_image(BUSYBOX, next(runtime.glob("**/bin/busybox")), *PAUSE)
             for program in sidecars:
                 tag = f"{program.name}:{tools.GO_PROGRAMS[program.name][1]}"
                 cluster.import_image(f"registry.k8s.io/sig-storage/{tag}", program)

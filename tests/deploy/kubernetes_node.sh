@@ -84,7 +84,7 @@ volumeStatsAggPeriod: 5s
 END
 
 start() {
-    systemd-run --unit "$1" --same-dir -p Restart=always -p RestartSec=3 -p TasksMax=infinity \
+    systemd-run --unit "lab-$1" --same-dir -p Restart=always -p RestartSec=3 -p TasksMax=infinity \
         -p KillMode=process -p KillSignal=SIGKILL -p "StandardOutput=append:/var/log/$1.log" "$@"
 }
 config=--kubeconfig=/root/.kube/config

@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(3600)]
 MANUAL = ROOT / "docs/operate/kubernetes.md"
 DRIVER_PID = "systemctl show --value -p MainPID gd2raft-csi"
 CLIENTS = "pgrep -x glusterfs"
-WRITER = """cd /data; exec 3> open; n=0
+WRITER = """trap exit TERM; cd /data; exec 3> open; n=0
 while [ ! -e /tmp/stop ]; do
   n=$((n + 1)); echo $n >&3; echo $n > file$n; sync open file$n; echo $n; sleep 1
 done"""
@@ -193,7 +193,7 @@ def test_a_writing_pod_sees_no_error_during_maintenance(cluster: Cluster, pool: 
         node.done(restart)
         cluster.wait(f"{DRIVER_PID} | grep -vx -e 0 -e {before}")
         keeps_writing(cluster)
-    node.done("systemctl restart kubelet")
+    node.done("systemctl restart lab-kubelet")
     cluster.wait("kubectl logs writer")
     pool[0].gd2_done("volume", "add-brick", "gv0", *(p.brick("more") for p in pool.peers), "force")
     keeps_writing(cluster)
