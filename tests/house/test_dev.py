@@ -26,6 +26,7 @@ COMMANDS = (
     "check",
     "bench",
     "docs",
+    "csi",
     "release",
     "bundle",
     "package",
