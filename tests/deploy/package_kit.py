@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import runpy
 import subprocess
 from pathlib import Path
 
+from deploy_machines import ROOT
 from kit.waiting import until
 from playbook_kit import INSTALL_S
 from systemd_machine import SystemdMachine
@@ -18,6 +20,12 @@ LINKS = "find /var/lib/glusterd /var/log/glusterfs /run/gluster -lname '*gd2raft
 def run(*words: str | Path) -> None:
     done = subprocess.run(words, capture_output=True, text=True, timeout=INSTALL_S)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def install_tools(*names: str) -> None:
+    """Let ./dev install programs that only a long test needs. Their packages have the same names."""
+    dev = runpy.run_path(str(ROOT / "dev"))
+    dev["set_up"](dev["Needs"]({name: name for name in names}), required=True)
 
 
 def main_job(machine: SystemdMachine, install: str) -> None:

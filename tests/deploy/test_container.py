@@ -12,7 +12,7 @@ import psutil
 import pytest
 from deploy_machines import DEPLOY, ROOT
 from kit.waiting import until
-from package_kit import WAIT_S, run
+from package_kit import WAIT_S, install_tools, run
 
 from bench import debian
 from bench.rig.namespaces import Host, Rig
@@ -68,6 +68,7 @@ class Podman:
 
 @pytest.fixture(scope="module")
 def podman() -> Iterator[Podman]:
+    install_tools("podman", "runc")
     # pytest's directories may be in memory, where the daemon refuses to keep its state.
     with tempfile.TemporaryDirectory(prefix="gd2-", dir="/var/tmp") as name:
         made, base, context = Podman(Path(name)), f"{name}/base.tar", f"{name}/dist"

@@ -11,7 +11,16 @@ from pathlib import Path
 import pytest
 from deploy_machines import DEPLOY, ROOT
 from kit.waiting import until
-from package_kit import BRICKS, DISK_BYTES, LINKS, WAIT_S, main_job, run, without_a_daemon
+from package_kit import (
+    BRICKS,
+    DISK_BYTES,
+    LINKS,
+    WAIT_S,
+    install_tools,
+    main_job,
+    run,
+    without_a_daemon,
+)
 from systemd_machine import HERE, SystemdMachine, systemd_machine, why_not
 
 pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
@@ -26,6 +35,7 @@ DAEMON = "systemctl show --property MainPID --value gd2raft"
 
 @pytest.fixture(scope="module")
 def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    install_tools("rpmlint", "dnf")
     file = tmp_path_factory.mktemp("rpm") / "now.rpm"
     run(ROOT / "dev", "package", file)
     run(ROOT / "dev", "ansible", "ansible-playbook", "--version")  # This installs Ansible.

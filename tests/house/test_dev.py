@@ -374,15 +374,6 @@ def test_each_command_installs_only_what_it_needs(module, monkeypatch, command, 
     assert (installed, extras) == (packages.split(), [extra])
 
 
-def test_podman_is_installed_only_if_its_tests_run(module, monkeypatch):
-    monkeypatch.setattr(module, "ROOT", ROOT)
-    needed = module.programs_of_long_tests
-    assert "podman" in needed([], long=True)
-    assert "podman" in needed(["tests/deploy/test_container.py::test_it"], long=False)
-    assert "podman" not in needed(["tests/deploy"], long=False)
-    assert "podman" not in needed(["tests/store"], long=True)
-
-
 @pytest.mark.parametrize(("failures", "code", "second"), [(1, 0, "passed"), (2, 1, "FAILED AGAIN")])
 def test_a_failed_system_test_runs_again_in_a_new_process_and_blocks_a_release(
     module, monkeypatch, capfd, failures, code, second
