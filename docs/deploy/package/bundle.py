@@ -1,5 +1,5 @@
 """Builds dist/gd2raft-VERSION.tar, which contains the wheel of this checkout, the wheels of its
-locked dependencies, and the install script.
+locked dependencies (including those of the Kubernetes driver), and the install script.
 
     .venv/bin/python docs/deploy/package/bundle.py [FILE]
 
@@ -17,6 +17,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tarfile
 import time
 from collections.abc import Iterator
@@ -56,11 +57,11 @@ def normal(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def needed(name: str, found: set[str]) -> set[str]:
+def needed(name: str, found: set[str], extra: str = "") -> set[str]:
     """Collect the dependencies of `name` from the metadata in this environment."""
     for line in distribution(name).requires or []:
         wanted = Requirement(line)
-        if (wanted.marker is None or wanted.marker.evaluate({"extra": ""})) and normal(
+        if (wanted.marker is None or wanted.marker.evaluate({"extra": extra})) and normal(
             wanted.name
         ) not in found:
             found.add(normal(wanted.name))
@@ -77,7 +78,7 @@ def locked(names: set[str]) -> str:
 
 
 def dependencies() -> list[Path]:
-    requirements = locked(needed("gd2raft", set()))
+    requirements = locked(needed("gd2raft", set(), "csi"))
     directory = (
         KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
     )
@@ -139,6 +140,7 @@ def pack(wheels: list[Path], target: Path) -> None:
     files = {"install": (INSTALL.read_bytes(), 0o755), "wheels.txt": (names, 0o644)} | {
         w.name: (w.read_bytes(), 0o644) for w in wheels
     }
+    files["python-version.txt"] = (f"{sysconfig.get_python_version()}\n".encode(), 0o644)
     new = target.with_suffix(".new")
     with tarfile.open(new, "w") as tar:
         for name, (data, mode) in files.items():
