@@ -2,7 +2,8 @@
 
    The file $CHAOS_DISK says what is wrong with the files below $CHAOS_STATE: absent, nothing; "fsync": fsync and fdatasync answer
    EIO, and what was written since the last good one is gone (Linux drops the pages of a failed write-back); "write": writes answer
-   EIO; "slow": a sync takes 0.3 s. Once something failed there is a file $CHAOS_DISK.failed. */
+   EIO; "slow": a sync takes 0.3 s; "hang": a sync waits until the order is withdrawn.
+   Once something failed there is a file $CHAOS_DISK.failed. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -97,6 +98,7 @@ static int sync_with(const char *name, int fd) {
         return fail();
     }
     if (wrong == 's') usleep(300000);
+    for (; wrong == 'h'; wrong = what_is_wrong()) usleep(20000);
     int answer = NEXT(int (*)(int), name)(fd);
     if (!answer && is_ours(fd) && !fstat(fd, &about)) {
         pthread_mutex_lock(&lock);

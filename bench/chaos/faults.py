@@ -260,6 +260,16 @@ def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
     daemon.repair_disk()
 
 
+@contextlib.contextmanager
+def stall_all_disks(pool: Pool, dice: random.Random) -> Iterator[str]:
+    """Block every flush, as shared storage does while a hypervisor takes a snapshot."""
+    for daemon in pool.daemons:
+        daemon.break_disk("hang")
+    yield names(pool, list(range(pool.size)))
+    for daemon in pool.daemons:
+        daemon.repair_disk()
+
+
 # restores
 
 
@@ -345,6 +355,7 @@ FAULTS = (
     Fault(fail_an_fsync_of_the_leader, 2, (0.5, 3.0)),
     Fault(fail_a_write, 1, (0.5, 3.0)),
     Fault(slow_disk, 2, (2.0, 8.0)),
+    Fault(stall_all_disks, 2, (1.0, 4.0)),
     Fault(restore_one, 2, (1.0, 8.0)),
     Fault(restore_the_leader, 2, (1.0, 8.0)),
     Fault(other_number_of_voters, 2, (3.0, 15.0), peers_min=5),

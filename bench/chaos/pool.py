@@ -121,7 +121,7 @@ class Daemon(ours.Peer):
         self._process.send_signal(signal.SIGCONT)
 
     def break_disk(self, how: str) -> None:
-        """Break the disk. `how` is fsync, write or slow (see brokendisk.c)."""
+        """Break the disk. `how` is fsync, write, slow or hang (see brokendisk.c)."""
         self._order.write_text(how)
 
     def repair_disk(self) -> None:

@@ -37,6 +37,7 @@ class MemoryDisk:
         self.files: dict[str, Inode] = {}
         self.rng = rng
         self.latency_s = latency_s
+        self.stalled_until = 0.0  # No flush of an append finishes before this time of the loop.
         self.space: int | None = None
         self.fail_sync = False
         self.dead = False
@@ -147,6 +148,10 @@ class MemoryAppendFile:
 
     def _end(self, after_sync: bytes, sync: bool, done: Appended) -> None:
         if self._disk.dead:
+            return
+        loop = asyncio.get_running_loop()
+        if sync and (left_s := self._disk.stalled_until - loop.time()) > 0:
+            loop.call_later(left_s + 0.001, self._end, after_sync, sync, done)
             return
         try:
             if sync:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import random
+from collections.abc import Iterable
 
 from gd2raft.store.raft.disk import DiskFull
 from gd2raft.store.raft.errors import StorageError
@@ -45,6 +46,7 @@ class Faults(World):
             self.fill_disk,
             self.break_disk,
             self.slow_disk,
+            self.stall_all_disks,
             self.rot,
             self.jump_clock,
             self.freeze,
@@ -246,6 +248,22 @@ class Faults(World):
         before, disk.latency_s = disk.latency_s, 0.5
         await asyncio.sleep(self.rng.random() * 3)
         disk.latency_s = before
+
+    async def stall_all_disks(self) -> None:
+        """Stall every disk. This also blocks the peers that flush on their event loop."""
+        blocked = [name for name in self.peers if self.rng.random() < 0.7]
+        await self.stall(self.peers, blocked, self.rng.random() * 2)
+
+    async def stall(self, disks: Iterable[str], blocked: Iterable[str], seconds: float) -> None:
+        self.trace(f"the disks of {list(disks)} stall for {seconds:.2f} s and block {blocked}")
+        for name in disks:
+            self.peers[name].disk.stalled_until = self.loop.now + seconds
+        frozen = [self.peers[name] for name in blocked if self.peers[name].frozen is None]
+        for peer in frozen:
+            peer.frozen = []
+        await asyncio.sleep(seconds)
+        for peer in frozen:
+            self.thaw(peer)
 
     async def rot(self) -> None:
         """Flip an fsynced bit while the machine is off. The peer must refuse to start.

@@ -162,6 +162,7 @@ class World:
     """The peers, their network, and the invariants that are checked while they run."""
 
     starts_suspended = False
+    clock_rates: tuple[float, ...] = (1.0, 1.0, 1.0, 1.0, 1.0, 0.5, 2.0)
 
     def __init__(
         self, seed: int, *, peers: int = 3, duration_s: float = 12.0, trace: bool = False
@@ -367,7 +368,7 @@ class World:
         peer.revision = 0
         self.trace(f"start {peer.name}")
         peer.clock = clock = SimClock(
-            peer, self.rng.choice([1.0, 1.0, 1.0, 1.0, 1.0, 0.5, 2.0]), self.rng.random() * 1000
+            peer, self.rng.choice(self.clock_rates), self.rng.random() * 1000
         )
         life = peer.life
         try:
