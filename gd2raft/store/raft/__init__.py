@@ -107,6 +107,7 @@ The protocol, without I/O:
                                                                         thesis 4.2.3, 6.2, 9.6
     raft_core.py          replication, commit, reads, voter changes     Raft 5.3, 5.4.2;
                                                                         thesis 3.10, 4, 6.4
+    stalls.py             no election after a stall that voters share
     progress.py           each follower's progress; Sender, pipelining  Raft 5.3; thesis 10.2.1
     log_matching.py       where a follower's log differs                Raft 5.3
     timelines.py          random marks that identify a history

@@ -126,6 +126,20 @@ class Election:
             self._leader_lost = True
             self.due = min(self.due, now + self._settings.heartbeat_s * (0.25 + self._rng.random()))
 
+    def is_newly_silent(self, now: float) -> bool:
+        """Return whether silence alone is about to cause a step-down or a first pre-vote."""
+        if self._leader_lives(now):
+            return False
+        return self._kernel.leads or (
+            bool(self._kernel.leader) and not self._leader_lost and self._searching_since is None
+        )
+
+    def discount(self, stalled_s: float, now: float) -> None:
+        """Extend the timeouts by a time during which this peer could not receive anything."""
+        self.heard = {peer: min(now, at + stalled_s) for peer, at in self.heard.items()}
+        self.leader_heard = min(now, self.leader_heard + stalled_s)
+        self.due = min(self.due + stalled_s, now + self._settings.election_max_s)
+
     def won(self) -> None:
         """Cancel the pre-vote after winning, so that a late reply cannot start a new campaign."""
         self._pre_votes = self._searching_since = None

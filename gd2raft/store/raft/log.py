@@ -297,6 +297,11 @@ class Log:
             self._note(hard)
             self.hard_number = self.change_number
 
+    def repeat_hard(self) -> int:
+        """Write the unchanged term and vote again to test the disk. Return the change's number."""
+        self._note(self.hard)
+        return self.change_number
+
     def compact(self, index: int) -> None:
         """Make `index` the base. This queues no WAL record, because the WAL is rewritten."""
         self._rebase(index)

@@ -2,7 +2,7 @@
 
 This file contains no protocol logic. A message is sent once the log change that it depends on is
 durable. Apart from that, the messages to each peer keep their order. There is a single timer, which
-fires only when the core requests it.
+stalls.py schedules for the core.
 
 A failed assertion in the core indicates a bug or a broken assumption, so it stops the voter.
 """
@@ -30,16 +30,11 @@ from gd2raft.store.raft.instructions import (
     WantSnapshot,
 )
 from gd2raft.store.raft.raft_core import RaftCore
+from gd2raft.store.raft.stalls import Stalls
 from gd2raft.store.raft.storage import FULL_RETRY_S, Storage
 from gd2raft.tasks import Tasks
 
 T = TypeVar("T")
-
-LATE_S = 0.25
-"""A timer that fires this late means that the process was not running.
-
-The voter then reads its pending messages before it starts an election.
-"""
 
 EARLY_S = 1e-4
 """Tolerance for a timer that fires early because of rounding. Rearming it would spin the loop."""
@@ -87,11 +82,11 @@ class Voter:
         self._loop = asyncio.get_running_loop()
         self._gated: deque[Out] = deque()
         self._timer: asyncio.TimerHandle | None = None
-        self._timer_at = 0.0
+        self._timer_at = math.inf
         self._reads: dict[int, asyncio.Future[int]] = {}
         self._tasks = Tasks()
         self._synced = storage.log.change_number
-        self._late = False
+        self._stalls = Stalls(core, self.now())
         self._pumping = self._pump_again = False
         self.stopped = False
         storage.on_synced = self._on_synced
@@ -142,7 +137,9 @@ class Voter:
         if self.stopped:
             return
         try:
-            event(*arguments, self.now())
+            now = self.now()
+            self._stalls.running(now, self._timer_at)
+            event(*arguments, now)
             self._pump()
         except AssertionError as error:
             logger.critical(
@@ -159,6 +156,7 @@ class Voter:
 
     def _on_synced(self, number: int) -> None:
         self._synced = max(self._synced, number)
+        self._stalls.synced(number, self.now())
         self._give(self.core.flush)
 
     def _on_full(self, full: bool) -> None:
@@ -235,7 +233,7 @@ class Voter:
             send(out.peer, encode(out.peer, out.message))
 
     def _arm(self) -> None:
-        at = self.core.next_timer()
+        at = self._stalls.wake_at(self._stalls.due())
         if self.stopped or (self._timer is not None and self._timer_at <= at):
             return  # The running timer fires early enough, and _fire then checks again.
         if self._timer is not None:
@@ -245,16 +243,13 @@ class Voter:
 
     def _fire(self) -> None:
         self._timer = None
-        now, due = self.now(), self.core.next_timer()
+        now = self.now()
+        self._stalls.running(now, self._timer_at)
+        due = self._stalls.due()
         if due - now > EARLY_S:
             self._arm()
-        elif now - self._timer_at > LATE_S and not self._late and not self.core.is_leader:
-            self._late = True
-            self._timer_at = now
-            self._timer = self._loop.call_later(LATE_S / 2, self._fire)
         else:
-            self._late = False
-            self._give(lambda at: self.core.tick(max(at, due)))
+            self._give(lambda at: self._stalls.tick(max(at, due)))
 
     # Log snapshots
 
