@@ -56,7 +56,6 @@ from gd2raft.store.raft import snapshot
 from gd2raft.tasks import loop_time, wait_event
 from gd2raft.transaction.messages import Done
 from gd2raft.transaction.results import unavailable
-from gd2raft.transaction.wait_for_revision import ON_ITS_WAY_S
 from gd2volgen.tables import option_table_of
 
 CATCH_UP_S = 10.0
@@ -222,13 +221,11 @@ class DaemonApi:
             raise Unavailable(str(error), hint="try another peer") from error
 
     async def wait_revision(self, revision: int, timeout_s: float) -> None:
-        await self._pool.member.wait_revision(revision, timeout_s)
+        await self._pool.store.wait_revision(revision, timeout_s=timeout_s)
 
     async def linearizable(self, timeout_s: float) -> int:
-        member = self._pool.member
-        late = asyncio.get_running_loop().call_later(ON_ITS_WAY_S, member.expedite)
         try:
-            return await member.store.linearizable(timeout_s=timeout_s)
+            return await self._pool.store.linearizable(timeout_s=timeout_s)
         except StoreError as error:
             code = "no-quorum" if isinstance(error, NoQuorum) else "no-leader"
             raise Unavailable(
@@ -237,8 +234,6 @@ class DaemonApi:
                 f"cluster export FILE local`), or {REGAIN_QUORUM}",
                 code=code,
             ) from error
-        finally:
-            late.cancel()
 
     async def run(self, command: str, request: Request, context: RequestContext) -> Done:
         request.check_body()

@@ -74,7 +74,7 @@ class VolumeQueries:
                 raise BadExtension(f"two queries are named {query.name!r}; rename one")
 
     async def _wait_revision(self, revision: int, timeout_s: float) -> None:
-        await self._pool.member.wait_revision(revision, timeout_s)
+        await self._pool.store.wait_revision(revision, timeout_s=timeout_s)
 
     async def ask(
         self,

@@ -177,6 +177,7 @@ class PoolSwitch:
             on_forgetful=lambda *lost: self.pool.member.health_notices.lost_log(*lost),
             on_conflict=lambda *conflict: self.pool.member.suspect_history(*conflict),
             partner=self._partner,
+            on_late=lambda: self.pool.member.expedite(),
         )
         store = await RaftStore.open(
             self.pool.peer_id,

@@ -28,7 +28,6 @@ from gd2raft.core.transactions.requests import digest, encoded
 from gd2raft.store.interface import Store, StoreStatus
 from gd2raft.transaction.messages import CommandCall, Done, NotLeader
 from gd2raft.transaction.results import remembered
-from gd2raft.transaction.wait_for_revision import expected
 
 ELECTION_WAIT_S = 3.0
 QUORUM_GRACE_S = 1.5
@@ -60,13 +59,11 @@ class Initiator:
         forward: Forward,
         *,
         peer_id: str,
-        expedite: Callable[[], None] = lambda: None,
     ) -> None:
         self._store = store
         self._engine = engine
         self._forward = forward
         self._peer_id = peer_id
-        self._expedite = expedite
         self._no_quorum_since: float | None = None
 
     async def run(
@@ -205,7 +202,6 @@ class Initiator:
 
         The command's result is valid either way, so a peer that lags behind only logs a warning.
         """
-        await expected(self._store, revision, self._expedite)
         deadline = max(deadline, time.monotonic() + DISK_CHECK_S)
         while (
             self._store.revision < revision

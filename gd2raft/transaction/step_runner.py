@@ -17,7 +17,6 @@ from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.step_locks import StepLocks
-from gd2raft.transaction.wait_for_revision import expected
 
 STATE_WAIT_S = 10.0
 RUNNING_MAX = 512
@@ -48,8 +47,7 @@ class StepRunner:
     """Runs the steps that the leader sends.
 
     `do` runs the code of a step, and `kinds` holds the steps that this peer supports. `make_way`
-    undoes what earlier transactions left on this peer, or raises StepError. `expedite` requests the
-    newest state immediately.
+    undoes what earlier transactions left on this peer, or raises StepError.
     """
 
     def __init__(
@@ -59,9 +57,7 @@ class StepRunner:
         kinds: Mapping[str, StepKind[Any]],
         locks: StepLocks,
         make_way: Callable[[str], Awaitable[None]] | None = None,
-        expedite: Callable[[], None] = lambda: None,
     ) -> None:
-        self._expedite = expedite
         self._membership = membership
         self._do = do
         self._kinds = kinds
@@ -118,7 +114,6 @@ class StepRunner:
             )
         store = self._membership.store
         try:
-            await expected(store, call.revision, self._expedite)
             await store.wait_revision(call.revision, timeout_s=STATE_WAIT_S)
         except TimeoutError:
             why = "; its disk is full or read-only" if store.status().disk_full else ""

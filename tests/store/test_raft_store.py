@@ -597,3 +597,24 @@ def test_a_member_whose_disk_is_empty_is_refused(tmp_path: Path) -> None:
         disk.close()
 
     scene(tmp_path, body)
+
+
+def test_a_learner_requests_the_entries_that_any_caller_waits_for(tmp_path: Path) -> None:
+    async def body(pool: Pool) -> None:
+        await pool.form("a")
+        leader, learner = await pool.leader(), await pool.start("l")
+        await learner.reset_to_learner(POOL)
+        await pool.feed_once("l", "a")  # The feed delivers nothing after this.
+        fetches = []
+        learner.links.on_late = lambda: fetches.append(
+            asyncio.ensure_future(pool.feed_once("l", "a"))
+        )
+        await learner.commit(put("own"), timeout_s=T)
+        await leader.commit(put("read"), timeout_s=T)
+        assert await learner.linearizable(timeout_s=T) == leader.revision
+        await leader.commit(put("awaited"), timeout_s=T)
+        await learner.wait_revision(leader.revision, timeout_s=T)
+        await learner.linearizable(timeout_s=T)
+        assert learner.get("awaited") and len(fetches) == 3
+
+    scene(tmp_path, body)

@@ -341,9 +341,15 @@ async def test_an_outdated_state_causes_no_undo_and_deletes_no_note(
 def test_a_step_that_needs_a_newer_state_requests_it_at_once(tmp_path: Path) -> None:
     async def play() -> None:
         peer, expedited = Peer(tmp_path), asyncio.Event()
-        runner = StepRunner(
-            peer.known, peer.do, {KIND.name: KIND}, StepLocks(), expedite=expedited.set
-        )
+        wait = peer.store.wait_revision
+
+        async def wait_revision(revision: int, *, timeout_s: float) -> None:
+            if revision > peer.store.revision:  # The Raft store then fetches the entries.
+                expedited.set()
+            await wait(revision, timeout_s=timeout_s)
+
+        peer.store.wait_revision = wait_revision
+        runner = StepRunner(peer.known, peer.do, {KIND.name: KIND}, StepLocks())
         record = Transaction(
             id=ID, command="c", phase=Phase.PREPARING, initiator=OTHER, started=1.0
         )

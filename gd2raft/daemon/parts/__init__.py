@@ -150,9 +150,7 @@ class Parts:
         )
         kinds, locks = self.registry.step_kinds, StepLocks()
         self.undo_worker = UndoWorker(pool, steps.do, kinds, locks, notes.NotesOnDisk(config.state))
-        self.step_runner = StepRunner(
-            pool, steps.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
-        )
+        self.step_runner = StepRunner(pool, steps.do, kinds, locks, self.undo_worker.make_way)
 
     def _make_pool_switch(self, config: Config, pool: PoolMembership) -> None:
         dependencies = MemberDependencies(

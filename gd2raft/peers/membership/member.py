@@ -60,7 +60,6 @@ from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
-from gd2raft.transaction.wait_for_revision import expected
 
 CURRENT_RETRY_S = 0.5
 
@@ -167,7 +166,6 @@ class Member:
             self.commands,
             dependencies.peers.forward_command,
             peer_id=identity.peer_id,
-            expedite=self.expedite,
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         # PoolSwitch sets these two if there is a log.
@@ -438,14 +436,13 @@ class Member:
         return frozenset(self.store.status().voters) if self.replicates else self.members()
 
     def expedite(self) -> None:
-        """Fetch committed entries now, because a local operation is waiting for them."""
-        if self.replicates and not self.votes():
-            self.missed.fetch()
+        """Fetch committed entries now, because a local operation is waiting for them.
 
-    async def wait_revision(self, revision: int, timeout_s: float) -> None:
-        """Wait for a committed revision, and fetch it if it is late. Raises TimeoutError."""
-        await expected(self.store, revision, self.expedite)
-        await self.store.wait_revision(revision, timeout_s=timeout_s)
+        A starting peer first catches up through the feed. Otherwise, thousands of peers that start
+        together would all connect to the leader.
+        """
+        if self.current and not self.votes():
+            self.missed.fetch()
 
     def votes(self) -> bool:
         return self.store.status().role != "learner"

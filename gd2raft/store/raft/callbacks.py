@@ -28,6 +28,8 @@ class Links(msgspec.Struct):
     two was restored from a backup or recovered by force. See history.py.
 
     `partner` returns the state of the other peer in a pool of two. See mirror.py.
+
+    `on_late` is called when a caller waits for entries that the feed has not delivered promptly.
     """
 
     send: Callable[[str, bytes], None]
@@ -40,3 +42,4 @@ class Links(msgspec.Struct):
     on_kept: Callable[[], None] = lambda: None
     on_conflict: Callable[[str, str], None] = lambda _peer, _why: None
     partner: Callable[[], Partner] = lambda: Partner.NONE
+    on_late: Callable[[], None] = lambda: None

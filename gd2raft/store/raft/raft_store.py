@@ -14,7 +14,7 @@ import asyncio
 import logging
 import os
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
 from gd2raft.core.kv import Commit, Event, Result, Versioned
@@ -41,6 +41,9 @@ from gd2raft.store.raft.voting_mode import VotingMode
 from gd2raft.store.watch import HistoryWatch
 
 __all__ = ["Diverged", "Links", "RaftStore"]
+
+ON_ITS_WAY_S = 0.01
+"""How long awaited entries may take to arrive unrequested. A message often just precedes them."""
 
 logger = logging.getLogger(__name__)
 
@@ -224,8 +227,17 @@ class RaftStore:
         return self._local.state_machine.history.watch(prefix, from_revision)
 
     async def wait_revision(self, revision: int, *, timeout_s: float = 3600.0) -> None:
-        async with asyncio.timeout(timeout_s):
-            await self._local.state_machine.wait_revision(revision)
+        if self.revision < revision:
+            async with asyncio.timeout(timeout_s):
+                await self._expect(self._local.state_machine.wait_revision(revision))
+
+    async def _expect(self, arrival: Awaitable[None]) -> None:
+        """Wait for entries, and request them if they are late, because the feed batches them."""
+        late = asyncio.get_running_loop().call_later(ON_ITS_WAY_S, self.links.on_late)
+        try:
+            await arrival
+        finally:
+            late.cancel()
 
     @property
     def kept_index(self) -> int:
@@ -552,7 +564,8 @@ class RaftStore:
         return self._voter is voter
 
     async def wait_applied(self, index: int) -> None:
-        await self._local.state_machine.wait_applied(index)
+        if self.last_applied[0] < index:
+            await self._expect(self._local.state_machine.wait_applied(index))
 
     # local_log.Owner
 
