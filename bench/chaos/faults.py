@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import random
 import signal
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple
@@ -21,6 +22,7 @@ from bench.rig.sides import wait_for
 
 SLOW_S = ((0.0, 0.02), (0.0, 0.1), (0.05, 0.3))
 LOSS_PERCENT = (5, 20, 50)
+RESUME_APART_S = 0.1
 STOPS_WITHIN_S = 15.0
 JOINS_WITHIN_S = 60.0
 
@@ -262,12 +264,16 @@ def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
 
 @contextlib.contextmanager
 def stall_all_disks(pool: Pool, dice: random.Random) -> Iterator[str]:
-    """Block every flush, as shared storage does while a hypervisor takes a snapshot."""
+    """Block every flush, as shared storage does while a hypervisor takes a snapshot.
+
+    The disks resume one after the other, so the first daemon finds the others still silent.
+    """
     for daemon in pool.daemons:
         daemon.break_disk("hang")
     yield names(pool, list(range(pool.size)))
     for daemon in pool.daemons:
         daemon.repair_disk()
+        time.sleep(RESUME_APART_S)
 
 
 # restores

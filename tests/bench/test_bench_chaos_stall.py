@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -10,11 +11,19 @@ from pathlib import Path
 import pytest
 
 from bench.chaos import faults
-from bench.chaos.pool import Pool
+from bench.chaos.pool import Daemon, Pool
+from bench.rig.ours import Inside, request
 from bench.rig.sides import wait_for
 from gd2raft.store.raft.settings import Settings
 
 STALL_S = 1.5 * Settings().election_max_s
+
+
+def commit(daemon: Daemon) -> None:
+    """Make a change over a connection whose timeout outlasts the stall."""
+    secret = (daemon.state / "auth").read_text().strip()
+    with contextlib.closing(Inside(daemon.host, 60)) as connection:
+        request(connection, secret, "POST", "/v1/cluster/voters", {"voters": 3}, "the leader")
 
 
 @pytest.mark.real
@@ -27,7 +36,7 @@ def test_the_leader_stays_when_the_disks_of_all_voters_stall(tmp_path: Path) -> 
         pool.wait_caught_up(pool.daemons)
         term = first.status()["term"]
         with faults.stall_all_disks(pool, dice):
-            change = client.submit(first.call, "POST", "/v1/cluster/voters", {"voters": 3})
+            change = client.submit(commit, first)
             time.sleep(STALL_S)  # This is the length of the fault.
             assert not change.done(), "a change was acknowledged without a flush"
         change.result()

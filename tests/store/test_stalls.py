@@ -27,7 +27,8 @@ class Calm(sim.Sim):
 
     async def run(self) -> None:
         await self.form()
-        assert (leader := self.leader()) is not None
+        leader = self.leader()
+        assert leader is not None
         await leader.commit(CHANGE, timeout_s=5)
         await self._scene(self, leader)
         self.check_peers()

@@ -20,6 +20,8 @@ from gd2raft.store.raft.raft_core import RaftCore
 
 WAKE_HEARTBEATS = 2
 """A voter's timer fires at least this often, so that at most this much of a stall goes unnoticed."""
+CLOCK_LAG_S = 0.002
+"""The event loop's clock shows the time of a blocking flush only once a timer has run."""
 
 
 class Stalls:
@@ -56,14 +58,16 @@ class Stalls:
         """Run the core's timers, or first request a flush if they would act on silence."""
         if self._held_until is None and self._suspects():
             self._flush, self._held_until = (self._core.log.repeat_hard(), now), math.inf
+        elif self._flush is not None:
+            self._held_until = now + min(now - self._flush[1], self._settings.election_min_s)
+            self._flush = None
         else:
             self._core.tick(now)
 
     def synced(self, number: int, now: float) -> None:
         """Record that the log changes up to `number` are on disk."""
         if self._flush is not None and number >= self._flush[0]:
-            self._held_until = now + min(now - self._flush[1], self._settings.election_min_s)
-            self._flush = None
+            self._held_until = now + CLOCK_LAG_S
 
     def _suspects(self) -> bool:
         core = self._core
