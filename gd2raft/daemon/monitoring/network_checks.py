@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import random
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
 import msgspec
@@ -63,6 +64,7 @@ class NetworkChecks:
         self._machine = machine
         self._own_clients = own_clients
         self._failed: dict[Check, str] = {}
+        self._postponed: deque[Check] = deque(maxlen=CHECKS_SAVED_MAX)
         self._troubled: dict[str, list[str]] = {}  # The reporting peers of each troubled volume.
         self._clocks = PeerClocks(pool, lambda peer_id: self._ask(peer_id, ()))
         self._next_sample = 0.0
@@ -85,8 +87,15 @@ class NetworkChecks:
         return await self._without_daemon(volume, await self.reports(peers, volume))
 
     async def check_peers(self, peer_ids: Sequence[str]) -> list[str]:
-        """Return warnings about connections that fail between these new peers and the others."""
+        """Return warnings about connections that fail between these new peers and the others.
+
+        A large pool is busy applying the join, so its checks are left to the next `health`. Before
+        the commit, the new peer and the pool have already reached each other once.
+        """
         checks = reachability.probe_checks(self._pool.view(), peer_ids, self._online())
+        if len(self._pool.online()) > ASKED_MAX:
+            self._postponed.extend(check for check in checks if check.kind != "name")
+            return []
         return await self._warnings(checks)
 
     async def check_bricks(self, volume_name: str) -> list[str]:
@@ -136,6 +145,8 @@ class NetworkChecks:
     async def _find(self) -> list[Finding]:
         checks, volumes = self._sample() if time.monotonic() >= self._next_sample else ([], {})
         checks += list(filter(self._is_possible, self._failed))[: reachability.BRICK_CHECKS_MAX]
+        checks += filter(self._is_possible, self._postponed)
+        self._postponed.clear()
         volumes |= self._troubled
         self._failed, of_clients, of_offline = await asyncio.gather(
             self._run(checks), self._clients(volumes), self._ask_offline()
