@@ -166,13 +166,15 @@ class DaemonApi:
     def cluster_status(self) -> Mapping[str, Any]:
         return cluster_status(self._pool.member)
 
-    async def peer_reports(self) -> PeerReports:
+    async def peer_reports(self, *, only_troubled: bool = False) -> PeerReports:
         member = self._pool.member
         status, online = member.store.status(), member.online()
         voters = set(member.known_voters() if member.replicates else ())
         asked = online if len(online) <= ASKED_MAX else online & {status.leader, *voters}
         if not status.leader:  # Only a leader knows who is online.
             asked |= voters
+        elif only_troubled and (troubled := member.troubled_voters()) is not None:
+            asked = asked.intersection(troubled)
         others = sorted(asked - {self.peer_id})
         ours, answers = await asyncio.gather(
             self._machine.notices(), asyncio.gather(*map(self._peers.report, others))

@@ -60,8 +60,8 @@ RUN_LEAST = 8
 A run is packed once, and its receivers can write it to their log files in the same form.
 """
 
-State = tuple[str, int, bool, Sequence[str], int]
-"""Leader, term, quorum, voters and depth. See methods.PoolState."""
+State = tuple[str, int, bool, Sequence[str], int, list[str] | None]
+"""Leader, term, quorum, voters, depth and troubled voters. See methods.PoolState."""
 
 log = structlog.get_logger("feed")
 
@@ -444,7 +444,7 @@ class Feed(Worker):
         """
         now, online, state = self._now(), self._member.online(), self._member.soft_state()
         news = News(now, state, online)
-        leader, _, quorum, _, _ = state
+        leader, _, quorum, *_ = state
         changed_s = moved_s if quorum and not leader else 0.0
         # Keyed by the online set that the follower last received. Usually one message serves all.
         encoded: dict[frozenset[str] | None, Notice] = {}
@@ -485,9 +485,11 @@ def state_message(
     state: State, announced: frozenset[str] | None, online: frozenset[str]
 ) -> methods.PoolState:
     """Build a state message with the full online set the first time, and its changes afterwards."""
-    leader, term, quorum, voters, depth = state
+    leader, term, quorum, voters, depth, troubled = state
     if announced is None:
-        return methods.PoolState(leader, term, quorum, list(voters), sorted(online), depth=depth)
+        return methods.PoolState(
+            leader, term, quorum, list(voters), sorted(online), depth=depth, troubled=troubled
+        )
     return methods.PoolState(
         leader,
         term,
@@ -497,6 +499,7 @@ def state_message(
         sorted(online - announced),
         sorted(announced - online),
         depth,
+        troubled,
     )
 
 

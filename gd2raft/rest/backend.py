@@ -234,9 +234,10 @@ class Api(Protocol):
         """
         ...
 
-    async def peer_reports(self) -> PeerReports:
+    async def peer_reports(self, *, only_troubled: bool = False) -> PeerReports:
         """Query the online peers once each, or only the voters in a large pool.
 
+        `only_troubled` skips the voters of a large pool that the leader recently found healthy.
         Never raises. A peer that replies too slowly is assumed to have nothing to report.
         """
         ...

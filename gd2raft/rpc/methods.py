@@ -185,7 +185,8 @@ class PoolState(Message, frozen=True, array_like=True):
     """The soft state, sent down the feed's tree. In a connection's first message, `online` lists
     every online peer. Later it is null, and `came` and `went` list the changes. `depth` is the
     number of learners that the state has passed through. It grows without limit if learners follow
-    each other in a cycle.
+    each other in a cycle. In a large pool, `troubled` lists the voters that have a full disk or a
+    notice to report. It is null if that is unknown.
 
     Only changes are sent because a thousand ids per second to a thousand peers would exceed all
     other traffic.
@@ -199,6 +200,7 @@ class PoolState(Message, frozen=True, array_like=True):
     came: PeerNames = []
     went: PeerNames = []
     depth: Count = 0
+    troubled: Names | None = None
 
 
 class Lease(Message, frozen=True, array_like=True):

@@ -37,7 +37,7 @@ from gd2raft.store.watch import History
 
 pytestmark = pytest.mark.fast
 
-STATE = ("leader", 3, True, ("leader",), 0)
+STATE = ("leader", 3, True, ("leader",), 0, None)
 DEADLINE_S = 10.0
 
 

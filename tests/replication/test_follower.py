@@ -150,7 +150,7 @@ def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def state(depth: int) -> methods.PoolState:
-    return state_message(("v1", 1, True, ("v1",), depth), None, frozenset())
+    return state_message(("v1", 1, True, ("v1",), depth, None), None, frozenset())
 
 
 def entries_of(*numbers: int) -> list[Entry]:
@@ -413,7 +413,7 @@ def test_an_upstream_that_forms_a_cycle_is_dropped() -> None:
 
 
 def test_a_difference_also_carries_the_depth() -> None:
-    message = state_message(("v1", 1, True, ("v1",), 3), frozenset("a"), frozenset("b"))
+    message = state_message(("v1", 1, True, ("v1",), 3, None), frozenset("a"), frozenset("b"))
     assert (message.depth, message.online, message.came, message.went) == (3, None, ["b"], ["a"])
 
 

@@ -177,7 +177,7 @@ class MemoryApi:
 
     group_files: dict[str, dict[str, str]] = {}
 
-    async def peer_reports(self) -> PeerReports:
+    async def peer_reports(self, *, only_troubled: bool = False) -> PeerReports:
         return PeerReports(full_disks=self.full, notices=self.noticed)
 
     full: frozenset[str] = frozenset()

@@ -32,6 +32,7 @@ from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_v
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
+from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.machine import Machine
@@ -294,6 +295,7 @@ class Parts:
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),
             self.stale.controller(),
+            VoterSurvey(self.pool, self.link.peers, self.machine).controller(),
             Controller(
                 name=keeper.NAME,
                 reconcile=self.glusterd_files.reconcile,

@@ -137,6 +137,7 @@ class Member:
         self.member_list = MemberList(store)
         self.standing = Standing(self, self.member_list)
         self._seen_status: tuple[object, ...] = ()
+        self.found_troubled: list[str] | None = None  # A leader's own survey of the voters.
         self._renewal = asyncio.Event()
         self.feed = Feed(self, self.log, self.liveness)
         self.snapshots = SnapshotServer(self.log)
@@ -480,4 +481,11 @@ class Member:
             status.quorum,
             status.voters or self.online_peers.reported_voters,
             depth,
+            self.troubled_voters(),
         )
+
+    def troubled_voters(self) -> list[str] | None:
+        """Return the voters that have something to report, or None if that is unknown."""
+        if self.leads():
+            return self.found_troubled
+        return self.online_peers.reported_troubled(loop_time())

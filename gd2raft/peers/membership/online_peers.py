@@ -72,6 +72,9 @@ class OnlinePeers:
     def reported_voters(self) -> Sequence[str]:
         return self._state.voters if self._state is not None else ()
 
+    def reported_troubled(self, now: float) -> list[str] | None:
+        return None if self._state is None or self.is_old(now) else self._state.troubled
+
     @property
     def depth(self) -> int:
         """Return how many learners a report has passed through, counting this peer as one."""

@@ -186,7 +186,7 @@ async def get_global_options(call: Call) -> Reply:
 @ROUTES.read("GET /v1/cluster/status", "cluster-status", schemas.ClusterStatus, parameters=PAGED)
 async def get_cluster_status(call: Call) -> Reply:
     """Show the voters, the leader and the quorum as this peer sees them."""
-    reports = await call.api.peer_reports()
+    reports = await call.api.peer_reports(only_troubled=True)
     status = {**call.api.cluster_status(), "notices": reports.notices}
     page, headers = paged(call, status.get("peers", []), lambda peer: peer["id"])
     status["peers"] = [{**peer, "disk-full": peer["id"] in reports.full_disks} for peer in page]
