@@ -2,7 +2,8 @@
 
 The files are in the directory `tls/services` of the state directory. ca.pem is the certificate that
 clients trust, and is the same on all peers. own.pem (mode 0600) holds this peer's key and
-certificate, and is renewed automatically. made.json records what it was issued for.
+certificate, and is renewed automatically. made.json records what it was issued for, and a digest of
+both files. They are not fsynced, because files that a power failure has damaged are issued again.
 
 Without a certificate the port has no TLS, but everything else keeps working. Only root can enter
 the state directory, so a copy of ca.pem is kept in the run directory.
@@ -24,7 +25,7 @@ import structlog
 from gd2raft.certificates.issuing import CannotIssue, issue
 from gd2raft.certificates.orders import Order
 from gd2raft.certificates.own_certificate import server_context
-from gd2raft.durable_files import write_durably
+from gd2raft.durable_files import write_atomically
 from gd2raft.tasks import wait_event
 
 VALID_S = 90 * 24 * 3600.0
@@ -117,13 +118,14 @@ class ServiceTls:
             )
             issued = await issue(order)
             self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            write_durably(self._directory / "ca.pem", issued.authority.encode(), 0o644)
-            write_durably(
+            write_atomically(self._directory / "ca.pem", issued.authority.encode(), 0o644)
+            write_atomically(
                 self._directory / "own.pem",
                 (issued.key + issued.certificate + shown.chain).encode(),
+                0o600,
             )
-            made = {"for": shown.digest(), "until": order.now + VALID_S}
-            write_durably(self._directory / "made.json", json.dumps(made).encode())
+            made = {"for": shown.digest(), "until": order.now + VALID_S, "files": self._digest()}
+            write_atomically(self._directory / "made.json", json.dumps(made).encode(), 0o600)
             log.info("issued a new certificate for clients", hosts=list(shown.hosts))
             self.context = None
         if self.context is None:
@@ -135,7 +137,7 @@ class ServiceTls:
         try:
             authority = (self._directory / "ca.pem").read_bytes()
             if not (copy.exists() and copy.read_bytes() == authority):
-                write_durably(copy, authority, 0o644)
+                write_atomically(copy, authority, 0o644)
         except OSError as error:
             log.warning(
                 "cannot copy the pool's CA certificate (ca.pem) to where all users can read it, "
@@ -145,11 +147,16 @@ class ServiceTls:
                 why=str(error),
             )
 
+    def _digest(self) -> str:
+        files = [(self._directory / name).read_bytes() for name in ("ca.pem", "own.pem")]
+        return hashlib.sha256(b"".join(files)).hexdigest()
+
     def _is_good(self, shown: Shown) -> bool:
         try:
             made = json.loads((self._directory / "made.json").read_bytes())
             left_s = float(made["until"]) - self._clock()
-            there = all((self._directory / name).exists() for name in ("ca.pem", "own.pem"))
-            return there and made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
+            digest = self._digest()
+            intact = "files" not in made or made["files"] == digest  # Earlier releases fsynced.
+            return intact and made["for"] == shown.digest() and RENEW_BEFORE_S < left_s <= VALID_S
         except (OSError, ValueError, KeyError, TypeError):
             return False

@@ -6,6 +6,7 @@ import asyncio
 import datetime
 from pathlib import Path
 
+import pytest
 from cryptography import x509
 
 from gd2raft.certificates.service_tls import DIRECTORY, RENEW_BEFORE_S, VALID_S, ServiceTls, Shown
@@ -54,3 +55,15 @@ def test_every_user_of_a_peer_has_the_current_authority(tmp_path: Path) -> None:
     copy.unlink()  # simulates a reboot
     asyncio.run(ServiceTls(tmp_path, lambda: shown[-1], public=copy.parent).renew())
     assert copy.read_text() == own.read_text() and copy.stat().st_mode & 0o777 == 0o644
+
+
+@pytest.mark.parametrize("name", ["ca.pem", "own.pem", "made.json"])
+def test_no_file_is_fsynced_and_one_that_a_power_failure_emptied_is_issued_again(
+    tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr("os.fsync")
+    shown, file = Shown("pool", ("key", "secret"), "peer", ("node1",)), tmp_path / DIRECTORY / name
+    asyncio.run(ServiceTls(tmp_path, lambda: shown).renew())
+    file.write_bytes(b"")
+    asyncio.run(ServiceTls(tmp_path, lambda: shown).renew())
+    assert file.read_bytes()

@@ -618,3 +618,11 @@ def test_a_learner_requests_the_entries_that_any_caller_waits_for(tmp_path: Path
         assert learner.get("awaited") and len(fetches) == 3
 
     scene(tmp_path, body)
+
+
+def test_a_new_learner_creates_no_empty_archive(tmp_path: Path) -> None:
+    async def body(pool: Pool) -> None:
+        await (await pool.start("l")).reset_to_learner(POOL)
+        assert not list((tmp_path / "l").glob("left-*"))
+
+    scene(tmp_path, body)

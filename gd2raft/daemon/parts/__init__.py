@@ -394,15 +394,20 @@ class Parts:
             secret_rotation.chain(self.pool.view(), self.pool.secret),
         )
 
+    def _renew_certificate(self) -> None:
+        """Check the HTTPS certificate, unless a joining peer has yet to learn its names."""
+        if self.pool.identity.role != "invited" or self.pool.own_record() is not None:
+            self.service_tls.wake()
+
     def _switched(self) -> None:
-        self.service_tls.wake()
+        self._renew_certificate()
         self.local.processes.claim_unknown()
         self.local.gluster.changed(None)
 
     def _peers_changed(self, events: Sequence[Event] | None) -> None:
         own = model.peer_key(self.pool.peer_id)
         if events is None or any(event.key == own for event in events):
-            self.service_tls.wake()
+            self._renew_certificate()
             self.link.mover.wake()
 
     def _state_changed(self, changes: Changes | None) -> None:

@@ -182,6 +182,8 @@ class RealDisk:
         await self.compute(lambda: self._archive(list(names), self._directory / directory))
 
     def _archive(self, names: list[str], target: Path) -> None:
+        if not any((self._directory / name).exists() for name in names):
+            return
         target.mkdir(parents=True, exist_ok=True, mode=0o700)
         for name in names:
             with contextlib.suppress(FileNotFoundError, FileExistsError):
