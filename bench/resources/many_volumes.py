@@ -21,8 +21,10 @@ from bench.rig.rest_client import RestClient
 from bench.rig.sides import NotDone, fresh_bricks, wait_for
 
 PEERS, ROUNDS, ASKED, PAGE = 3, 3, 50, 100
+CREATED = 7
 SETTLED_S = 3.0
 FIRST = "v00000"
+CREATE = "volume create"
 RESTART = "kill -9, start, until a linearizable read"
 QUESTIONS: dict[str, Callable[[Gd2raft], object]] = {
     "volume info V": lambda pool: pool.info(FIRST),
@@ -60,6 +62,17 @@ def _restart_s(pool: Gd2raft) -> float:
     return time.monotonic() - began
 
 
+def _create_s(pool: Gd2raft) -> float:
+    """Time the creation of one more volume, and delete it so that the pool keeps its size."""
+    name = f"more{time.monotonic_ns()}"
+    began = time.perf_counter()
+    pool.create(name, fresh_bricks(pool.hosts, name))
+    took_s = time.perf_counter() - began
+    pool.delete(name)
+    time.sleep(SETTLED_S / 10)  # The work that follows a delete belongs to neither pool's create.
+    return took_s
+
+
 def _measure(pools: dict[str, Gd2raft]) -> tuple[Samples, dict[str, float]]:
     """Times, and MB of the restarted daemon."""
     samples = Samples()
@@ -70,6 +83,8 @@ def _measure(pools: dict[str, Gd2raft]) -> tuple[Samples, dict[str, float]]:
                 began = time.perf_counter()
                 ask(pool)
                 samples.add(label, name, time.perf_counter() - began)
+        for label, pool in CREATED * list(pools.items()):
+            samples.add(label, CREATE, _create_s(pool))
         for label, pool in pools.items():
             samples.add(label, RESTART, _restart_s(pool))
             time.sleep(SETTLED_S)
@@ -98,7 +113,7 @@ def main(words: list[str]) -> int:
         samples, memory = _measure({"many": many, "one": one})
     found = {
         f"{name}, ms": [samples.median_ms(label, name) for label in memory]
-        for name in (*QUESTIONS, RESTART)
+        for name in (*QUESTIONS, CREATE, RESTART)
     }
     found["memory after it (RSS), MB"] = list(memory.values())
     rows = [["", f"{options.volumes} volumes", "one volume", "ratio"]]
@@ -111,5 +126,7 @@ def main(words: list[str]) -> int:
         )
         report.write_section("volumes", "Many volumes", [fact], report.markdown(rows))
     if options.json:
-        print(json.dumps({"name": "volumes", "volumes": options.volumes, **found}))
+        ratio = samples.median_ms("many", CREATE) / samples.median_ms("one", CREATE)
+        about = {"name": "volumes", "volumes": options.volumes, "many_over_one": {"create": ratio}}
+        print(json.dumps(about | found))
     return 0

@@ -114,8 +114,11 @@ class OwnVolumes:
     def on_events(self, events: Sequence[Event] | None) -> None:
         before, self._before = self._before, self._names()
         if events is not None:
-            names = before | self._before
-            events = [event for event in events if event.key[len(model.VOLUMES) :] in names]
+            events = [
+                event
+                for event in events
+                if (name := event.key[len(model.VOLUMES) :]) in before or name in self._before
+            ]
         if events is None or events:
             for listen in self._listeners:
                 listen(events)

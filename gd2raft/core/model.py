@@ -32,8 +32,8 @@ nothing under the prefix has changed by checking one key.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Any, Protocol, TypeVar
 
 import msgspec
 
@@ -62,6 +62,8 @@ from gd2raft.core.records import ThinArbiter as ThinArbiter
 from gd2raft.core.records import Volume as Volume
 from gd2raft.core.records import VolumeState as VolumeState
 from gd2raft.core.records import VolumeType as VolumeType
+from gd2raft.core.volumes.peer_bricks import NO_BRICKS
+from gd2raft.core.volumes.peer_bricks import PeerBricks as PeerBricks
 
 OP_VERSION = 100000
 """The op-version of GlusterFS 10, which this daemon's volfiles target."""
@@ -203,17 +205,8 @@ def read_all(reader: Reader, prefix: str, type_: type[R]) -> list[R]:
     return [load(key, item.value, type_) for key, item in reader.list(prefix)]
 
 
-class PeerBricks(NamedTuple):
-    """The bricks on one peer.
-
-    `claims` maps each brick's path to its claim. `volumes` names the volumes that own the bricks.
-    `leaving` lists the paths of bricks that have already been removed from their volume.
-    """
-
-    claims: Mapping[str, BrickClaim]
-    volumes: frozenset[str]
-    leaving: tuple[str, ...]
-
+ChangedKeys = Callable[[str, int], Collection[str] | None]
+"""Returns the keys under a prefix that changed after a revision, or None if they are unknown."""
 
 Cache = dict[str, tuple[int, Any]]
 """Maps a key to the revision at which it was decoded and the decoded value."""
@@ -227,6 +220,8 @@ class View:
     """
 
     CACHE_MAX = 20_000
+    FEW_BRICKS = 64
+    """Up to this many bricks of a peer are simply listed again after a change."""
 
     def __init__(
         self,
@@ -235,6 +230,7 @@ class View:
         *,
         here: str = "",
         resolved: Mapping[str, Sequence[str]] | None = None,
+        changed_keys: ChangedKeys = lambda _prefix, _revision: None,
     ) -> None:
         """Create a view of `reader`.
 
@@ -243,6 +239,7 @@ class View:
         """
         self.reader = reader
         self._cache = {} if cache is None else cache
+        self._changed_keys = changed_keys
         self.here = here
         self.resolved = resolved or {}
 
@@ -285,17 +282,30 @@ class View:
             and isinstance(cached[1], PeerBricks)
         ):
             return cached[1]
-        claims = {
-            key[len(prefix) :]: self._decoded(key, item, BrickClaim)
-            for key, item in self.reader.list(prefix)
-        }
-        volumes = frozenset([claim.volume for claim in claims.values()])
-        found = PeerBricks(
-            claims, volumes, tuple(path for path, claim in claims.items() if claim.leaving)
-        )
+        found = self._updated_bricks(prefix, *cached) if cached and guard else None
+        if found is None:
+            found = NO_BRICKS.with_claims(
+                {
+                    key[len(prefix) :]: self._decoded(key, item, BrickClaim)
+                    for key, item in self.reader.list(prefix)
+                }
+            )
         if guard is not None:
             self._cache[prefix] = (guard.modified, found)
         return found
+
+    def _updated_bricks(self, prefix: str, revision: int, old: PeerBricks) -> PeerBricks | None:
+        """Apply the changes after `revision` to `old`, or return None if a full listing is needed."""
+        keys = self._changed_keys(prefix, revision) if len(old.claims) > self.FEW_BRICKS else None
+        if not keys:
+            return None
+        changed = {}
+        for key in keys:
+            path, claim = key[len(prefix) :], self._record(key, BrickClaim)
+            if claim is None or old.claims.get(path, claim).volume != claim.volume:
+                return None
+            changed[path] = claim
+        return old.with_claims(changed)
 
     def bricks_near(self, peer_id: str, path: str) -> list[tuple[str, BrickClaim]]:
         """Return the path and claim of each brick on the peer that is at, above or below `path`.

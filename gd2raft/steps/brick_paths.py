@@ -17,12 +17,15 @@ from typing import NamedTuple
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.paths import overlap, within
 from gd2raft.core.volumes import shared_storage
+from gd2raft.core.volumes.peer_bricks import PeerBricks
 from gd2raft.mount_table import mount_points
 from gd2raft.steps.step import DiskAway, StepFailed
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
 GFID = "trusted.gfid"
 PROBE = "trusted.glusterfs.test"
+CROWDED = 64
+"""Above this many bricks in one directory, a new brick is compared with them by name."""
 STATE_DIRECTORIES = ((("peer.json", "auth"), "gd2raft"), (("glusterd.info", "peers"), "glusterd"))
 """The files that identify a daemon's state directory from its first start, and that daemon's
 name.
@@ -88,6 +91,21 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
             hint="use a directory outside that device, or have the brick placed on the device: "
             "volume create NAME size SIZE",
         )
+
+
+def suspects(path: str, bricks: PeerBricks) -> Iterator[str]:
+    """Yield the bricks that must be examined to find out whether `path` overlaps any.
+
+    An untouched directory cannot overlap a marked brick under any name. That leaves bricks that
+    are missing or not prepared yet, and in a crowded directory those are looked up by name.
+    """
+    parts = sorted({*path.split("/"), *os.path.realpath(path).split("/")})
+    for parent, paths in bricks.by_parent.items():
+        if len(paths) > CROWDED and untouched(path):
+            yield from paths[:2]  # Any brick but `path` reveals whether `path` contains the parent.
+            yield from (near for name in parts if (near := f"{parent}/{name}") in bricks.claims)
+        else:
+            yield from paths
 
 
 def overlapped(path: str, others: Iterable[str]) -> str | None:

@@ -50,13 +50,13 @@ class Note(msgspec.Struct, frozen=True):
 class Known(msgspec.Struct, frozen=True):
     """Facts from the pool's state that the checks need.
 
-    `claims` and `devices` hold the paths of this peer's bricks and devices. `elsewhere` lists other
+    `bricks` and `devices` hold this peer's bricks and its devices' paths. `elsewhere` lists other
     peers' bricks with overlapping paths. `fresh` means that the volume is still being created, and
     `joining` that the directory is being added to an existing volume. `heals` is false for a volume
     without redundancy.
     """
 
-    claims: list[str]
+    bricks: model.PeerBricks
     elsewhere: list[brick_use.Elsewhere]
     fresh: bool
     devices: list[str] = []
@@ -71,7 +71,7 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
     fresh = volume is None or volume.id != arguments.volume_id
     in_use = {(b.peer_id, b.path) for b in volume.bricks()} if volume else set()
     known = Known(
-        claims=list(view.brick_claims(context.peer_id)),
+        bricks=view.bricks_of(context.peer_id),
         elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
@@ -124,7 +124,9 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
     elif joining:
         brick_contents.check_no_former_files(path)
     brick_paths.check_place(
-        path, () if arguments.provisioned else (context.localstatedir, context.rundir), known.claims
+        path,
+        () if arguments.provisioned else (context.localstatedir, context.rundir),
+        brick_paths.suspects(path, known.bricks),
     )
     if not arguments.provisioned:
         brick_paths.check_no_state(path)

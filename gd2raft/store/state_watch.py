@@ -8,6 +8,7 @@ instead. That saves a loop iteration, which adds up when a change reaches a thou
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import Callable
 
 import structlog
@@ -26,6 +27,7 @@ class StateWatch:
         self._changed = changed
         self._watch: Watch | None = None
         self._pending = False
+        self._thread = threading.get_ident()
 
     def start(self) -> None:
         self._watch = self._store.watch("", self._store.revision)
@@ -36,6 +38,17 @@ class StateWatch:
         if self._watch is not None:
             self._watch.close()
         self._watch = None
+
+    def changed_keys(self, prefix: str, revision: int) -> list[str] | None:
+        """Implement model.ChangedKeys. Only the event loop's thread may read the history."""
+        if threading.get_ident() != self._thread:
+            return None
+        try:
+            # This watch has no reader to release, and closing it would wake all other readers.
+            events = self._store.watch(prefix, revision).take()
+        except StoreError:
+            return None
+        return [event.key for event in events] if len(events) < BATCH_MAX else None
 
     def hold(self) -> None:
         """Defer notifications until release(), which must be called before the next await."""

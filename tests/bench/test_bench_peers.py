@@ -518,6 +518,8 @@ def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None
     short = bench_with("resources.many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
     found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))
     assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
+    many, one = found["volume create, ms"]
+    assert found["many_over_one"] == {"create": many / one}
 
 
 def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:

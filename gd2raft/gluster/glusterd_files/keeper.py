@@ -118,9 +118,8 @@ class GlusterdFiles:
             and len(reader.list(volumes)) <= SMALL_POOL_VOLUMES
         )
 
-    def _own_volumes(self) -> set[str]:
-        claims = self._context.view().brick_claims(self._context.peer_id)
-        return {claim.volume for claim in claims.values()}
+    def _own_volumes(self) -> frozenset[str]:
+        return self._context.view().bricks_of(self._context.peer_id).volumes
 
     async def command_answered(self, command: str, failure: str | None, changes: bool) -> None:
         """Record a `gluster` command, and let a script find the files that the command changed."""

@@ -132,6 +132,7 @@ class Member:
         self._found_detached = found_detached
         self._arrive = arrive
         self._cache: model.Cache = {}
+        self._watch = StateWatch(store, self._state_changed)
         self.online_peers = OnlinePeers(identity.peer_id)
         self.liveness = self.online_peers.liveness
         self.member_list = MemberList(store)
@@ -141,7 +142,6 @@ class Member:
         self._renewal = asyncio.Event()
         self.feed = Feed(self, self.log, self.liveness)
         self.snapshots = SnapshotServer(self.log)
-        self._watch = StateWatch(store, self._state_changed)
         self.following = Following(self, self._watch, dependencies.connections, self._removed)
         self.follower = self.following.follower
         self.followers = Followers(self, dependencies.pool_changed)
@@ -240,7 +240,12 @@ class Member:
         return self.became_current.is_set()
 
     def view(self) -> model.View:
-        return model.View(self.store, self._cache, here=self.identity.peer_id)
+        return model.View(
+            self.store,
+            self._cache,
+            here=self.identity.peer_id,
+            changed_keys=self._watch.changed_keys,
+        )
 
     def _state_changed(self, changes: Changes | None) -> None:
         """Notify the daemon of state changes and detect when this peer joins or is removed.
