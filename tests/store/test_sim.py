@@ -190,10 +190,10 @@ def test_new_seeds_keep_all_invariants() -> None:
 
 SEEDS_MAX = 200
 FIRST = {
-    "stale_read": 1009,
-    "two_votes": 398,
+    "stale_read": 1063,
+    "two_votes": 422,
     "two_changes_at_once": 182,
-    "deadline_from_arrival": 16,
+    "deadline_from_arrival": 41,
 }
 """The first seed to try, chosen to find the bug quickly. The benchmark starts at 0."""
 
