@@ -61,12 +61,18 @@ def cpu_s(pids: Iterable[int]) -> float:
 
     It is precise to the nanosecond, because jiffies undercount short turns.
     """
-    total = 0
+    return scheduled_s(pids)[0]
+
+
+def scheduled_s(pids: Iterable[int]) -> tuple[float, float]:
+    """Return how long these processes have run, and how long they have waited in a run queue."""
+    ran = waited = 0
     for pid in pids:
         with contextlib.suppress(OSError):
             for task in Path(f"/proc/{pid}/task").iterdir():
-                total += int((task / "schedstat").read_text().split()[0])
-    return total / 1e9
+                fields = (task / "schedstat").read_text().split()
+                ran, waited = ran + int(fields[0]), waited + int(fields[1])
+    return ran / 1e9, waited / 1e9
 
 
 def pss_mib(pids: Iterable[int]) -> list[float]:

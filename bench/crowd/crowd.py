@@ -47,7 +47,11 @@ ALONE = 60
 """The first peers to join have their own processes. They include voters and hosts of bricks."""
 PIDS_EACH = 8
 CALL_S = 120.0
-END_S = 20.0
+END_S = 60.0
+FIRST, RELAYING = 3, 2
+"""Real-time priorities. Dozens of relays wake up for each change, and must not delay a voter."""
+DEADLINES_FIT = 250
+"""The deadlines suit this many daemons, and grow in proportion beyond that."""
 LOAD_S = 60.0
 FDS = 65536
 SCRIPTS = Path(Config().hooksdir)
@@ -262,13 +266,16 @@ class Crowd:
         for number in doomed:
             self.board.forget(number)
 
-    def go_first(self, numbers: Iterable[int]) -> None:
+    def go_first(self, numbers: Iterable[int], priority: int = FIRST) -> None:
         """Give these daemons and their client real-time priority, as if on their own machines.
 
         A nice value would only give a share, which is small among a thousand runnable processes.
         """
-        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))
-        self._schedule(numbers, os.SCHED_RR, 2)
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(FIRST))
+        self._schedule(numbers, os.SCHED_RR, priority)
+
+    def go_normally(self, numbers: Iterable[int]) -> None:
+        self._schedule(numbers, os.SCHED_OTHER, 0)
 
     @contextlib.contextmanager
     def one_after_the_other(self, numbers: Iterable[int]) -> Iterator[None]:
@@ -300,6 +307,11 @@ class Crowd:
                 text = (self.place(number) / "daemon.log").read_text(errors="replace")
                 lines += [f"{line}  [peer {number}]" for line in text.splitlines()[-count:]]
         return sorted(lines)[-count:]
+
+    def warnings(self, text: str) -> int:
+        """Count the occurrences of a text in the logs of all daemons."""
+        logs = self.directory.glob("*/daemon.log")
+        return sum(log.read_bytes().count(text.encode()) for log in logs)
 
     # requests
 
@@ -360,7 +372,7 @@ class Crowd:
         seconds: float = CALL_S,
         every: float = 0.05,
     ) -> float:
-        return wait_for(what, condition, seconds, every)
+        return wait_for(what, condition, seconds * max(1, self.size / DEADLINES_FIT), every)
 
     # what the kernel and the daemons count
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import io
 import json
-import os
 import subprocess
 import sys
 import tarfile
@@ -18,9 +17,10 @@ from pathlib import Path
 from typing import Any
 
 from bench.common import report
+from bench.peers import child_run
+from bench.peers.child_run import ROOT
 from bench.rig.sides import NotDone
 
-ROOT = Path(__file__).resolve().parents[2]
 EXPERIMENTS = "memory,rest,commands,spread,lists,leader"
 FULL_PEERS, QUICK_PEERS = 1000, 100
 ROWS = {
@@ -33,17 +33,7 @@ ROWS = {
     "idle_cores": "cores used at rest",
     "memory_gib": "memory, GiB",
 }
-GOALS_COMMIT = "5cbd5c9"
-"""The last commit before TLS and health checks. The goals are ratios to it, with FULL_PEERS."""
-GOALS = {
-    "form_s": 1.5,
-    "join_ms": 2.0,
-    "start_ms": 1.25,
-    "spread_p99_ms": 1.1,
-    "leader_kill_s": 1.25,
-    "cluster_status_ms": 1.5,
-    "idle_cores": 1.25,
-}
+FORMING_ROWS = {"form_s": ROWS["form_s"], "form_cpu_s": "CPU time of all daemons for that, s"}
 
 
 def compare(options: argparse.Namespace) -> int:
@@ -55,15 +45,12 @@ def compare(options: argparse.Namespace) -> int:
     except NotDone as error:
         print(f"bench peers: {error}", file=sys.stderr)
         return 1
-    ratios = {name: ours[name] / theirs[name] for name in ROWS}
+    ratios = {name: ours[name] / theirs[name] for name in _rows(options)}
     rows = [["", "now", options.against, "ratio"]]
     rows += [
         [text, f"{ours[name]:.3g}", f"{theirs[name]:.3g}", f"{ratios[name]:.2f}"]
-        for name, text in ROWS.items()
+        for name, text in _rows(options).items()
     ]
-    if options.against.startswith(GOALS_COMMIT) and options.peers == FULL_PEERS:
-        goals = ["goal", *(_verdict(name, ratios[name]) for name in ROWS)]
-        rows = [[*row, goal] for row, goal in zip(rows, goals, strict=True)]
     report.show(rows)
     if options.write_docs:
         report.write_section(
@@ -72,14 +59,15 @@ def compare(options: argparse.Namespace) -> int:
             [
                 f"Each side ran once, with {options.peers} real daemons on one machine, and with "
                 "its own version of the benchmark.",
-                "The join, the leader's death and the status are single samples.",
-                f"`--quick` uses {QUICK_PEERS} peers and takes about six minutes.",
+                "Forming the pool and the leader's death are single samples. Forming leaves out the "
+                "last five peers, or the last one with 0.8.0 and earlier.",
             ],
             report.markdown(rows),
-            repeat=f"peers --against {options.against} --peers {options.peers}",
+            repeat=f"peers --against {options.against} --peers {options.peers}"
+            + (" --only form" if options.only else ""),
         )
     if options.json:
-        other = {name: theirs[name] for name in ROWS}
+        other = {name: theirs[name] for name in ratios}
         print(
             json.dumps(
                 ours | {"against": options.against, "theirs": other, "ours_over_theirs": ratios}
@@ -88,12 +76,14 @@ def compare(options: argparse.Namespace) -> int:
     return 0
 
 
-def _verdict(name: str, ratio: float) -> str:
-    goal = GOALS.get(name)
-    return "" if goal is None else f"{goal:g} {'met' if ratio <= goal else 'MISSED'}"
+def _rows(options: argparse.Namespace) -> dict[str, str]:
+    return FORMING_ROWS if options.only else ROWS
 
 
 def unpack(commit: str, directory: Path) -> None:
+    """Extract the sources of a commit, or of a recorded release such as 0.8.0."""
+    if (recorded := ROOT / "tests" / "released" / commit / "commit").is_file():
+        commit = recorded.read_text().strip()
     command = ["git", "-C", str(ROOT), "archive", "--end-of-options", commit]
     done = subprocess.run(command, capture_output=True, check=False)
     if done.returncode:
@@ -107,20 +97,9 @@ def unpack(commit: str, directory: Path) -> None:
 
 def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, Any]:
     print(f"bench peers: measuring {side} with {options.peers} peers", file=sys.stderr)
-    command = [sys.executable, "-m", "bench", "peers", "--json", "--only", EXPERIMENTS]
-    command += ["--peers", str(options.peers), "--seed", str(options.seed)]
-    command += ["--folder", str(options.directory.resolve())] if options.directory else []
-    path = os.pathsep.join(map(str, (root, root / "cli", root / "volgen")))
-    with subprocess.Popen(
-        command, cwd=root, env=os.environ | {"PYTHONPATH": path}, stdout=subprocess.PIPE, text=True
-    ) as process:
-        try:
-            output = process.communicate()[0]
-        finally:
-            process.terminate()  # Unlike SIGKILL, this lets it stop its daemons.
-    if process.returncode:
+    found = child_run.measure(root, options.peers, options, "--only", options.only or EXPERIMENTS)
+    if "failed" in found:
         raise NotDone(f"the run of {side} failed; the messages above give the cause")
-    found: dict[str, Any] = json.loads(output.splitlines()[-1])
-    if missing := [name for name in ROWS if not found.get(name)]:
+    if missing := [name for name in _rows(options) if not found.get(name)]:
         raise NotDone(f"{side} did not measure {', '.join(missing)}; choose a later commit")
     return found

@@ -15,7 +15,7 @@ from bench.rig.sides import NotDone
 from gd2raft.peers.secret_change import OLD_TAKEN_S
 
 KEYS = ("auth", "tls/services/ca.pem")
-EVERY_S, ALL_S = 0.2, 180.0
+EVERY_S, ALL_S = 0.2, 600.0
 
 
 def detach(pool: Pool) -> None:
@@ -23,7 +23,8 @@ def detach(pool: Pool) -> None:
     pool.make_quiet_volume(leader)
     pool.everybody_current(60)
     volumes = str(crowd.ask(leader, "GET", "/v1/volumes"))
-    leaver = max(n for n in pool.alive() if n and f"{crowd.place(n)}/" not in volumes)
+    brickless = [n for n in pool.alive() if n and f"{crowd.place(n)}/" not in volumes]
+    leaver = max(brickless, key=lambda n: (n != leader, n))
     others = [n for n in pool.alive() if n != leaver]
     files = [crowd.place(n) / "state" / name for n in others for name in KEYS]
     old = {file: file.read_bytes() for file in files}

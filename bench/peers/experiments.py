@@ -41,14 +41,16 @@ Other activity at the same time is counted too.
 FEED = ("follow.frames", "follow.run")
 ALWAYS = ("start", "form")
 EXPERIMENTS = {name: name for name in (*ALWAYS, "memory", "rest", "commands", "spread", "fast", "commits", "lists")} | {
-    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "behind": "behind", "storm": "storm", "detach": "detach", "thirty": "thirty",
+    "leader": "kill_leader", "relay": "kill_relay", "tenth": "kill_tenth", "storm": "storm", "detach": "detach", "thirty": "thirty", "behind": "behind",
 }  # fmt: skip
-"""In their order, and the methods that make them."""
+"""In their order, and the methods that make them. The last leaves the daemons largest."""
 KILLING = ("leader", "relay", "tenth", "behind", "storm", "detach")
 BRICKS = 30
 JOINED_AT_ONCE = 50
 STARTED_AT_ONCE = 50
-COMMANDS = 5
+COMMANDS = 9
+SAMPLES = 5
+"""The number of single joins and of queried peers. Pools of fewer than ten have fewer joins."""
 CHANGES_MIN, CHANGES_MAX = 20, 100
 """A p99 is asked of a thousand peers, and needs a hundred changes; smaller pools are there for the
 curve.
@@ -70,21 +72,51 @@ BEHIND, MISSED_AT_ONCE = 10_000, 100
 class Experiments(Pool):
     """Runs the experiments on one pool, from forming it to stopping it."""
 
+    term = 1
+    """The latest Raft term that is accounted for."""
+
     def run(self) -> None:
         possible = [n for n in EXPERIMENTS if self.crowd.per_process == 1 or n not in KILLING]
         self.found["per_process"] = self.crowd.per_process
         for name in self.one_by_one(
             arguments.chosen(possible, self.options.only, self.options.skip, ALWAYS)
         ):
-            if name not in ALWAYS:
-                self.feeders_first()
-            waves = name in WAVES
-            with (
-                self.crowd.one_after_the_other(set(self.alive()) - self.feeders())
-                if waves
-                else contextlib.nullcontext()
-            ):
-                getattr(self, EXPERIMENTS[name])()
+            try:
+                self.run_one(name)
+            finally:
+                self.found["load"] = self.load.summary()
+            self.count_elections(name)
+        self.note(slow_flushes=self.crowd.warnings("flushing the Raft log was slow"))
+
+    def run_one(self, name: str) -> None:
+        experiment = getattr(self, EXPERIMENTS[name])
+        if name in ALWAYS:
+            experiment()
+            return
+        self.feeders_first()
+        self.crowd.until("everybody is online", self.is_whole, every=0.5)
+        voters, feeders = self.voters(), self.feeders()
+        others = set(self.alive()) - feeders
+        with (
+            self.sample(
+                f"experiment {name}", voters=voters, relays=feeders - voters, others=others
+            ),
+            self.crowd.one_after_the_other(others if name in WAVES else ()),
+        ):
+            experiment()
+
+    def new_terms(self) -> int:
+        """Return how many terms have begun since the last call."""
+        before, self.term = self.term, max(self.term, self.status(self.leader())["term"])
+        return self.term - before
+
+    def count_elections(self, experiment: str) -> None:
+        """Record new terms as unplanned. An experiment that kills the leader has taken its own."""
+        by_experiment = self.found.setdefault("unplanned_elections_by_experiment", {})
+        if count := self.new_terms():
+            by_experiment[experiment] = count
+            self.say("\n".join((f"unplanned elections: {count}", *self.crowd.last_words())))
+        self.found["unplanned_elections"] = sum(by_experiment.values())
 
     # forming
 
@@ -104,15 +136,19 @@ class Experiments(Pool):
         self.note(start_all_s=time.monotonic() - began)
 
     def form(self) -> None:
-        """All but the last join, JOINED_AT_ONCE by each request to the first peer, one request
+        """All but the last few join, JOINED_AT_ONCE by each request to the first peer, one request
         after the other.
         """
+        self.joined = self.size - max(1, min(SAMPLES, self.size - SAMPLES))
         before = self.crowd.cpu_s()
+        joining_cpu_s = 0.0
         began = time.monotonic()
-        for first in range(1, self.size - 1, JOINED_AT_ONCE):
-            batch = range(first, min(first + JOINED_AT_ONCE, self.size - 1))
+        for first in range(1, self.joined, JOINED_AT_ONCE):
+            batch = range(first, min(first + JOINED_AT_ONCE, self.joined))
             newcomers = [{"addresses": [self.crowd.address(number)]} for number in batch]
+            joining_cpu_s -= self.crowd.cpu_s(batch)
             self.crowd.ask(0, "POST", "/v1/cluster/peers?timeout=120", {"peers": newcomers}, 125.0)
+            joining_cpu_s += self.crowd.cpu_s(batch)
             self.feeders_first()
             if first > 1 and (self.size <= 300 or not first // JOINED_AT_ONCE % 2):
                 self.say(f"joined {batch[-1]}")
@@ -122,10 +158,30 @@ class Experiments(Pool):
         self.note(
             form_s=time.monotonic() - began, probed_s=probed, form_cpu_s=self.crowd.cpu_s() - before
         )
+        self.note(
+            form_joining_cpu_s=joining_cpu_s,
+            voters_cpu_s_since_start=self.crowd.cpu_s(self.voters()),
+        )
+        self.formed_at = time.monotonic()
         self.join_last()
+        if self.size <= JOINED_AT_ONCE:  # Only here do the connections of a few joins matter.
+            self.formed_at = time.monotonic()
+
+    def join_one(self) -> None:
+        """Time one join. The new peer has priority, like the peers of a measured volume."""
+        new = self.joined
+        self.feeders_first()
+        self.crowd.go_first([0, new])
+        with self.sample("join", initiator=[0], joining=[new]):
+            self.crowd.ask(0, "POST", "/v1/peers", {"addresses": [self.crowd.address(new)]})
+        self.crowd.go_normally([new])
+        self.joined += 1
+        self.everybody_current(60, every=0.1)
+        self.crowd.until("the new peer is online, too", self.is_whole, 120)
+        time.sleep(SETTLED_S)
 
     def join_last(self) -> None:
-        """The last peer joins alone, and every message of all peers is counted."""
+        """Let the last peers join one at a time, and count all messages of the final join."""
         everybody = self.alive()
 
         def quiet() -> bool:
@@ -135,13 +191,10 @@ class Experiments(Pool):
             return self.sent_total(everybody, JOIN) == sent
 
         self.crowd.until("every peer has found its upstream", quiet, 240)
+        while self.joined < self.size - 1:
+            self.join_one()
         before, fed_before = self.sent_by_peer(everybody, JOIN), self.sent_total(everybody, FEED)
-        began = time.monotonic()
-        self.crowd.ask(0, "POST", "/v1/peers", {"addresses": [self.crowd.address(self.size - 1)]})
-        took = time.monotonic() - began
-        self.joined = self.size
-        self.crowd.until("the last one is online, too", self.is_whole, 120)
-        time.sleep(SETTLED_S)
+        self.join_one()
         spoke = sorted(
             (each for each in grown_by(before, self.sent_by_peer(everybody, JOIN)) if each[0]),
             reverse=True,
@@ -151,7 +204,7 @@ class Experiments(Pool):
             for old, new in zip(fed_before, self.sent_total(self.alive(), FEED), strict=True)
         )
         self.note(
-            join_ms=1000 * took, messages_per_join=sum(count for count, _ in spoke), bytes_per_join=sum(size for _, size in spoke),
+            join_ms=self.load.elapsed_ms("join"), messages_per_join=sum(count for count, _ in spoke), bytes_per_join=sum(size for _, size in spoke),
             messages_per_join_by_peer=[count for count, _ in spoke], bytes_per_join_by_peer=[size for _, size in spoke],
             feed_messages_per_join=fed, feed_bytes_per_join=fed_bytes,
         )  # fmt: skip
@@ -159,7 +212,7 @@ class Experiments(Pool):
     # at rest
 
     def rest(self) -> None:
-        time.sleep(AFTER_FORMING_S)
+        time.sleep(max(0.0, self.formed_at + AFTER_FORMING_S - time.monotonic()))
         before, counted = self.crowd.cpu_s(), self.total(self.crowd.traffic(self.alive()))
         began = time.monotonic()
         time.sleep(IDLE_S)
@@ -192,7 +245,6 @@ class Experiments(Pool):
         leader = self.leader()
         unconcerned = [n for n in self.alive() if n not in hosts and n not in voters][:10]
         concerned = [leader, *(n for n in hosts if n != leader)]
-        times: dict[str, list[float]] = defaultdict(list)
         # messages and bytes of each of those concerned
         sent: dict[str, list[list[tuple[int, int]]]] = defaultdict(list)
         cpu: list[float] = []
@@ -202,14 +254,13 @@ class Experiments(Pool):
                 # what the last one left to do is not this one's
                 self.everybody_current(30, every=0.1)
                 before, used = self.sent_by_peer(concerned), self.crowd.cpu_s([leader])
-                began = time.monotonic()
-                self.crowd.ask(leader, method, path, body)
-                times[what].append(time.monotonic() - began)
+                with self.sample(what, leader=[leader], hosts=hosts):
+                    self.crowd.ask(leader, method, path, body)
                 if what == "create":
                     cpu.append(self.crowd.cpu_s([leader]) - used)
                 sent[what].append(grown_by(before, self.sent_by_peer(concerned)))
         self.note(
-            **{f"{what}_ms": 1000 * statistics.median(found) for what, found in times.items()},
+            **{f"{what}_ms": self.load.elapsed_ms(what) for what in sent},
             **per_command(sent, "messages", 0),
             **per_command(sent, "bytes", 1),
             messages_of_bystanders=self.sent_total(unconcerned)[0] - bystanders[0],
@@ -237,6 +288,7 @@ class Experiments(Pool):
         times: dict[str, list[float]] = defaultdict(list)
         for number in range(3):
             for what, method, path, body in self.life_of(f"thirty{number}", hosts, BRICKS):
+                self.everybody_current(30, every=0.1)
                 began = time.monotonic()
                 self.crowd.ask(leader, method, path, body)
                 times[what].append(time.monotonic() - began)
@@ -335,13 +387,18 @@ class Experiments(Pool):
         return len(revisions) / took, behind, 1000 * used / len(revisions)
 
     def lists(self) -> None:
+        """Time the first list and status on each of several peers, and then a second status."""
         for name, path in (
-            ("peer_list_ms", "/v1/peers?limit=1000"),
-            ("cluster_status_ms", "/v1/cluster/status"),
+            ("peer_list", "/v1/peers?limit=1000"),
+            ("cluster_status", "/v1/cluster/status"),
+            ("cluster_status_again", "/v1/cluster/status"),
         ):
-            began = time.monotonic()
-            self.crowd.ask(self.alive()[-1], "GET", path)
-            self.note(**{name: 1000 * (time.monotonic() - began)})
+            before, _ = self.sent_total(queried := self.alive()[-SAMPLES:], ["peer.state"])
+            for number in queried:
+                with self.sample(name, queried=[number]):
+                    self.crowd.ask(number, "GET", path)
+            sent = self.sent_total(queried, ["peer.state"])[0] - before
+            self.note(**{f"{name}_ms": self.load.elapsed_ms(name), f"{name}_messages": sent})
 
     # failures
 
@@ -353,7 +410,9 @@ class Experiments(Pool):
         self.crowd.kill([leader])
         took = self.writes_again(self.rng.sample(others, min(5, len(others))))
         current = took + self.everybody_current(60)
+        self.new_terms()
         self.crowd.start([leader])
+        self.crowd.go_first([leader])
         self.crowd.until("the old leader answers", lambda: self.crowd.answers(leader), 60)
         self.everybody_current(60)
         self.note(leader_kill_s=took, leader_kill_all_current_s=current)
@@ -364,6 +423,7 @@ class Experiments(Pool):
         voters = {self.number_of(peer) for peer in status["voters"]}
         relays = sorted(self.feeders() - voters)
         relay = relays[0] if relays else next(n for n in sorted(voters) if n != self.leader())
+        self.make_quiet_volume(self.leader())
         self.crowd.kill([relay])
         through = self.alive()[:3]
         self.writes_again(through)
@@ -374,7 +434,12 @@ class Experiments(Pool):
 
     def kill_tenth(self) -> None:
         leader = self.leader()
-        doomed = self.rng.sample([n for n in self.alive() if n != leader], max(1, self.size // 10))
+        self.make_quiet_volume(leader)
+        voters = self.voters()
+        majority = {leader, *sorted(voters - {leader})[: len(voters) // 2]}
+        doomed = self.rng.sample(
+            [n for n in self.alive() if n not in majority], max(1, self.size // 10)
+        )
         self.crowd.kill(doomed)
         self.writes_again([leader], 60)
         current = self.everybody_current(60)
@@ -406,6 +471,7 @@ class Experiments(Pool):
         for number in range(count):
             self.change(connection, leader, str(number))
             if number % MISSED_AT_ONCE == 0:
+                connection.close()  # It reconnects by itself, and the wait may outlast it.
                 self.everybody_current(60, every=0.1)
         self.everybody_current(60)
         began = time.monotonic()
@@ -435,8 +501,9 @@ class Experiments(Pool):
         states = time.monotonic() - began
         self.feeders_first()
         self.writes_again(everybody[:3], 120)
+        self.new_terms()
         self.everybody_current(120)
-        self.crowd.until("everybody is online", self.is_whole, 180)
+        self.crowd.until("everybody is online", self.is_whole, 180, 0.2)
         self.note(restart_all_s=time.monotonic() - began, restart_states_s=states)
 
 

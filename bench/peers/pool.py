@@ -14,10 +14,12 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from contextlib import AbstractContextManager
 
 from bench.common import kernel
 from bench.common.findings import Findings
-from bench.crowd.crowd import Crowd, Json
+from bench.crowd.crowd import RELAYING, Crowd, Json
+from bench.peers.load import Load
 from bench.rig.ours import PEER_PORT, VOTERS
 from bench.rig.sides import NotDone
 
@@ -41,8 +43,8 @@ OWN_RHYTHM = (
 
 
 class Pool(Findings):
-    """`joined`: how many of the daemons are in the pool, once it is formed; the last one joins
-    later and alone.
+    """`joined`: how many of the daemons are in the pool, once it is formed. The last ones join
+    later, one at a time.
     """
 
     quiet_volume = "quiet"
@@ -54,6 +56,14 @@ class Pool(Findings):
         self.size = crowd.size
         self.rng = random.Random(options.seed)
         self.joined = max(1, self.size - 1)
+        self.load = Load()
+
+    def sample(self, name: str, **roles: Iterable[int]) -> AbstractContextManager[None]:
+        """Measure a block, and the load of the daemons with these numbers."""
+        pids = self.crowd.pids
+        return self.load.sample(
+            name, {role: {pids[n] for n in some if n in pids} for role, some in roles.items()}
+        )
 
     def status(self, number: int = 0) -> Json:
         return self.crowd.ask(number, "GET", "/v1/cluster/status")
@@ -88,15 +98,22 @@ class Pool(Findings):
         A thousand busy daemons on two cores can delay the leader beyond its election timeout, which
         cannot happen on separate machines.
         """
-        self.crowd.go_first(self.feeders())
+        voters = self.voters()
+        self.crowd.go_first(voters)
+        self.crowd.go_first(self._followed() - voters, RELAYING)
 
     def feeders(self) -> set[int]:
         """Return the voters, and the peers that feed others."""
+        return self._followed() | self.voters()
+
+    def _followed(self) -> set[int]:
         followed = kernel.accepted(PEER_PORT)
-        feeders = {
+        return {
             number for number in self.alive() if followed[self.crowd.address(number)] >= FOLLOWED_BY
         }
-        return feeders | {self.number_of(peer) for peer in self.status(self.alive()[0])["voters"]}
+
+    def voters(self) -> set[int]:
+        return {self.number_of(peer) for peer in self.status(self.alive()[0])["voters"]}
 
     def alive(self) -> list[int]:
         return sorted(self.crowd.pids)

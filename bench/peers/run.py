@@ -22,7 +22,7 @@ from typing import Any
 from bench.common import arguments, report
 from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
-from bench.peers import against, rivals
+from bench.peers import against, rivals, sizes
 from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
 from bench.peers.peers_report import keep, result_path, write_docs
 from bench.peers.rivals import Rivals
@@ -96,14 +96,24 @@ def in_a_cell(text: str) -> str:
     return line if len(line) <= CELL_CHARS else f"{line[:CELL_CHARS]} ..."
 
 
+def pool_sizes(text: str) -> list[int]:
+    return sorted({int(size) for size in text.split(",")})
+
+
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(
         prog="bench peers", description="A pool of many real daemons on this machine."
     )
     parser.add_argument(
-        "--peers", type=int, help=f"how many (default: 30, or {against.FULL_PEERS} with --against)"
+        "--peers",
+        type=pool_sizes,
+        help=f"how many, or sizes to compare, such as 10,1000 (default: 30, or {against.FULL_PEERS} with --against)",
     )
-    parser.add_argument("--against", metavar="COMMIT", help="compare with an earlier commit")
+    parser.add_argument(
+        "--against",
+        metavar="COMMIT",
+        help="compare with an earlier commit or release; `--only form` compares only the forming",
+    )
     parser.add_argument(
         "--quick",
         action="store_true",
@@ -155,29 +165,35 @@ def main(words: list[str]) -> int:
     if options.report:
         write_docs()
         return 0
-    if options.against and (options.glusterd or options.only or options.skip):
-        parser.error("--against cannot be combined with --glusterd, --only or --skip")
+    if options.against and (options.glusterd or options.only not in (None, "form") or options.skip):
+        parser.error("--against cannot be combined with --glusterd, --skip or any --only but form")
     if options.quick and not options.against:
         parser.error("--quick requires --against")
     if options.peers is None:
         compared = against.QUICK_PEERS if options.quick else against.FULL_PEERS
-        options.peers = compared if options.against else 30
-    if options.peers < 3:
+        options.peers = [compared if options.against else 30]
+    wanted, options.peers = options.peers, options.peers[-1]
+    if len(wanted) > 1 and (options.against or options.glusterd):
+        parser.error("--against and --glusterd take a single size")
+    if wanted[0] < 3:
         parser.error("--peers: 3 or more")
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
     if only and only <= skip:
         parser.error("--skip leaves nothing of --only")
-    if options.write_docs and would_lose_results(options):
+    each = (argparse.Namespace(**vars(options) | {"peers": size}) for size in wanted)
+    if options.write_docs and not options.against and any(map(would_lose_results, each)):
         parser.error(
-            f"--write-docs would replace the results for {options.peers} peers with fewer "
+            "--write-docs would replace published results with fewer "
             "experiments; use the command under their table, or make whole runs"
         )
     if reason := refusal(options):
         print(f"bench peers: {reason}", file=sys.stderr)
         return 2
-    if options.against:
-        return against.compare(options)
     with ended_by_signals():
+        if options.against:
+            return against.compare(options)
+        if len(wanted) > 1:
+            return sizes.compare(wanted, options)
         found = measured(options)
     if found is None:
         return 1

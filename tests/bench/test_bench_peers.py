@@ -22,7 +22,7 @@ from bench.common import arguments, kernel, report
 from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
-from bench.peers import against, peers_report, rivals, run
+from bench.peers import against, peers_report, rivals, run, sizes
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
 
@@ -409,6 +409,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     found = json.loads(done.stdout.splitlines()[-1])
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
+    assert found["load"]["create"]["hosts_cpu_ms"] > 0 and "unplanned_elections" in found
     assert found["messages_per_create"] <= 8, "only the peers of the bricks are asked to run steps"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
@@ -420,6 +421,14 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
         assert sum(found[f"{name}_by_peer"]) == pytest.approx(found[name], rel=0.02), name
     assert not os.listdir(tmp_path)
     assert not left_of(tmp_path)
+
+
+@pytest.mark.fast
+def test_two_sizes_give_the_ratios_that_both_measured_and_hide_no_failure() -> None:
+    small = {"join_ms": 10, "unplanned_elections": 1, "failed": "why"}
+    found = sizes.combined([small, {"join_ms": 25, "set_ms": 3, "unplanned_elections": 2}])
+    assert found["large_over_small"] == {"join": 2.5}
+    assert (found["unplanned_elections"], found["failed"]) == (3, "why")
 
 
 @pytest.mark.fast
