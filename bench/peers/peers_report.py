@@ -71,7 +71,8 @@ def write_docs() -> None:
     lines = [
         "## Many peers", "",
         "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
-        "- The voters, the volume's peers, a joining peer and the client have a raised scheduling priority, as if they had their own machines. [The design note](../docs/design/many-peers.md) explains the set-up.",
+        "- The voters, the volume's peers, a joining peer and the client have a raised scheduling priority, as if they had their own machines. "
+        "[The design note](../docs/design/many-peers.md) explains the set-up.",
         "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
         "- Each table comes from one commit on one machine. Do not compare times between the tables.",
         "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",

@@ -22,7 +22,8 @@ from bench.common import arguments, kernel, report
 from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
-from bench.peers import against, peers_report, rivals, run, sizes
+from bench.peers import against, peers_report, rivals, run
+from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
 
@@ -426,7 +427,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
 @pytest.mark.fast
 def test_two_sizes_give_the_ratios_that_both_measured_and_hide_no_failure() -> None:
     small = {"join_ms": 10, "unplanned_elections": 1, "failed": "why"}
-    found = sizes.combined([small, {"join_ms": 25, "set_ms": 3, "unplanned_elections": 2}])
+    found = combined([small, {"join_ms": 25, "set_ms": 3, "unplanned_elections": 2}])
     assert found["large_over_small"] == {"join": 2.5}
     assert (found["unplanned_elections"], found["failed"]) == (3, "why")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -15,7 +16,7 @@ pytestmark = pytest.mark.fast
 
 
 @pytest.mark.parametrize("large", [False, True])
-async def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool_by_the_join(
+def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool_by_the_join(
     large: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(network_checks, "ASKED_MAX", 2 if large else 3)
@@ -34,6 +35,6 @@ async def test_an_unreachable_new_peer_is_reported_by_health_and_in_a_small_pool
     reach.problem.return_value = "no route"
     checks = network_checks.NetworkChecks(pool, peers, reach, AsyncMock(), AsyncMock())
     monkeypatch.setattr(checks, "_sample", lambda: ([], {}))
-    warnings = await checks.check_peers([new])
+    warnings = asyncio.run(checks.check_peers([new]))
     assert bool(warnings) == peers.reach.called == (not large)
-    assert any("no route" in finding.what for finding in await checks.findings())
+    assert any("no route" in finding.what for finding in asyncio.run(checks.findings()))

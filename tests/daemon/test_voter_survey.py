@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -38,12 +39,12 @@ def parts(learners: int) -> tuple[Mock, Mock, Mock]:
 @pytest.mark.parametrize(
     ("learners", "found"), [(0, None), (ASKED_MAX, ["full", "noted", "silent"])]
 )
-async def test_only_the_leader_of_a_large_pool_keeps_a_survey(learners, found) -> None:
+def test_only_the_leader_of_a_large_pool_keeps_a_survey(learners, found) -> None:
     pool, peers, machine = parts(learners)
     controller = VoterSurvey(pool, peers, machine).controller()
-    repeats = await controller.reconcile(Mock()) is not None
+    repeats = asyncio.run(controller.reconcile(Mock())) is not None
     assert pool.member.found_troubled == found and repeats == bool(learners)
-    await controller.stop(Mock())
+    asyncio.run(controller.stop(Mock()))
     assert pool.member.found_troubled is None
 
 
@@ -52,12 +53,12 @@ async def test_only_the_leader_of_a_large_pool_keeps_a_survey(learners, found) -
     [([], 0, 0), (["full"], 0, 1), (None, 0, 4), ([], STATE_VALID_S + 1, 4)],
     ids=["healthy", "a full disk", "an older upstream", "a silent upstream"],
 )
-async def test_voters_are_queried_unless_known_to_be_healthy(troubled, age_s, queries) -> None:
+def test_voters_are_queried_unless_known_to_be_healthy(troubled, age_s, queries) -> None:
     pool, peers, machine = parts(ASKED_MAX)
     heard = OnlinePeers("0")
     heard.hear(state_message(("leader", 1, True, VOTERS, 0, troubled), None, frozenset()), 0)
     pool.member.troubled_voters = lambda: heard.reported_troubled(age_s)
     api = Mock(_pool=pool, _peers=peers, _machine=machine, peer_id="leader")
-    reports = await DaemonApi.peer_reports(api, only_troubled=True)
+    reports = asyncio.run(DaemonApi.peer_reports(api, only_troubled=True))
     assert peers.report.call_count == queries
     assert reports.full_disks == ({"full"} if queries else set())

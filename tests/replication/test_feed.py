@@ -151,7 +151,7 @@ async def test_a_batch_from_upstream_is_not_delayed_again(
 ) -> None:
     """Otherwise a follower two hops away would lag twice as much."""
     (line,) = await live(feed, "a")
-    feed._member.soft_state = lambda: (*STATE[:4], 1)
+    feed._member.soft_state = lambda: (*STATE[:4], 1, None)
     for _ in range(RATE_FREE + 1):
         feed.publish(source.add())
     assert len(line.entries) == RATE_FREE, "one by one they are gathered here, too"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -47,7 +48,7 @@ def test_a_directory_with_contents_is_compared_with_every_brick(tmp_path: Path) 
     assert set(brick_paths.suspects(str(tmp_path), bricks)) == set(bricks.claims)
 
 
-async def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
+def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
     store = MemoryStore()
     reader = Mock(wraps=store)
     view = model.View(reader, changed_keys=StateWatch(store, Mock()).changed_keys)
@@ -62,7 +63,7 @@ async def test_the_index_follows_every_change_and_grows_without_a_listing() -> N
         changes = [
             Change(model.brick_key("p", at), c and model.dump(c)) for at, c in claims.items()
         ]
-        await store.commit(make_commit(store, (), changes), timeout_s=5)
+        asyncio.run(store.commit(make_commit(store, (), changes), timeout_s=5))
         reader.reset_mock()
         assert view.bricks_of("p") == model.View(store).bricks_of("p")
         assert reader.list.called == lists
