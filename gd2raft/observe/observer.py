@@ -91,7 +91,7 @@ class Observer:
         if (
             self._has_bricks != had_bricks
             or changes is None
-            or (had_bricks and model.VOLUMES in kinds)
+            or (had_bricks and any(map(_may_affect_processes, changes)))
         ):
             self._local.changed()
             self.history.changed()
@@ -103,3 +103,11 @@ class Observer:
             self._local.conditions_changed()
         if jobs.RESULTS in kinds:
             self._pool.on_results(changes or ())
+
+
+def _may_affect_processes(change: Change) -> bool:
+    """Return whether the change deletes a volume, or concerns one that has ever been started."""
+    return change.key.startswith(model.VOLUMES) and (
+        change.value is None
+        or model.load(change.key, change.value, model.Volume).state is not model.VolumeState.CREATED
+    )
