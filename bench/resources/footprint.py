@@ -78,7 +78,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="bench footprint", description=__doc__)
     parser.add_argument("--package", type=Path, help="our .deb (default: built now)")
     parser.add_argument(
-        "--against", metavar="RELEASE", help="compare with a release, such as 0.5.0, instead"
+        "--against", metavar="RELEASE", help="compare with a release, such as 0.8.0, instead"
     )
     arguments.output(parser)
     options = parser.parse_args(words)
