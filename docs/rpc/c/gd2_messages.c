@@ -390,22 +390,28 @@ static bool complete_pool_state(struct gd2_pool_state *m, bool strict)
 	if (gd2_characters(&m->leader) > 255)
 		return false;
 	if (!m->came_present) {
-		if (strict && (m->went_present || m->depth_present || m->unknown_count))
+		if (strict && (m->went_present || m->depth_present || m->troubled_present || m->unknown_count))
 			return false;
 		m->came.items_count = 0;
 		m->came_present = true;
 	}
 	if (!m->went_present) {
-		if (strict && (m->depth_present || m->unknown_count))
+		if (strict && (m->depth_present || m->troubled_present || m->unknown_count))
 			return false;
 		m->went.items_count = 0;
 		m->went_present = true;
 	}
 	if (!m->depth_present) {
-		if (strict && (m->unknown_count))
+		if (strict && (m->troubled_present || m->unknown_count))
 			return false;
 		m->depth = 0;
 		m->depth_present = true;
+	}
+	if (!m->troubled_present) {
+		if (strict && (m->unknown_count))
+			return false;
+		m->troubled.troubled_choice = gd2_pool_state_troubled_null_m_c;
+		m->troubled_present = true;
 	}
 	for (size_t i = 0; i < m->voters.items_count; i++)
 		if (gd2_characters(&m->voters.items[i]) > 255)
@@ -420,6 +426,10 @@ static bool complete_pool_state(struct gd2_pool_state *m, bool strict)
 	for (size_t i = 0; i < m->went.items_count; i++)
 		if (gd2_characters(&m->went.items[i]) > 255)
 			return false;
+	if (m->troubled.troubled_choice == gd2_pool_state_troubled_value_m_c)
+		for (size_t i = 0; i < m->troubled.gd2_pool_state_troubled_value_m.items_count; i++)
+			if (gd2_characters(&m->troubled.gd2_pool_state_troubled_value_m.items[i]) > 255)
+				return false;
 	(void)strict;
 	m->unknown_count = 0;
 	return true;

@@ -60,6 +60,9 @@ static bool decode_gd2_pool_state_came(zcbor_state_t *state, struct gd2_pool_sta
 static bool decode_repeated_gd2_pool_state_went_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_pool_state_went(zcbor_state_t *state, struct gd2_pool_state_went *result);
 static bool decode_repeated_gd2_pool_state_depth(zcbor_state_t *state, uint64_t *result);
+static bool decode_repeated_gd2_pool_state_troubled_value_items(zcbor_state_t *state, struct zcbor_string *result);
+static bool decode_gd2_pool_state_troubled_value(zcbor_state_t *state, struct gd2_pool_state_troubled_value *result);
+static bool decode_repeated_gd2_pool_state_troubled(zcbor_state_t *state, struct gd2_pool_state_troubled_r *result);
 static bool decode_repeated_gd2_lease_below_value_items(zcbor_state_t *state, struct zcbor_string *result);
 static bool decode_gd2_lease_below_value(zcbor_state_t *state, struct gd2_lease_below_value *result);
 static bool decode_repeated_gd2_lease_came_items(zcbor_state_t *state, struct zcbor_string *result);
@@ -601,6 +604,50 @@ static bool decode_repeated_gd2_pool_state_depth(
 
 	bool res = (((zcbor_uint64_decode(state, (&(*result))))
 	&& ((((*result) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_pool_state_troubled_value_items(
+		zcbor_state_t *state, struct zcbor_string *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_tstr_decode(state, (&(*result))))
+	&& ((((*result).len >= 0)
+	&& ((*result).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_gd2_pool_state_troubled_value(
+		zcbor_state_t *state, struct gd2_pool_state_troubled_value *result)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_decode(state) && ((zcbor_multi_decode(0, 1024, &(*result).items_count, (zcbor_decoder_t *)decode_repeated_gd2_pool_state_troubled_value_items, state, (*&(*result).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
+
+	if (false) {
+		/* For testing that the types of the arguments are correct.
+		 * A compiler error here means a bug in zcbor.
+		 */
+		decode_repeated_gd2_pool_state_troubled_value_items(state, (*&(*result).items));
+	}
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool decode_repeated_gd2_pool_state_troubled(
+		zcbor_state_t *state, struct gd2_pool_state_troubled_r *result)
+{
+	zcbor_log("%s\r\n", __func__);
+	bool int_res;
+
+	bool res = (((zcbor_union_start_code(state) && (int_res = ((((decode_gd2_pool_state_troubled_value(state, (&(*result).gd2_pool_state_troubled_value_m)))) && (((*result).troubled_choice = gd2_pool_state_troubled_value_m_c), true))
+	|| (zcbor_union_elem_code(state) && (((zcbor_nil_expect(state, NULL))) && (((*result).troubled_choice = gd2_pool_state_troubled_null_m_c), true)))), zcbor_union_end_code(state), int_res))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -2020,6 +2067,7 @@ static bool decode_gd2_pool_state(
 	&& ((*result).came_present = ((decode_gd2_pool_state_came(state, (&(*result).came)))), 1)
 	&& ((*result).went_present = ((decode_gd2_pool_state_went(state, (&(*result).went)))), 1)
 	&& zcbor_present_decode(&((*result).depth_present), (zcbor_decoder_t *)decode_repeated_gd2_pool_state_depth, state, (&(*result).depth))
+	&& zcbor_present_decode(&((*result).troubled_present), (zcbor_decoder_t *)decode_repeated_gd2_pool_state_troubled, state, (&(*result).troubled))
 	&& zcbor_multi_decode(0, 64, &(*result).unknown_count, (zcbor_decoder_t *)zcbor_any_skip, state, NULL, 0)) || (zcbor_list_map_end_force_decode(state), false)) && zcbor_list_end_decode(state))));
 
 	if (false) {
@@ -2028,6 +2076,7 @@ static bool decode_gd2_pool_state(
 		 */
 		zcbor_any_skip(state, NULL);
 		decode_repeated_gd2_pool_state_depth(state, (&(*result).depth));
+		decode_repeated_gd2_pool_state_troubled(state, (&(*result).troubled));
 	}
 
 	log_result(state, res, __func__);

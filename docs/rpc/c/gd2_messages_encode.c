@@ -60,6 +60,9 @@ static bool encode_gd2_pool_state_came(zcbor_state_t *state, const struct gd2_po
 static bool encode_repeated_gd2_pool_state_went_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_pool_state_went(zcbor_state_t *state, const struct gd2_pool_state_went *input);
 static bool encode_repeated_gd2_pool_state_depth(zcbor_state_t *state, const uint64_t *input);
+static bool encode_repeated_gd2_pool_state_troubled_value_items(zcbor_state_t *state, const struct zcbor_string *input);
+static bool encode_gd2_pool_state_troubled_value(zcbor_state_t *state, const struct gd2_pool_state_troubled_value *input);
+static bool encode_repeated_gd2_pool_state_troubled(zcbor_state_t *state, const struct gd2_pool_state_troubled_r *input);
 static bool encode_repeated_gd2_lease_below_value_items(zcbor_state_t *state, const struct zcbor_string *input);
 static bool encode_gd2_lease_below_value(zcbor_state_t *state, const struct gd2_lease_below_value *input);
 static bool encode_repeated_gd2_lease_came_items(zcbor_state_t *state, const struct zcbor_string *input);
@@ -573,6 +576,43 @@ static bool encode_repeated_gd2_pool_state_depth(
 
 	bool res = ((((((*input) <= UINT32_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_uint64_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_pool_state_troubled_value_items(
+		zcbor_state_t *state, const struct zcbor_string *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = ((((((*input).len >= 0)
+	&& ((*input).len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
+	&& (zcbor_tstr_encode(state, (&(*input))))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_gd2_pool_state_troubled_value(
+		zcbor_state_t *state, const struct gd2_pool_state_troubled_value *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((zcbor_list_start_encode(state, 1024) && ((zcbor_multi_encode_minmax(0, 1024, &(*input).items_count, (zcbor_encoder_t *)encode_repeated_gd2_pool_state_troubled_value_items, state, (*&(*input).items), sizeof(struct zcbor_string))) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 1024))));
+
+	log_result(state, res, __func__);
+	return res;
+}
+
+static bool encode_repeated_gd2_pool_state_troubled(
+		zcbor_state_t *state, const struct gd2_pool_state_troubled_r *input)
+{
+	zcbor_log("%s\r\n", __func__);
+
+	bool res = (((((*input).troubled_choice == gd2_pool_state_troubled_value_m_c) ? ((encode_gd2_pool_state_troubled_value(state, (&(*input).gd2_pool_state_troubled_value_m))))
+	: (((*input).troubled_choice == gd2_pool_state_troubled_null_m_c) ? ((zcbor_nil_put(state, NULL)))
+	: false))));
 
 	log_result(state, res, __func__);
 	return res;
@@ -1610,7 +1650,7 @@ static bool encode_gd2_pool_state(
 {
 	zcbor_log("%s\r\n", __func__);
 
-	bool res = (((zcbor_list_start_encode(state, 72) && (((((((*input).leader.len >= 0)
+	bool res = (((zcbor_list_start_encode(state, 73) && (((((((*input).leader.len >= 0)
 	&& ((*input).leader.len <= 1020)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
 	&& (zcbor_tstr_encode(state, (&(*input).leader))))
 	&& (((((*input).term <= INT64_MAX)) || (zcbor_error(state, ZCBOR_ERR_WRONG_RANGE), false))
@@ -1623,7 +1663,8 @@ static bool encode_gd2_pool_state(
 	&& (!(*input).came_present || encode_gd2_pool_state_came(state, (&(*input).came)))
 	&& (!(*input).went_present || encode_gd2_pool_state_went(state, (&(*input).went)))
 	&& (!(*input).depth_present || encode_repeated_gd2_pool_state_depth(state, (&(*input).depth)))
-	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 72))));
+	&& (!(*input).troubled_present || encode_repeated_gd2_pool_state_troubled(state, (&(*input).troubled)))
+	&& zcbor_multi_encode_minmax(0, 64, &(*input).unknown_count, (zcbor_encoder_t *)zcbor_nil_put, state, NULL, 0)) || (zcbor_list_map_end_force_encode(state), false)) && zcbor_list_end_encode(state, 73))));
 
 	log_result(state, res, __func__);
 	return res;

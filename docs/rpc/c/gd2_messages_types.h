@@ -275,6 +275,21 @@ struct gd2_pool_state_went {
 	size_t items_count;
 };
 
+struct gd2_pool_state_troubled_value {
+	struct zcbor_string items[1024];
+	size_t items_count;
+};
+
+struct gd2_pool_state_troubled_r {
+	union {
+		struct gd2_pool_state_troubled_value gd2_pool_state_troubled_value_m;
+	};
+	enum {
+		gd2_pool_state_troubled_value_m_c,
+		gd2_pool_state_troubled_null_m_c,
+	} troubled_choice;
+};
+
 struct gd2_pool_state {
 	struct zcbor_string leader;
 	uint64_t term;
@@ -293,6 +308,8 @@ struct gd2_pool_state {
 	bool went_present;
 	uint64_t depth;
 	bool depth_present;
+	struct gd2_pool_state_troubled_r troubled;
+	bool troubled_present;
 	size_t unknown_count;
 };
 
