@@ -62,7 +62,7 @@ from gd2raft.core.records import ThinArbiter as ThinArbiter
 from gd2raft.core.records import Volume as Volume
 from gd2raft.core.records import VolumeState as VolumeState
 from gd2raft.core.records import VolumeType as VolumeType
-from gd2raft.core.volumes.peer_bricks import NO_BRICKS
+from gd2raft.core.volumes.peer_bricks import NO_BRICKS, BrickIndex
 from gd2raft.core.volumes.peer_bricks import PeerBricks as PeerBricks
 
 OP_VERSION = 100000
@@ -267,7 +267,10 @@ class View:
         return self.bricks_of(peer_id).claims
 
     def bricks_of(self, peer_id: str) -> PeerBricks:
-        """Return the bricks on a peer.
+        return self.brick_index(peer_id).bricks
+
+    def brick_index(self, peer_id: str) -> BrickIndex:
+        """Return the index of the bricks on a peer.
 
         The result is cached until one of the peer's claims changes, because a peer may have
         thousands of bricks and this is called on every change.
@@ -279,7 +282,7 @@ class View:
             guard is not None
             and cached is not None
             and cached[0] == guard.modified
-            and isinstance(cached[1], PeerBricks)
+            and isinstance(cached[1], BrickIndex)
         ):
             return cached[1]
         found = self._updated_bricks(prefix, *cached) if cached and guard else None
@@ -294,15 +297,16 @@ class View:
             self._cache[prefix] = (guard.modified, found)
         return found
 
-    def _updated_bricks(self, prefix: str, revision: int, old: PeerBricks) -> PeerBricks | None:
+    def _updated_bricks(self, prefix: str, revision: int, old: BrickIndex) -> BrickIndex | None:
         """Apply the changes after `revision` to `old`, or return None if a full listing is needed."""
-        keys = self._changed_keys(prefix, revision) if len(old.claims) > self.FEW_BRICKS else None
+        known = old.bricks.claims
+        keys = self._changed_keys(prefix, revision) if len(known) > self.FEW_BRICKS else None
         if not keys:
             return None
         changed = {}
         for key in keys:
             path, claim = key[len(prefix) :], self._record(key, BrickClaim)
-            if claim is None or old.claims.get(path, claim).volume != claim.volume:
+            if claim is None or known.get(path, claim).volume != claim.volume:
                 return None
             changed[path] = claim
         return old.with_claims(changed)

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from gd2raft.core.glusterd.workdir import WORKDIR
 from gd2raft.core.paths import overlap, within
 from gd2raft.core.volumes import shared_storage
-from gd2raft.core.volumes.peer_bricks import PeerBricks
+from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.mount_table import mount_points
 from gd2raft.steps.step import DiskAway, StepFailed
 
@@ -93,14 +93,15 @@ def check_no_device(path: str, devices: Iterable[str]) -> None:
         )
 
 
-def suspects(path: str, bricks: PeerBricks) -> Iterator[str]:
+def suspects(path: str, index: BrickIndex) -> Iterator[str]:
     """Yield the bricks that must be examined to find out whether `path` overlaps any.
 
     An untouched directory cannot overlap a marked brick under any name. That leaves bricks that
     are missing or not prepared yet, and in a crowded directory those are looked up by name.
     """
     parts = sorted({*path.split("/"), *os.path.realpath(path).split("/")})
-    for parent, paths in bricks.by_parent.items():
+    bricks = index.bricks
+    for parent, paths in index.by_parent.items():
         if len(paths) > CROWDED and untouched(path):
             yield from paths[:2]  # Any brick but `path` reveals whether `path` contains the parent.
             yield from (near for name in parts if (near := f"{parent}/{name}") in bricks.claims)

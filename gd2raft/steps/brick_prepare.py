@@ -15,6 +15,7 @@ import msgspec
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.devices.copies import btrfs
 from gd2raft.gluster import pending_marks
 from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
@@ -56,7 +57,7 @@ class Known(msgspec.Struct, frozen=True):
     without redundancy.
     """
 
-    bricks: model.PeerBricks
+    bricks: BrickIndex
     elsewhere: list[brick_use.Elsewhere]
     fresh: bool
     devices: list[str] = []
@@ -71,7 +72,7 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
     fresh = volume is None or volume.id != arguments.volume_id
     in_use = {(b.peer_id, b.path) for b in volume.bricks()} if volume else set()
     known = Known(
-        bricks=view.bricks_of(context.peer_id),
+        bricks=view.brick_index(context.peer_id),
         elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),

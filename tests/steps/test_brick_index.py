@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from unittest.mock import Mock
 
+import msgspec
 import pytest
 from memory_store import MemoryStore
 
@@ -45,7 +46,7 @@ def test_few_bricks_are_examined_and_even_a_missing_one_is_found_through_a_link(
 def test_a_directory_with_contents_is_compared_with_every_brick(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     bricks = NO_BRICKS.with_claims({f"/b/{n}": CLAIM for n in MANY})
-    assert set(brick_paths.suspects(str(tmp_path), bricks)) == set(bricks.claims)
+    assert set(brick_paths.suspects(str(tmp_path), bricks)) == {f"/b/{n}" for n in MANY}
 
 
 def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
@@ -61,9 +62,10 @@ def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
         ({"/c/new": None}, True),
     ):
         changes = [
-            Change(model.brick_key("p", at), c and model.dump(c)) for at, c in claims.items()
+            Change(model.brick_key("p", at), c and msgspec.to_builtins(c))
+            for at, c in claims.items()
         ]
         asyncio.run(store.commit(make_commit(store, (), changes), timeout_s=5))
         reader.reset_mock()
-        assert view.bricks_of("p") == model.View(store).bricks_of("p")
+        assert view.brick_index("p") == model.View(store).brick_index("p")
         assert reader.list.called == lists

@@ -13,28 +13,34 @@ class PeerBricks(NamedTuple):
 
     `claims` maps each brick's path to its claim. `volumes` names the volumes that own the bricks.
     `leaving` lists the paths of bricks that have already been removed from their volume.
-    `by_parent` groups the paths by their parent directory.
     """
 
     claims: Mapping[str, BrickClaim]
     volumes: frozenset[str]
     leaving: tuple[str, ...]
-    by_parent: Mapping[str, tuple[str, ...]] = {}
 
-    def with_claims(self, changed: Mapping[str, BrickClaim]) -> PeerBricks:
+
+class BrickIndex(NamedTuple):
+    """The bricks on one peer, and their paths grouped by parent directory."""
+
+    bricks: PeerBricks
+    by_parent: Mapping[str, tuple[str, ...]]
+
+    def with_claims(self, changed: Mapping[str, BrickClaim]) -> BrickIndex:
         """Return a copy with new or updated claims. No brick may have changed its volume."""
+        old = self.bricks
         added: dict[str, list[str]] = {}
         for path in changed:
-            if path not in self.claims:
+            if path not in old.claims:
                 added.setdefault(path.rpartition("/")[0], []).append(path)
         grown = {at: self.by_parent.get(at, ()) + tuple(paths) for at, paths in added.items()}
-        claims, volumes = {**self.claims, **changed}, {c.volume for c in changed.values()}
-        return PeerBricks(
+        claims, volumes = {**old.claims, **changed}, {c.volume for c in changed.values()}
+        bricks = PeerBricks(
             claims,
-            self.volumes if volumes <= self.volumes else self.volumes | volumes,
-            tuple(sorted(path for path in {*self.leaving, *changed} if claims[path].leaving)),
-            {**self.by_parent, **grown},
+            old.volumes if volumes <= old.volumes else old.volumes | volumes,
+            tuple(sorted(path for path in {*old.leaving, *changed} if claims[path].leaving)),
         )
+        return BrickIndex(bricks, {**self.by_parent, **grown})
 
 
-NO_BRICKS = PeerBricks({}, frozenset(), ())
+NO_BRICKS = BrickIndex(PeerBricks({}, frozenset(), ()), {})
