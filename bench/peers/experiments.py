@@ -421,7 +421,7 @@ class Experiments(Pool):
         """Kill a learner that others follow or, if there is none, a voter that does not lead."""
         status = self.status(self.alive()[0])
         voters = {self.number_of(peer) for peer in status["voters"]}
-        relays = sorted(self.feeders() - voters)
+        relays = [n for n in sorted(self.feeders() - voters) if self.status(n)["followers"]]
         relay = relays[0] if relays else next(n for n in sorted(voters) if n != self.leader())
         self.make_quiet_volume(self.leader())
         self.crowd.kill([relay])
