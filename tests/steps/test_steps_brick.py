@@ -15,6 +15,7 @@ import pytest
 from brick_kit import OTHER, OURS, Place, mark, picture
 
 from gd2raft.commands.step_kinds import CheckBrick
+from gd2raft.core.volumes.peer_bricks import NO_BRICKS
 from gd2raft.steps import brick_check, brick_paths, brick_prepare, notes
 from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.step import StepFailed
@@ -182,7 +183,7 @@ def test_a_step_that_crashes_anywhere_can_be_undone_or_repeated(
         crash_at(patch, module, name)
         with contextlib.suppress(KeyboardInterrupt):
             brick_prepare._prepare(
-                place.context, place.arguments(reuse=True), brick_prepare.Known([], [], True)
+                place.context, place.arguments(reuse=True), brick_prepare.Known(NO_BRICKS, [], True)
             )  # type: ignore[arg-type]
     again = Place.__new__(Place)
     again.context, again.bricks, again.brick = place.context, place.bricks, place.brick
