@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import random
 import signal
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple
@@ -21,6 +22,7 @@ from bench.rig.sides import wait_for
 
 SLOW_S = ((0.0, 0.02), (0.0, 0.1), (0.05, 0.3))
 LOSS_PERCENT = (5, 20, 50)
+RESUME_APART_S = 0.1
 STOPS_WITHIN_S = 15.0
 JOINS_WITHIN_S = 60.0
 
@@ -260,6 +262,20 @@ def slow_disk(pool: Pool, dice: random.Random) -> Iterator[str]:
     daemon.repair_disk()
 
 
+@contextlib.contextmanager
+def stall_all_disks(pool: Pool, dice: random.Random) -> Iterator[str]:
+    """Block every flush, as shared storage does while a hypervisor takes a snapshot.
+
+    The disks resume one after the other, so the first daemon finds the others still silent.
+    """
+    for daemon in pool.daemons:
+        daemon.break_disk("hang")
+    yield names(pool, list(range(pool.size)))
+    for daemon in pool.daemons:
+        daemon.repair_disk()
+        time.sleep(RESUME_APART_S)
+
+
 # restores
 
 
@@ -345,6 +361,7 @@ FAULTS = (
     Fault(fail_an_fsync_of_the_leader, 2, (0.5, 3.0)),
     Fault(fail_a_write, 1, (0.5, 3.0)),
     Fault(slow_disk, 2, (2.0, 8.0)),
+    Fault(stall_all_disks, 2, (1.0, 4.0)),
     Fault(restore_one, 2, (1.0, 8.0)),
     Fault(restore_the_leader, 2, (1.0, 8.0)),
     Fault(other_number_of_voters, 2, (3.0, 15.0), peers_min=5),

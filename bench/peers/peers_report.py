@@ -29,6 +29,10 @@ ROWS = (
     ("spread_p99_ms", "a change reaches every peer, p99, ms"),
     ("fast_behind_max_s", "largest lag at 50 changes per second, s"),
     ("leader_kill_s", "leader killed, until writes work again, s"),
+    ("relay_kill_all_current_s", "a relay killed, until a change reaches every peer, s"),
+    ("tenth_back_s", "a tenth of the peers restarted, until they are current, s"),
+    ("start_thirty_ms", "start of a volume with 30 bricks, ms"),
+    ("unplanned_elections", "unplanned elections"),
     ("restart_all_s", "all daemons killed, until all are online again, s"),
     ("detach_new_keys_s", "a peer is detached, until all have new keys, s"),
     ("detach_commands_failed", "commands that failed meanwhile"),
@@ -67,7 +71,8 @@ def write_docs() -> None:
     lines = [
         "## Many peers", "",
         "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
-        "- The voters, the volume's peers and the client have a raised scheduling priority, as if they had their own machines. [The design note](../docs/design/many-peers.md) explains the set-up.",
+        "- The voters, the volume's peers, a joining peer and the client have a raised scheduling priority, as if they had their own machines. "
+        "[The design note](../docs/design/many-peers.md) explains the set-up.",
         "- Messages for a join include all peers' messages during that time, such as those of peers that are still changing their upstream.",
         "- Each table comes from one commit on one machine. Do not compare times between the tables.",
         "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",

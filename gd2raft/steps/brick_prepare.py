@@ -15,6 +15,7 @@ import msgspec
 from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.devices.copies import btrfs
 from gd2raft.gluster import pending_marks
 from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
@@ -50,13 +51,13 @@ class Note(msgspec.Struct, frozen=True):
 class Known(msgspec.Struct, frozen=True):
     """Facts from the pool's state that the checks need.
 
-    `claims` and `devices` hold the paths of this peer's bricks and devices. `elsewhere` lists other
+    `bricks` and `devices` hold this peer's bricks and its devices' paths. `elsewhere` lists other
     peers' bricks with overlapping paths. `fresh` means that the volume is still being created, and
     `joining` that the directory is being added to an existing volume. `heals` is false for a volume
     without redundancy.
     """
 
-    claims: list[str]
+    bricks: BrickIndex
     elsewhere: list[brick_use.Elsewhere]
     fresh: bool
     devices: list[str] = []
@@ -71,7 +72,7 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
     fresh = volume is None or volume.id != arguments.volume_id
     in_use = {(b.peer_id, b.path) for b in volume.bricks()} if volume else set()
     known = Known(
-        claims=list(view.brick_claims(context.peer_id)),
+        bricks=view.brick_index(context.peer_id),
         elsewhere=brick_use.elsewhere(view, context.peer_id, arguments.path),
         fresh=fresh,
         joining=not (fresh or arguments.keep or (context.peer_id, arguments.path) in in_use),
@@ -124,7 +125,9 @@ def _check_and_mark(context: StepContext, arguments: PrepareBrick, known: Known)
     elif joining:
         brick_contents.check_no_former_files(path)
     brick_paths.check_place(
-        path, () if arguments.provisioned else (context.localstatedir, context.rundir), known.claims
+        path,
+        () if arguments.provisioned else (context.localstatedir, context.rundir),
+        brick_paths.suspects(path, known.bricks),
     )
     if not arguments.provisioned:
         brick_paths.check_no_state(path)

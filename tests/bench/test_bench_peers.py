@@ -23,6 +23,7 @@ from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
 from bench.peers import against, peers_report, rivals, run
+from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
 
@@ -409,6 +410,7 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     found = json.loads(done.stdout.splitlines()[-1])
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
+    assert found["load"]["create"]["hosts_cpu_ms"] > 0 and "unplanned_elections" in found
     assert found["messages_per_create"] <= 8, "only the peers of the bricks are asked to run steps"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
@@ -420,6 +422,14 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
         assert sum(found[f"{name}_by_peer"]) == pytest.approx(found[name], rel=0.02), name
     assert not os.listdir(tmp_path)
     assert not left_of(tmp_path)
+
+
+@pytest.mark.fast
+def test_two_sizes_give_the_ratios_that_both_measured_and_hide_no_failure() -> None:
+    small = {"join_ms": 10, "unplanned_elections": 1, "failed": "why"}
+    found = combined([small, {"join_ms": 25, "set_ms": 3, "unplanned_elections": 2}])
+    assert found["large_over_small"] == {"join": 2.5}
+    assert (found["unplanned_elections"], found["failed"]) == (3, "why")
 
 
 @pytest.mark.fast
@@ -518,6 +528,8 @@ def test_the_pages_of_many_volumes_are_checked_and_timed(tmp_path: Path) -> None
     short = bench_with("resources.many_volumes", ROUNDS=1, ASKED=2, PAGE=2, SETTLED_S=0)
     found = measured(*short, "volumes", "--volumes", "5", "--folder", str(tmp_path))
     assert min(found["volume info V, ms"]) > 0 and max(found["memory after it (RSS), MB"]) < 150
+    many, one = found["volume create, ms"]
+    assert found["many_over_one"] == {"create": many / one}
 
 
 def bench_with(module: str, scripts: Path | None = None, **constants: float) -> list[str]:

@@ -32,6 +32,7 @@ from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_v
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
 from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
+from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
 from gd2raft.daemon.monitoring.feature_metrics import FeatureMetrics
 from gd2raft.daemon.monitoring.machine import Machine
@@ -150,9 +151,7 @@ class Parts:
         )
         kinds, locks = self.registry.step_kinds, StepLocks()
         self.undo_worker = UndoWorker(pool, steps.do, kinds, locks, notes.NotesOnDisk(config.state))
-        self.step_runner = StepRunner(
-            pool, steps.do, kinds, locks, self.undo_worker.make_way, lambda: pool.member.expedite()
-        )
+        self.step_runner = StepRunner(pool, steps.do, kinds, locks, self.undo_worker.make_way)
 
     def _make_pool_switch(self, config: Config, pool: PoolMembership) -> None:
         dependencies = MemberDependencies(
@@ -296,6 +295,7 @@ class Parts:
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),
             self.stale.controller(),
+            VoterSurvey(self.pool, self.link.peers, self.machine).controller(),
             Controller(
                 name=keeper.NAME,
                 reconcile=self.glusterd_files.reconcile,
@@ -394,15 +394,20 @@ class Parts:
             secret_rotation.chain(self.pool.view(), self.pool.secret),
         )
 
+    def _renew_certificate(self) -> None:
+        """Check the HTTPS certificate, unless a joining peer has yet to learn its names."""
+        if self.pool.identity.role != "invited" or self.pool.own_record() is not None:
+            self.service_tls.wake()
+
     def _switched(self) -> None:
-        self.service_tls.wake()
+        self._renew_certificate()
         self.local.processes.claim_unknown()
         self.local.gluster.changed(None)
 
     def _peers_changed(self, events: Sequence[Event] | None) -> None:
         own = model.peer_key(self.pool.peer_id)
         if events is None or any(event.key == own for event in events):
-            self.service_tls.wake()
+            self._renew_certificate()
             self.link.mover.wake()
 
     def _state_changed(self, changes: Changes | None) -> None:

@@ -60,7 +60,6 @@ from gd2raft.transaction.leader import LeaderEngine
 from gd2raft.transaction.messages import StepCall
 from gd2raft.transaction.resume import Resumer
 from gd2raft.transaction.step_runner import StepRunner
-from gd2raft.transaction.wait_for_revision import expected
 
 CURRENT_RETRY_S = 0.5
 
@@ -133,15 +132,16 @@ class Member:
         self._found_detached = found_detached
         self._arrive = arrive
         self._cache: model.Cache = {}
+        self._watch = StateWatch(store, self._state_changed)
         self.online_peers = OnlinePeers(identity.peer_id)
         self.liveness = self.online_peers.liveness
         self.member_list = MemberList(store)
         self.standing = Standing(self, self.member_list)
         self._seen_status: tuple[object, ...] = ()
+        self.found_troubled: list[str] | None = None  # A leader's own survey of the voters.
         self._renewal = asyncio.Event()
         self.feed = Feed(self, self.log, self.liveness)
         self.snapshots = SnapshotServer(self.log)
-        self._watch = StateWatch(store, self._state_changed)
         self.following = Following(self, self._watch, dependencies.connections, self._removed)
         self.follower = self.following.follower
         self.followers = Followers(self, dependencies.pool_changed)
@@ -167,7 +167,6 @@ class Member:
             self.commands,
             dependencies.peers.forward_command,
             peer_id=identity.peer_id,
-            expedite=self.expedite,
         )
         self._resumer = Resumer(store, self.engine.resume_all, self.feed.tell_all)
         # PoolSwitch sets these two if there is a log.
@@ -241,7 +240,12 @@ class Member:
         return self.became_current.is_set()
 
     def view(self) -> model.View:
-        return model.View(self.store, self._cache, here=self.identity.peer_id)
+        return model.View(
+            self.store,
+            self._cache,
+            here=self.identity.peer_id,
+            changed_keys=self._watch.changed_keys,
+        )
 
     def _state_changed(self, changes: Changes | None) -> None:
         """Notify the daemon of state changes and detect when this peer joins or is removed.
@@ -438,14 +442,13 @@ class Member:
         return frozenset(self.store.status().voters) if self.replicates else self.members()
 
     def expedite(self) -> None:
-        """Fetch committed entries now, because a local operation is waiting for them."""
-        if self.replicates and not self.votes():
-            self.missed.fetch()
+        """Fetch committed entries now, because a local operation is waiting for them.
 
-    async def wait_revision(self, revision: int, timeout_s: float) -> None:
-        """Wait for a committed revision, and fetch it if it is late. Raises TimeoutError."""
-        await expected(self.store, revision, self.expedite)
-        await self.store.wait_revision(revision, timeout_s=timeout_s)
+        A starting peer first catches up through the feed. Otherwise, thousands of peers that start
+        together would all connect to the leader.
+        """
+        if self.current and not self.votes():
+            self.missed.fetch()
 
     def votes(self) -> bool:
         return self.store.status().role != "learner"
@@ -483,4 +486,11 @@ class Member:
             status.quorum,
             status.voters or self.online_peers.reported_voters,
             depth,
+            self.troubled_voters(),
         )
+
+    def troubled_voters(self) -> list[str] | None:
+        """Return the voters that have something to report, or None if that is unknown."""
+        if self.leads():
+            return self.found_troubled
+        return self.online_peers.reported_troubled(loop_time())
