@@ -51,7 +51,7 @@ class Row:
 
 @dataclass
 class Outcome:
-    rows: list[Row] = field(default_factory=list)
+    rows: dict[str, Row] = field(default_factory=dict)
     violations: list[str] = field(default_factory=list)
 
     def table(self) -> list[list[str]]:
@@ -63,7 +63,7 @@ class Outcome:
                 f"{row.ratio:.2f}",
                 f"at most {row.goal:g}: {'met' if row.ratio <= row.goal else 'missed'}",
             ]
-            for row in self.rows
+            for row in self.rows.values()
         ]
 
 
@@ -104,7 +104,10 @@ def main(words: list[str]) -> int:
             "check", "Volume checks", facts, report.markdown(outcome.table())
         ),
         as_json=lambda outcome: {
-            "rows": [{**vars(row), "ratio": row.ratio} for row in outcome.rows],
+            "ours_over_theirs": {key: outcome.rows[key].ratio for key in ("deep", "quick")},
+            "memory_growth": outcome.rows["memory"].ratio,
+            "latency_growth": outcome.rows["latency"].ratio,
+            "rows": [{**vars(row), "ratio": row.ratio} for row in outcome.rows.values()],
             "violations": outcome.violations,
         },
     )
@@ -145,10 +148,10 @@ class Bench:
 
     def _compare(
         self, what: str, check: Callable[[], float], commands: list[list[str | Path]], goal: float
-    ) -> None:
+    ) -> Row:
         rounds = [(check(), _in_parallel(commands)) for _ in range(self._options.rounds)]
         measured, baseline = map(statistics.median, zip(*rounds, strict=True))
-        self.outcome.rows.append(Row(what, "s", measured, baseline, str(commands[0][0]), goal))
+        return Row(what, "s", measured, baseline, str(commands[0][0]), goal)
 
     def large_files(self) -> None:
         bricks, host = self._volume("large"), self._peer.host
@@ -162,7 +165,7 @@ class Bench:
                 for _ in range(max(1, self._options.mib // LARGE_FILES)):
                     file.write(os.urandom(MIB))
                 os.fsync(file.fileno())
-        self._compare(
+        self.outcome.rows["deep"] = self._compare(
             f"deep check of {self._options.mib} MiB in large files",
             lambda: self._check("large", {"deep": True, "rate-limit": 0}),
             [["xxhsum", *(brick / name for name in names)] for brick in bricks],
@@ -171,7 +174,7 @@ class Bench:
         rounds = [self._latencies(mount / names[0]) for _ in range(self._options.rounds)]
         during, alone = map(statistics.median, zip(*rounds, strict=True))
         what = "p99 of a client's 4 KiB writes during a deep check"
-        self.outcome.rows.append(Row(what, "ms", during, alone, "without a check", 1.5))
+        self.outcome.rows["latency"] = Row(what, "ms", during, alone, "without a check", 1.5)
         host.run(["umount", "--lazy", target])
 
     def _latencies(self, file: Path) -> tuple[float, float]:
@@ -200,14 +203,14 @@ class Bench:
         _fill(bricks := self._volume("many"), many)
         baseline = self._peak_mib(lambda: self._check("few", {"rate-limit": 0}))
         measured = self._peak_mib(lambda: self._check("many", {"rate-limit": 0}))
-        self._compare(
+        self.outcome.rows["quick"] = self._compare(
             f"quick check of {many} small files",
             lambda: self._check("many", {"rate-limit": 0}),
             [["getfattr", "-R", "-d", "-m", ".", brick] for brick in bricks],
             2.0,
         )
         what = f"memory with {many} files, half of them in one directory"
-        self.outcome.rows.append(Row(what, "MiB", measured, baseline, f"{few} files", 1.5))
+        self.outcome.rows["memory"] = Row(what, "MiB", measured, baseline, f"{few} files", 1.5)
 
     def _peak_mib(self, work: Callable[[], object]) -> float:
         daemons = [p for p in psutil.Process().children(recursive=True) if _runs(p, "gd2raft.toml")]
