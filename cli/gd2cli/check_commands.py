@@ -213,7 +213,7 @@ def _plan_text(session: Session, report: Report, source: str) -> str:
     listing = problems_text({**report, "problems": report["problems"][:SHOWN_MAX]}, session.paint)
     what = f"{report['repairable-count']} of {counted(report['problem-count'], 'problem')} will be repaired."
     if source:
-        what = f"The copies on {clean(source)} will replace the others, because you chose them."
+        what = f"The copies on {clean(source)} will replace the others where that is possible."
     kept = f"Whatever is replaced is kept on its brick for {report['kept-days']} days."
     return f"{listing}\n\n{what} {kept}"
 

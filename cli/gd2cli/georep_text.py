@@ -29,7 +29,7 @@ def role_text(role: dict[str, Any], paint: Paint) -> str:
     lines = [f"Volume {role['volume']} {text}."]
     if role["role"] == "secondary":
         lines.append(f"Last report from the primary: {role['last_heard'] or 'none'}")
-        until = role["complete_until"] or "not reported yet (the first copy may be unfinished)"
+        until = role["complete_until"] or "not reported yet"
         lines.append(f"Has all changes until: {until}")
         lines += ["A failback has been requested."] if role["failback_requested"] else []
     if role["waiting_for"]:
@@ -41,8 +41,8 @@ def session_text(session: dict[str, Any], paint: Paint) -> str:
     workers, check = session["workers"], session["content_check"] or "not run"
     heading = (
         f"{session['master_volume']} -> {session['secondary']}: {session['monitor_status']}, lag "
-        f"{lag_text(session['lag_seconds'])} (limit {session['lag_limit_seconds']} s), content "
-        f"check {check}"
+        f"{lag_text(session['lag_seconds'])} (limit {session['lag_limit_seconds']} s), "
+        f"test file {check}"
     )
     heads = ["Brick", "Status", "Mode", "Lag", "Complete until (UTC)", "Sends to"]
     lines = [paint("head", clean(heading)), table(heads, map(_worker_row, workers), paint)]

@@ -25,7 +25,7 @@ def serve(session: Session, words: Parsed) -> None:
     if len({peer.port for peer in peers}) > 1:
         raise WordError("all endpoints must have the same port, because a mount can use only one")
     if any(peer.typed and peer.scheme == "http" for peer in peers):
-        raise WordError("the driver always uses HTTPS", "remove http:// from the endpoints")
+        raise WordError("the driver always uses HTTPS, so no endpoint may begin with http://")
     if os.geteuid() != 0:
         raise Problem("the driver mounts volumes, so it must run as root", exit_code=USAGE)
     try:
