@@ -167,7 +167,7 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
         "/d/a [b]/c\n*": "size",
         "/d/image": "contents",
     }
-    wait_for("health reports it", lambda: "GEOREP_INCOMPLETE" in sharded.health(), 60, every=1.0)
+    assert "GEOREP_INCOMPLETE" in sharded.health()
 
     rotten = (there / "d/image").read_bytes()
     assert rotten != (here / "d/image").read_bytes()
@@ -282,6 +282,29 @@ def test_files_arrive_whole_after_the_secondary_was_full() -> None:
         assert code == 1 and "cannot keep a copy" in report["problems"][0]["plan"]
         assert secondary.hosts[0].path(f"{disk}/1").read_bytes().startswith(b"rot")
         assert pair.run("repair", "v", "--no-copies")[0] == 0
+        assert pair.differences() == []
+
+
+@long
+def test_damage_on_the_secondarys_brick_stays_reported_until_the_advice_repairs_it() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        pair = connect(primary, secondary, before="echo intact | tee rots lost; touch -d @9 rots")
+        pair.catch_up()
+        brick = secondary.hosts[0].path(f"{machine.BRICKS}/w")
+        (brick / "rots").write_text("rotten\n")
+        assert pair.run("check", "v", "--deep")[0] == 1
+        assert "/rots" in pair.health()
+        code, report = pair.run("check", "v")
+        assert code == 1 and "/rots" in report["incomplete"][0]
+
+        (brick / "lost").unlink()  # Its link in .glusterfs remains, and keeps its gfid in use.
+        (left,) = pair.run("repair", "v")[1]["problems"]
+        assert left["path"] == "/lost" and "gd2 volume repair" in left["plan"]
+        assert (
+            secondary.gd2("volume", "check", "w", "--deep", "--wait", check=False).returncode == 1
+        )
+        secondary.gd2("volume", "repair", "w", "--wait")
+        assert pair.run("repair", "v")[0] == 0
         assert pair.differences() == []
 
 

@@ -47,6 +47,10 @@ class Run:
         self.progress = CheckProgress(
             action=progress.action, deep=progress.deep, started=progress.started
         )
+        if known.needs_deep and not progress.deep:
+            self.progress = self.progress.with_gap(
+                f"only a deep check or a repair can clear the earlier finding {known.differences}"
+            )
         self.changing = 0
         self._root = Path()
 

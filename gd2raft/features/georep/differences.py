@@ -101,7 +101,9 @@ def problem(item: Item, volume: str, action: str, not_kept: str = "") -> CheckPr
         plan = f"`gd2 georep repair {volume}` deletes it. Copy it from the secondary first if you need it"
     elif action == "repair":
         plan = (
-            f"it still differs after it was sent again. `gd2 georep status {volume}` may show why"
+            f"it still differs after it was sent again. `gd2 georep status {volume}` may show why. "
+            "If its bricks were changed directly, run `gd2 volume check VOLUME --deep` and "
+            "`gd2 volume repair VOLUME` on the secondary, and then repeat this repair"
         )
         repairable = False
     return CheckProblem(

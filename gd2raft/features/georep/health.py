@@ -53,7 +53,10 @@ FAILOVER = Code(
 
 def _observed(code: str, view: model.View) -> Iterator[Finding]:
     for session in records.sessions(view):
-        for problem in records.problems(view, session.id):
+        stored = records.problems(view, session.id)
+        # The result of a check must show at once, and not only after the leader's next rounds.
+        checked = status.SessionStatus(session, [], records.site_check(view, session))
+        for problem in (*stored, *(each for each in checked.differences() if each not in stored)):
             if problem.code == code:
                 name = session.volume
                 yield Finding(code, problem.what, About.VOLUME, name, volume=name, do=problem.do)

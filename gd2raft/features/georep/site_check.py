@@ -131,12 +131,14 @@ def conclusions(known: SiteCheck, progress: CheckProgress, changing: int) -> dic
     if progress.deep and not progress.incomplete:
         fields["owes_check"] = False
         fields["owes_repair"] = known.owes_repair and progress.action != "repair"
+    if known.needs_deep and not progress.deep:
+        return fields  # A quick run can neither confirm nor clear what is known.
     if progress.problems:
         first, others = progress.problems[0], progress.problem_count - 1
         more = f" and {others} more" if others else ""
         fields["differences"] = f"{first.path[:300]} ({first.kind}){more}"
         fields["needs_deep"] = known.needs_deep or "contents" in progress.counts
-    elif progress.result == "consistent" and (progress.deep or not known.needs_deep):
+    elif progress.result == "consistent":
         fields |= {"equal_at": progress.started, "differences": "", "needs_deep": False}
         if progress.deep and not changing:
             fields["verified_at"] = progress.started

@@ -153,13 +153,19 @@ class SessionStatus(msgspec.Struct, frozen=True):
                 what=self._about(f"is broken: {self.session.check_error}"),
                 do=f"fix the cause, and run `gd2 georep start {self.session.volume} resync force`",
             )
-        repair = f"run `gd2 georep repair {self.session.volume} {self.session.target}`"
-        for what in self._differences():
-            yield Problem(code=INCOMPLETE, what=self._about(what), do=repair)
+        yield from self.differences()
+        yield from map(self._needs_repair, self._skipped())
 
-    def _differences(self) -> Iterator[str]:
-        if self.known and self.known.differences:
-            yield f"has left differences between the sites: {self.known.differences}"
+    def differences(self) -> Iterator[Problem]:
+        """Yield what the checks have found. This needs no report from any brick."""
+        if text := self.known and self.known.differences:
+            yield self._needs_repair(f"has left differences between the sites: {text}")
+
+    def _needs_repair(self, what: str) -> Problem:
+        repair = f"run `gd2 georep repair {self.session.volume} {self.session.target}`"
+        return Problem(code=INCOMPLETE, what=self._about(what), do=repair)
+
+    def _skipped(self) -> Iterator[str]:
         # Only a release before 0.9.0 counts a failure without also listing it as skipped.
         counts_failures = not (self.known and self.known.verified_at)
         if bad := [
