@@ -17,12 +17,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from gd2raft import mount_table
-from gd2raft.process import stop_all
+from gd2raft.process import container_storage, stop_all
 
 RESTART_S, STOP_S = 5.0, 30.0
 _STOPPING = {signal.SIGTERM, signal.SIGINT}
 _AWAITED = {*_STOPPING, signal.SIGCHLD}
-_TEMPORARY = ("tmpfs", "ramfs", "devtmpfs", "overlay", "fuse.fuse-overlayfs")
 
 Serve = Callable[[Callable[[], None]], int]
 """Runs the daemon and returns its exit status. It calls its argument when the daemon is ready."""
@@ -33,6 +32,7 @@ def run(state: Path, serve: Serve) -> int:
     if why := refusal(os.getpid(), state, mount_table.mounts()):
         _report(why)
         return 2
+    os.environ[container_storage.IN_CONTAINER] = "1"
     # Process 1 receives only the signals that it handles or blocks.
     signal.pthread_sigmask(signal.SIG_BLOCK, _AWAITED)
     status = _supervise(serve)
@@ -46,8 +46,7 @@ def refusal(pid: int, state: Path, table: Sequence[mount_table.Mount]) -> str:
             "`gd2raft container` must be process 1, because it stops every brick that it can see. "
             "Make it the container's entry point, and do not use --init or --pid=host"
         )
-    mount = mount_table.holding(table, os.path.realpath(state))
-    if mount.point == "/" or mount.fstype in _TEMPORARY:
+    if not container_storage.is_persistent(str(state), table):
         return (
             f"the state directory {state} is not on a persistent volume, so this peer would lose "
             "its identity and configuration with the container. Start the container with "

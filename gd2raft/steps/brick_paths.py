@@ -19,6 +19,7 @@ from gd2raft.core.paths import overlap, within
 from gd2raft.core.volumes import shared_storage
 from gd2raft.core.volumes.peer_bricks import BrickIndex
 from gd2raft.mount_table import mount_points
+from gd2raft.process import container_storage
 from gd2raft.steps.step import DiskAway, StepFailed
 
 VOLUME_ID = "trusted.glusterfs.volume-id"
@@ -219,6 +220,7 @@ def meet(one: tuple[set[Name], set[Name]], other: tuple[set[Name], set[Name]]) -
 
 def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: bool) -> bool:
     """Check the brick directory and its parent, and return whether it has to be created."""
+    check_persistent(path)
     parent = os.path.dirname(path)
     try:
         above = os.stat(parent)
@@ -267,6 +269,15 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
             path=path,
         )
     return False
+
+
+def check_persistent(path: str) -> None:
+    if container_storage.would_disappear(path):
+        raise StepFailed(
+            f"brick path {path} is not on a persistent volume, so its files would be lost with "
+            "this peer's container",
+            hint="start the container with a volume for the bricks, as in --volume=/bricks:/bricks",
+        )
 
 
 def _check_root(path: str, device: int) -> None:
@@ -337,7 +348,7 @@ def check_xattrs(path: str) -> None:
             raise StepFailed(
                 f"brick path {path}: its file system does not support trusted extended attributes "
                 f"({error.strerror})",
-                hint="use XFS or ext4, and run the daemon as root",
+                hint="use XFS or ext4, and run the daemon as root (in a container, with SYS_ADMIN)",
             ) from error
         raise explain(path, error) from error
 

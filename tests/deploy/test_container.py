@@ -131,6 +131,10 @@ def test_three_containers_serve_a_volume_through_a_crash_and_a_replacement(podma
             podman.start_peer(host)
         for host in peers[1:]:
             gd2(f"peer probe {host.address}")
+        for path in ("/srv/v", "/missing/parents/v"):
+            create = ("gd2", "volume", "create", "v", f"{peers[0].address}:{path}", "force")
+            code, output = podman.attempt("exec", "peer1", *create, on=peers[0])
+            assert code and "not on a persistent volume" in " ".join(output.split()), output
         gd2(f"volume create v replica 3 {' '.join(f'{p.address}:/bricks/v' for p in peers)}")
         gd2("volume start v")
         client.run(["mkdir", "/run/v"])
