@@ -14,13 +14,14 @@ from gd2raft.config import Config
 from gd2raft.daemon import process_name
 from gd2raft.feature_context import FeatureContext
 from gd2raft.port_mux import Handoff, PortMux
+from gd2raft.process.file_watch import DirectoryWatch
 from gd2raft.sunrpc.addresses import CREDENTIALS
-from gd2raft.tasks import cancel_tasks
+from gd2raft.tasks import cancel_tasks, wait_event
 
 QUIET_S = 86_400.0
 """Idle timeout. An interactive `gluster` connects first and then waits for input."""
 CHECK_S = 1.0
-"""Interval between checks of the socket's file, which each upgrade of GlusterFS's RPM deletes."""
+"""Interval between checks of the socket's file while inotify cannot report its loss."""
 
 log = structlog.get_logger("glusterd-socket")
 
@@ -56,18 +57,26 @@ async def serve(config: Config, context: FeatureContext, *, http: Handoff, sunrp
 
 
 async def _serve_until_lost(mux: PortMux, path: Path) -> None:
-    """Serve until the path no longer leads to this socket and no other process listens there."""
-    inode, serving = _inode(path), asyncio.create_task(mux.run())
+    """Serve until the path no longer leads to this socket and no other process listens there.
+
+    Each upgrade of GlusterFS's RPM deletes the socket's file.
+    """
+    inode, serving, changed = _inode(path), asyncio.create_task(mux.run()), asyncio.Event()
+    serving.add_done_callback(lambda _: changed.set())
+    watch = DirectoryWatch(changed.set)
+    is_watched = watch.watch([str(path.parent)])
 
     def is_ours() -> bool:
         return inode is not None and _inode(path) == inode
 
     try:
         while is_ours() or in_the_way(path):
-            await asyncio.wait([serving], timeout=CHECK_S)
+            await wait_event(changed, QUIET_S if is_watched and is_ours() else CHECK_S)
+            changed.clear()
             if serving.done():
                 return serving.result()
     finally:
+        watch.close()
         if is_ours():
             with contextlib.suppress(OSError):
                 path.unlink()

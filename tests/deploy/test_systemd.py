@@ -206,7 +206,8 @@ def test_the_unit_spares_bricks_and_mounts() -> None:
 )
 def test_systemd_finds_nothing_wrong_with_the_units(tmp_path: Path) -> None:
     for file in UNIT.parent.iterdir():
-        (tmp_path / file.name).write_text(file.read_text().replace(INSTALLED, str(DAEMON)))
+        text = file.read_text().replace(os.path.dirname(INSTALLED), str(DAEMON.parent))
+        (tmp_path / file.name).write_text(text)
     done = subprocess.run(
         ["systemd-analyze", "verify", "--man=no", *tmp_path.iterdir()],
         capture_output=True,
