@@ -103,9 +103,16 @@ def choose(online: Mapping[str, Report]) -> Choice | None:
         return Choice(best, ahead[best][0].began if ahead[best] else 0)
     if able:
         return Choice()
-    best = min(online, key=lambda brick: ahead[brick][0].ended)
-    gap, *later = ahead[best]
+    gaps = {brick: _joined(left, mark) for brick, left in ahead.items()}
+    best = min(online, key=lambda brick: gaps[brick][0].ended)
+    gap, *later = gaps[best]
     return Choice(best, later[0].began if later else 0, Outage(max(gap.began, mark), gap.ended))
+
+
+def _joined(outages: tuple[Outage, ...], mark: int) -> tuple[Outage, ...]:
+    """Join the outages that the mark has reached, as when a brick stops again while clients reconnect."""
+    reached = sum(each.began <= mark + 1 for each in outages)
+    return Outage(outages[0].began, outages[reached - 1].ended), *outages[reached:]
 
 
 def has_changes_during(brick: str, outage: Outage, rollover_s: int) -> bool:
