@@ -99,6 +99,23 @@ def test_an_overwritten_changelog_is_reported_unless_it_was_read(
     assert caplog.text.count("moving on") == 1
 
 
+def test_an_overwritten_changelog_survives_a_restart_of_the_worker(
+    brick: Brick, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    earlier = Reader(str(tmp_path), brick.listener.getsockname(), "", lambda: 0, LookupError)
+    with earlier._socket:
+        earlier.register(str(tmp_path), str(tmp_path / "work"))
+    brick.roll_over(1003, "a")
+    (current := tmp_path / CHANGELOGS / "CHANGELOG").hardlink_to(brick.day / "CHANGELOG.1003")
+    earlier.rescue.hold()
+    current.unlink()
+    brick.roll_over(1003, "b")
+    earlier.rescue.hold()
+    brick.reader.scan()
+    assert [Path(name).read_text() for name in brick.reader.getchanges()] == ["D a\nD b\n"]
+    assert caplog.text == ""
+
+
 def test_the_reader_fails_when_its_brick_stops_or_its_history_is_too_short(brick: Brick) -> None:
     with pytest.raises(LookupError):
         brick.reader.history_changelog("", 996)
@@ -136,6 +153,8 @@ def at(mark: int, *outages: tuple[int, int]) -> Report:
         (at(299), at(299, (300, 400)), Choice("first")),
         # Both were offline at once, so the brick that returned first knows the most.
         (at(99, (100, 260)), at(99, (100, 200)), Choice("second", 0, Outage(100, 200))),
+        # Both stopped just after the first had returned. Its second outage must not hold it back.
+        (at(99, (80, 90), (100, 200)), at(99, (100, 260)), Choice("first", 0, Outage(99, 200))),
     ],
 )
 def test_a_brick_that_was_online_sends_the_changes_of_that_time(

@@ -45,7 +45,6 @@ class Reader:
         self._brick, self._socket_path, self._xattr_prefix = brick, socket_path, xattr_prefix
         self._limit, self._no_history = limit, no_history
         self._socket, self._socket_version = socket.socket(socket.AF_UNIX), (0, 0)
-        self.rescue = Rescue(brick)
         self._work = self._index = self._history_index = Path()
         self._next = self._history_next = self._history_end = 0
         self._versions: dict[int, set[tuple[int, int]]] = {}
@@ -64,6 +63,7 @@ class Reader:
             time.sleep(POLL_S)
         self._socket_version = _version(os.stat(self._socket_path))
         self._work, self._index, self._next = Path(work, ".processing"), indexes[-1], _now()
+        self.rescue = Rescue(brick, Path(work, ".overwritten"))
         shutil.rmtree(self._work, ignore_errors=True)
         for name in (".processing", ".processed", ".history/.processed"):
             Path(work, name).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -143,8 +143,8 @@ class Reader:
             status, versions = os.fstat(file.fileno()), self._versions.setdefault(moment, set())
             if _version(status) not in versions:
                 found = self.rescue.overwritten(moment, status.st_ctime + CLOCK_TICK_S)
-                found.append((status, file.read()))
-                new = {_version(s): content for s, content in found if _version(s) not in versions}
+                found[_version(status)] = file.read()
+                new = {key: content for key, content in found.items() if key not in versions}
                 versions.update(new)
                 self._publish(name, list(new.values()))
         while len(versions) < closed:

@@ -7,6 +7,7 @@ import ctypes
 import os
 import select
 import threading
+from pathlib import Path
 from typing import BinaryIO
 
 from .changelog_files import CHANGELOGS
@@ -20,14 +21,15 @@ class Rescue:
     """Keeps the brick's latest changelogs open, so that they can be read after an overwrite.
 
     A brick closes its changelog whenever an option changes. If it has already closed one in that
-    second, the new file replaces the old one.
+    second, the new file replaces the old one. The old contents are then saved in `directory`, under
+    the time of the overwrite, because the same command may also restart the worker.
     """
 
-    def __init__(self, brick: str) -> None:
+    def __init__(self, brick: str, directory: Path) -> None:
         self._path = f"{brick}/{CHANGELOGS}/CHANGELOG"
         self._lock = threading.Lock()
         self._recent: list[BinaryIO] = []
-        self._overwritten: list[tuple[os.stat_result, bytes]] = []
+        self._directory = directory
 
     def run(self) -> None:
         """Hold each changelog as soon as it is created. Without inotify, short ones are missed."""
@@ -47,16 +49,37 @@ class Rescue:
                     self._recent.remove(file)
                     with file:
                         if (content := file.read()).partition(b"\n")[2]:
-                            self._overwritten.append((status, content))
-            del self._overwritten[:-OVERWRITTEN_MAX]
+                            self._save(status, content)
             current = os.stat(self._path)
             if not any(os.path.samestat(current, os.fstat(f.fileno())) for f in self._recent):
                 self._recent.append(open(self._path, "rb"))  # noqa: SIM115
             if len(self._recent) > RECENT_FILES:
                 self._recent.pop(0).close()
 
-    def overwritten(self, since: float, until: float) -> list[tuple[os.stat_result, bytes]]:
-        """Return the changelogs that were overwritten between two times, oldest first."""
+    def overwritten(self, since: float, until: float) -> dict[tuple[int, int], bytes]:
+        """Return the changelogs that were overwritten in a period, by inode and time, oldest first."""
         self.hold()
+        found = {}
         with self._lock:
-            return [old for old in self._overwritten if since <= old[0].st_ctime <= until]
+            for path in self._saved():
+                overwritten_ns, modified_ns, inode = map(int, path.name.split("."))
+                if since <= overwritten_ns / 1e9 <= until:
+                    found[inode, modified_ns] = path.read_bytes()
+        return found
+
+    def _saved(self) -> list[Path]:
+        return sorted(self._directory.glob("[0-9]*"))
+
+    def _save(self, status: os.stat_result, content: bytes) -> None:
+        with contextlib.suppress(OSError):  # The reader reports a changelog that is missing.
+            self._directory.mkdir(mode=0o700, exist_ok=True)
+            with (draft := self._directory / "new").open("wb") as file:
+                file.write(content)
+                file.flush()
+                os.fsync(file.fileno())
+            earlier = self._saved()
+            draft.replace(
+                self._directory / f"{status.st_ctime_ns}.{status.st_mtime_ns}.{status.st_ino}"
+            )
+            for old in earlier[:-OVERWRITTEN_MAX]:
+                old.unlink()
