@@ -7,10 +7,9 @@ import errno
 import os
 import struct
 from collections.abc import Iterable
-from pathlib import Path
 
-from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.process import heal_index
 
 PENDING = struct.pack(">III", 1, 1, 1)
 DIRTY = "trusted.afr.dirty"
@@ -48,13 +47,4 @@ def unmark_empty(brick: str) -> None:
 
 
 def index_root(brick: str) -> None:
-    """Add the root to the self-heal index as a link to its base file, like the index xlator."""
-    directory = Path(brick) / INDEX
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    entry = directory / ROOT_GFID
-    bases = [name for name in os.listdir(directory) if name.startswith("xattrop-")]
-    with contextlib.suppress(FileExistsError):
-        if bases:
-            os.link(directory / bases[0], entry)
-        else:
-            entry.touch(mode=0o000, exist_ok=True)
+    heal_index.add(brick, ROOT_GFID)

@@ -16,12 +16,15 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.observe import unlisted_marks
 from gd2raft.process import heal_index
 from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
 SPACE_SHARE = 0.88
 """A full disk is cleared only below this share, so that it does not flap at the threshold."""
+EXHAUSTED_PERCENT = 100
+"""Clients stop at storage.reserve, but geo-replication and other programs can use all the space."""
 INDEX_READ_MAX = 1000
 NAMELESS_MAX = 3
 CHANGE_S = 0.2
@@ -65,7 +68,8 @@ class Disk(NamedTuple):
     the index to the time from which each is considered pending heal. `split` is true if a file with
     a reported split-brain is in the index. `failure` is the error with which the disk fails.
     `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
-    files have no name, so that self-heal cannot finish.
+    files have no name, so that self-heal cannot finish. While the brick `searches` for marks that
+    its index lacks, it counts as having pending heals.
     """
 
     percent: int = 0
@@ -76,6 +80,7 @@ class Disk(NamedTuple):
     busy_since: float = math.inf
     inodes: bool = False
     nameless: tuple[str, ...] = ()
+    searches: bool = False
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -84,8 +89,11 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         return Disk(failure=failure)
     try:
         percent, inodes = percent_if_full(brick.path, before)
+        if brick.members and percent < EXHAUSTED_PERCENT <= before.percent:
+            unlisted_marks.begin(brick.path)
     except OSError:
         return before._replace(due={}, failure="")
+    searches = percent < EXHAUSTED_PERCENT and unlisted_marks.advance(brick.path, brick.members)
     names = _index_of(brick)
     busy = before.heals and brick.lists_writes and all(_is_only_written(brick, n) for n in names)
     busy_since = min(now, before.busy_since) if busy else math.inf
@@ -115,12 +123,13 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     nameless = itertools.islice((g for g in pending if _is_nameless(brick, g)), NAMELESS_MAX)
     return Disk(
         percent,
-        bool(pending),
+        bool(pending) or searches,
         due,
         split,
         busy_since=busy_since,
         inodes=inodes,
         nameless=tuple(nameless),
+        searches=searches,
     )
 
 

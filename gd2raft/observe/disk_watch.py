@@ -15,7 +15,13 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.heal_blockers import NO_ROOM_PERCENT
-from gd2raft.observe.brick_disk import Disk, WatchedBrick, look_at, percent_if_full
+from gd2raft.observe.brick_disk import (
+    EXHAUSTED_PERCENT,
+    Disk,
+    WatchedBrick,
+    look_at,
+    percent_if_full,
+)
 from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.file_watch import DirectoryWatch, WriteWatch
 from gd2raft.rpc.methods import Notice
@@ -120,7 +126,7 @@ class DiskWatch:
             disk = disks[brick.path] = look_at(brick, before, now)
             if disk.due and not disk.heals:  # A file's markers can change while the index does not.
                 due = min(due, now + WRITTEN_S, *disk.due.values())
-            elif disk.due and brick.lists_writes:
+            elif disk.searches or (disk.due and brick.lists_writes):
                 due = min(due, now + WRITTEN_S)
         self.disks = disks
         self.pulses = {b.path: pulse_of(b, self.pulses.get(b.path, Pulse()), now) for b in bricks}
@@ -144,6 +150,6 @@ class DiskWatch:
         return time.monotonic() + next_s
 
 
-def _level(percent: int) -> tuple[bool, bool]:
-    """Return whether a disk is nearly full, and whether it is too full for self-heal."""
-    return percent > 0, percent >= NO_ROOM_PERCENT
+def _level(percent: int) -> tuple[bool, bool, bool]:
+    """Return whether a disk is nearly full, too full for self-heal, and completely full."""
+    return percent > 0, percent >= NO_ROOM_PERCENT, percent >= EXHAUSTED_PERCENT

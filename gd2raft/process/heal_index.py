@@ -1,4 +1,4 @@
-"""Reads a brick's self-heal index from its disk. All functions block.
+"""Reads and extends a brick's self-heal index on its disk. All functions block.
 
 GlusterFS keeps a file in the index after the brick that missed its change has been removed from the
 volume. Such an entry is obsolete and is left out here. A self-heal daemon drops it eventually, but a
@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
@@ -42,6 +43,20 @@ def pending(path: str, members: frozenset[str]) -> Iterator[str]:
 def count(volume: model.Volume, brick: model.Brick) -> int:
     """Return the number of files that another brick of the set may lack. Raises OSError."""
     return sum(1 for _ in pending(brick.path, members_of(volume, brick)))
+
+
+def add(path: str, gfid: str) -> None:
+    """Add a file to the index as a link to its base file, like the index xlator. Raises OSError."""
+    directory = Path(path) / INDEX
+    if os.path.lexists(entry := directory / gfid):
+        return
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with os.scandir(directory) as entries:
+        base = next((each.path for each in entries if each.name.startswith("xattrop-")), "")
+    try:
+        os.link(base, entry)
+    except OSError:  # There may be no base file, or it may have too many links.
+        entry.touch(mode=0o000)
 
 
 def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:

@@ -12,7 +12,7 @@ from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool
 from kit.waiting import until
 
-from gd2raft.core.volumes.brick_layout import INDEX
+from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
@@ -107,3 +107,39 @@ def test_an_emptied_dispersed_brick_is_filled_although_a_client_heals_its_root_f
     pool[0].gd2_done("volume", "reset", "v", "features.read-only")
     pool[1].gd2_done("volume", "heal", "v", "--wait")
     damage.assert_bricks_agree(vandal.sets, dispersed=True)
+
+
+def test_a_write_that_a_full_brick_could_not_list_for_self_heal_is_healed(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    peer, disks = pool[0], [pool[0].bricks / name for name in "ab"]
+    try:
+        for disk in disks:
+            mounting = ["mount", "--mkdir", "-t", "tmpfs", "-o", "size=8m,nr_inodes=2000", "tmpfs"]
+            assert peer.machine.run([*mounting, str(disk)]).returncode == 0
+        bricks = [peer.brick(f"{disk.name}/v") for disk in disks]
+        peer.gd2_done("volume", "create", "v", "replica", "2", *bricks, "force")
+        peer.gd2_done("volume", "set", "v", "storage.reserve", "0")
+        peer.gd2_done("volume", "start", "v")
+        pool.online("v")
+        file, copies = pool.mount("v").path / "f", [disk / "v/f" for disk in disks]
+        file.touch()
+        for name in ("dirty", "v-client-1"):  # tmpfs takes room for attributes from its inodes.
+            os.setxattr(copies[0], f"trusted.afr.{name}", bytes(12))
+        # The first brick has room for the data but not for an index entry. The second has no room.
+        fill = 'cd "$0"; mkdir a/filler; seq -f a/filler/%g 2000 | xargs touch; cat /dev/zero > b/filler'
+        peer.machine.run(["sh", "-c", fill, str(peer.bricks)])
+        with file.open("r+b", buffering=0) as opened:
+            opened.write(b"new")
+            os.fsync(opened.fileno())
+        until(lambda: any(os.getxattr(copies[0], "trusted.afr.v-client-1")), "the file is marked")
+        until(lambda: "100 % of its inodes" in str(peer.get("/v1/health")), "health sees the disk")
+        assert not any(map(is_entry, os.listdir(disks[0] / "v" / INDEX)))
+        assert copies[1].read_bytes() != b"new"
+
+        peer.machine.run(["rm", "-r", *(str(disk / "filler") for disk in reversed(disks))])
+        until(lambda: copies[1].read_bytes() == b"new", "the stale copy is healed", 90)
+        peer.gd2_done("volume", "heal", "v", "--wait")
+    finally:
+        peer.machine.run(["umount", "-l", *map(str, disks)])
