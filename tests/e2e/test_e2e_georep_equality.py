@@ -309,6 +309,22 @@ def test_damage_on_the_secondarys_brick_stays_reported_until_the_advice_repairs_
 
 
 @long
+def test_a_name_that_the_primary_cannot_look_up_is_reported_and_stops_no_other_file() -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(2, 1)) as (primary, secondary):
+        pair = connect(primary, secondary, before="echo 1 > f")
+        pair.catch_up()
+        primary.gd2("georep", "pause", "v")
+        pair.shell("ln f broken; echo 2 > later")
+        (copy := primary.hosts[1].path(f"{machine.BRICKS}/v/broken")).unlink()
+        copy.touch()
+        os.setxattr(copy, "trusted.gfid", os.urandom(16))
+        primary.gd2("georep", "resume", "v")
+        pair.catch_up()
+        assert (pair.there / "later").read_text() == "2\n"
+        wait_for("health names it", lambda: "/broken" in pair.health(), 60, every=1.0)
+
+
+@long
 def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated() -> None:
     with sites(GD2RAFT, GD2RAFT, peers=(1, 2)) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"

@@ -7,6 +7,7 @@ import errno
 import os
 import re
 import stat
+import time
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
@@ -18,6 +19,7 @@ from .shards import DIRECTORY
 from .transfers import GONE, OF_VOLUME, Transfers
 
 BATCH_MAX = 500
+LOOKUP_ATTEMPTS, LOOKUP_PAUSE_S = 10, 0.25
 IN_SHARDS = f"{BY_GFID}{SHARDS}/"
 
 Entry = dict[str, Any]
@@ -37,7 +39,23 @@ class Delivery:
     def install(self) -> None:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
+        patches.replace("primary.matching_disk_gfid", self._may_have_name)
         self.transfers.install()
+
+    def _may_have_name(self, gfid: str, name: str) -> bool:
+        """Return whether a file has this name on the primary. A damaged name is reported and kept.
+
+        A rename during a rebalance can leave a name whose lookup fails until the volume is repaired.
+        """
+        for attempts_left in reversed(range(LOOKUP_ATTEMPTS)):
+            try:
+                return gfid_of(name) == gfid
+            except OSError as error:
+                if error.errno not in (errno.ESTALE, errno.EIO):
+                    raise
+                time.sleep(LOOKUP_PAUSE_S if attempts_left else 0)
+        self.skip(name, "the primary cannot look it up; check and repair that volume first")
+        return True
 
     def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
         self._server = remote.server
@@ -52,7 +70,11 @@ class Delivery:
 
     def _entry_ops(self, entries: list[Entry]) -> list[Any]:
         # GlusterFS also records an UNLINK when it removes one brick's pointer to another brick.
-        wanted = [e for e in entries if e["op"] != "UNLINK" or gfid_of(e["entry"]) != e["gfid"]]
+        wanted = [
+            e
+            for e in entries
+            if e["op"] != "UNLINK" or not self._may_have_name(e["gfid"], e["entry"])
+        ]
         for entry in wanted:
             is_device = stat.S_IFMT(entry.get("mode", 0)) in (stat.S_IFCHR, stat.S_IFBLK)
             if is_device and (status := self._brick.status(entry["gfid"])):
