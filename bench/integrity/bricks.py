@@ -6,6 +6,7 @@ import functools
 import os
 import stat
 import uuid
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -76,6 +77,12 @@ def differences(kind: VolumeType, bricks: Sequence[Brick], wanted: Tree) -> list
     for path, entry in sorted(wanted.items()):
         faults += _compare_entry(kind, sets, path, entry)
     return faults
+
+
+def doubled_names(kind: VolumeType, bricks: Sequence[Brick]) -> set[str]:
+    """Return the names that stand for different files in different sets."""
+    files = {(path, copy.gfid) for b in bricks[:: kind.width] for path, copy in b.copies.items()}
+    return {path for path, count in Counter(path for path, _ in files).items() if count > 1}
 
 
 def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]]:

@@ -44,9 +44,9 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEM
             cell.attempt(*command, "commit")
             break
         except (Refused, NotDone):  # The commit's search for remaining files is not in a dry run.
+            cell.pool.gd2(*command, "stop")
             if not attempts_left:
                 raise
-            cell.pool.gd2(*command, "stop")
     cell.workload.work(10)
 
 

@@ -6,7 +6,7 @@ import json
 import shutil
 
 from bench.georep import machine
-from bench.integrity import disks, model, reshaping
+from bench.integrity import bricks, disks, model, reshaping
 from bench.integrity.cell import SETTLE_S, Cell, Refused, WrongBytes
 from bench.integrity.outages import CHANGES
 from bench.integrity.pool import PEERS, Pool
@@ -44,14 +44,35 @@ def reshape(cell: Cell) -> None:
     """Add a set to the primary, move files to it, and remove the second set."""
     _connect(cell)
     reshaping.add_set(cell)
-    _judge_secondary(cell, "the primary has grown")
+    if not _judge_after_moves(cell, "the primary has grown"):
+        return
     leaving = cell.pool.bricks_of(cell.volume)[cell.kind.width : 2 * cell.kind.width]
     try:
         reshaping.remove_set(cell, leaving, busy_attempts=1)
     except Refused:
-        _judge_secondary(cell, "the primary could not shrink")
+        _judge_after_moves(cell, "the primary could not shrink")
         raise
-    _judge_secondary(cell, "the primary has shrunk")
+    _judge_after_moves(cell, "the primary has shrunk")
+
+
+def _judge_after_moves(cell: Cell, when: str) -> bool:
+    """Judge the secondary. Return False if the rebalance has damaged a name on the primary itself.
+
+    No copy can equal a name that stands for two files or cannot be looked up. That damage must be
+    within the limit of a rebalance, and both sites must still match the model in all other files.
+    """
+    _catch_up(cell)
+    doubled = bricks.doubled_names(cell.kind, cell.pool.read_bricks(cell.volume))
+    mount = cell.pool.fresh_mount(cell.volume)
+    damage = [fault for fault in cell.workload.inspect(mount)[1] if "cannot be read" in fault]
+    cell.pool.clients.unmount(mount)
+    if not (damage := damage + [f"{path!r} stands for two files" for path in doubled]):
+        _judge_secondary(cell, when)
+        return True
+    cell.require_none(f"the primary after {when}", damage)
+    cell.judge_mount(f"the primary after {when}")
+    cell.judge(f"the secondary after {when}", pool=cell.pools[1])
+    return False
 
 
 def outages(cell: Cell) -> None:
