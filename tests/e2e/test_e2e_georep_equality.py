@@ -324,6 +324,44 @@ def test_a_name_that_the_primary_cannot_look_up_is_reported_and_stops_no_other_f
         wait_for("health names it", lambda: "/broken" in pair.health(), 60, every=1.0)
 
 
+def shuffle_names(directory: Path, chosen: random.Random) -> None:
+    """Create, link, rename or delete one of a few names, so that they often collide."""
+    one, other = (directory / name for name in chosen.sample("abcd", 2))
+    action = chosen.choice(("rename", "rename", "link", "delete")) if one.exists() else "create"
+    if action == "create":
+        one.write_bytes(chosen.randbytes(9))
+    elif action == "delete":
+        one.unlink()
+    elif action == "rename" or other.exists():
+        one.rename(other)
+    else:
+        other.hardlink_to(one)
+    print(f"{directory.name}: {action} {one.name} {other.name}")
+
+
+@long
+def test_names_converge_although_several_workers_replay_their_changes_independently() -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        primary.gluster("volume", "create", "v", *map(primary.brick, "xyz"), "force")
+        primary.gluster("volume", "start", "v")
+        secondary.volume("w")
+        pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
+        pair.shell("mkdir $(seq 60); for i in $(seq 60); do echo $i | tee $i/a > $i/b; done")
+        primary.gd2("georep", "create", "v", secondary.gd2("georep", "invite", "w").stdout.strip())
+        pair.catch_up()
+        primary.gd2("georep", "pause", "v")
+        chosen = random.Random(1)
+        for step in range(60 * 10):
+            shuffle_names(pair.here / str(step % 60 + 1), chosen)
+        primary.gd2("georep", "resume", "v")
+        assert not (found := pair.differences()), "\n".join(found)
+        for step in range(60 * 10):  # Now the workers see names that are still changing.
+            with contextlib.suppress(FileExistsError):  # GlusterFS can meet a stale link file.
+                shuffle_names(pair.here / str(step % 20 + 1), chosen)
+        assert not (found := pair.differences()), "\n".join(found)
+        assert "given up" not in primary.gd2("georep", "status", "v").stdout
+
+
 @long
 def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated() -> None:
     with sites(GD2RAFT, GD2RAFT, peers=(1, 2)) as (primary, secondary):

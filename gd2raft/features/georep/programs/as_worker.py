@@ -17,6 +17,7 @@ from . import hints, patches
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
+from .contested import Contested
 from .delivery import Delivery
 from .mount_options import FRESH
 from .names import Names
@@ -136,6 +137,7 @@ def adjust() -> None:
     hints.install(brick, delivery.transfers.written)
     delivery.install()
     Names(brick, delivery).install()
+    Contested(brick, delivery).install()
     Unwritable(notes, delivery).install()
     follow_crawls(notes, Resend(brick, delivery))
     note_if_added(notes, wanted)

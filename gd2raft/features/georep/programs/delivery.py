@@ -34,6 +34,7 @@ class Delivery:
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
         self.applied: list[Entry] = []
         """The latest operations on names, without those on shards."""
+        self.on_applied: Callable[[list[Entry], list[Any]], None] = lambda *_: None
         self._server: Any = None
 
     def install(self) -> None:
@@ -82,7 +83,24 @@ class Delivery:
         if self.has_receiver:
             wanted = self._apply_to_shards(wanted)
         self.applied = wanted
-        return self._call("entry_ops", wanted)
+        failures = self._call("entry_ops", wanted)
+        self.on_applied(wanted, failures)
+        return failures
+
+    def files_named(self, names: list[str]) -> dict[str, str]:
+        """Return the secondary's gfid, or "", for each name that is readable and not a directory.
+
+        gsyncd has no query for that, but reports the gfid when it refuses to delete the wrong file.
+        """
+        found = dict.fromkeys(names, "")
+        probes = [{"op": "UNLINK", "gfid": ROOT, "entry": n, "skip_entry": False} for n in names]
+        for start in range(0, len(probes), BATCH_MAX):
+            for probe, _, facts in self._call("entry_ops", probes[start : start + BATCH_MAX]):
+                if facts.get("secondary_gfid") and not facts.get("secondary_isdir"):
+                    found[probe["entry"]] = facts["secondary_gfid"]
+                else:
+                    del found[probe["entry"]]
+        return found
 
     def _apply_to_shards(self, entries: list[Entry]) -> list[Entry]:
         """Create and delete shards by name (see shards.py). Return the other operations."""

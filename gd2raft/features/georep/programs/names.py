@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from . import hints, patches
-from .brick_files import BY_GFID, NO_PARENT, ROOT, Brick, gfid_of, is_complete
+from .brick_files import BY_GFID, NO_PARENT, Brick, gfid_of, is_complete
 from .delivery import Delivery, Entry, subject
 
 RECORDS_FILE = "NAMES.0"
@@ -30,8 +30,6 @@ class Names:
     def __init__(self, brick: Brick, delivery: Delivery) -> None:
         self._brick, self._delivery = brick, delivery
         self._attempt = 0
-        self._unplaced: set[tuple[str, str]] = set()
-        """The gfids and former names of files that were renamed into an unrecorded directory."""
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._settle)
@@ -54,7 +52,7 @@ class Names:
         self._give_up(crawler, [each for each in failures if _has_lost_source(each[0])])
         time.sleep(CACHE_S if failures else 0)
         records = [record for each in failures for record in self._records(each[0])]
-        if records := [*records, *self._outdated(applied), *self._displaced(applied)]:
+        if records := [*records, *self._outdated(applied)]:
             self._attempt += 1
             hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
             self._attempt -= 1
@@ -83,42 +81,16 @@ class Names:
 
     def _outdated(self, applied: Iterable[Entry]) -> Iterator[str]:
         """Yield the deletions of new names whose later fate is not in this brick's changelogs."""
-        added: dict[str, str] = {}
+        added: set[tuple[str, str]] = set()
         for operation in applied:
-            added.pop(operation["entry"], None)
+            # The deletion of another file of that name, or of a pointer to one, leaves this file.
+            added.discard((operation["entry"], operation["gfid"]))
             if operation["op"] not in (*REMOVING, "MKDIR"):
-                added[operation.get("entry1") or operation["entry"]] = operation["gfid"]
-        for name, gfid in added.items():
+                added.add((operation.get("entry1") or operation["entry"], operation["gfid"]))
+        for name, gfid in sorted(added):
             is_here = self._brick.status(gfid) or name.startswith(NO_PARENT)
             if not is_here and not _unless_gone(gfid_of, name) and is_complete():
                 yield f"E {gfid} UNLINK {hints.escaped(name.removeprefix(BY_GFID))}"
-
-    def _displaced(self, applied: Iterable[Entry]) -> Iterator[str]:
-        """Yield the deletions of files that were replaced by a rename which gsyncd cannot repeat.
-
-        No record names the replaced file. A deletion with the wrong gfid makes gsyncd look at the
-        file that has the name, and remove it if the primary disagrees.
-        """
-        for name in self._targets_of_lost_renames(applied):
-            if not name.startswith(NO_PARENT) and not _unless_gone(gfid_of, name) and is_complete():
-                yield f"E {ROOT} UNLINK {hints.escaped(name.removeprefix(BY_GFID))}"
-
-    def _targets_of_lost_renames(self, applied: Iterable[Entry]) -> Iterator[str]:
-        """A rename is lost if its file has since been deleted, or if its record lacks the directory.
-
-        In the second case, the operation that takes the name away again reveals the directory.
-        """
-        for operation in applied:
-            gfid, target = operation["gfid"], operation.get("entry1", "")
-            if (left := (gfid, os.path.basename(operation["entry"]))) in self._unplaced:
-                self._unplaced.remove(left)
-                yield operation["entry"]
-            if target.startswith(NO_PARENT):
-                name = os.path.basename(target)
-                if name not in map(os.path.basename, self._brick.names(gfid)):
-                    self._unplaced.add((gfid, name))
-            elif target and not operation["stat"]:
-                yield target
 
 
 def _has_lost_source(operation: Entry) -> bool:

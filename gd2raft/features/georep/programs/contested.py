@@ -1,0 +1,126 @@
+"""Verifies at the end of each batch that its renames have left the right file under each name.
+
+gsyncd resolves a conflict by deleting a name and replaying the whole changelog, and the workers of
+other sets do the same at other times. That can leave an old or empty file without any error. Every
+worker compares the contested names after its own operations, so the last one leaves them right.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+import time
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from . import hints, patches
+from .brick_files import BY_GFID, NO_PARENT, Brick, gfid_of, is_complete
+from .delivery import Delivery, Entry
+from .names import CACHE_S
+from .transfers import OF_VOLUME
+
+RECORDS_FILE = "CONTESTED.0"
+CORRECTIONS_MAX = 3
+
+
+class Contested:
+    def __init__(self, brick: Brick, delivery: Delivery) -> None:
+        self._brick, self._delivery = brick, delivery
+        self._names: set[str] = set()
+        self._changed_at = 0.0
+        self._unplaced: set[tuple[str, str]] = set()
+        """The gfids and former names of files that were renamed into an unrecorded directory."""
+
+    def install(self) -> None:
+        self._delivery.on_applied = self._note
+        patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
+
+    def _note(self, operations: list[Entry], failures: list[Any]) -> None:
+        """Note the names of renames, or all names if a failure makes gsyncd repeat the operations."""
+        for operation in operations:
+            gfid, source, target = (
+                operation["gfid"],
+                operation["entry"],
+                operation.get("entry1", ""),
+            )
+            if failures or target or (gfid, os.path.basename(source)) in self._unplaced:
+                self._unplaced.discard((gfid, os.path.basename(source)))
+                self._names.update(n for n in (source, target) if n and not n.startswith(NO_PARENT))
+                self._changed_at = time.monotonic()
+            if target.startswith(NO_PARENT):
+                self._note_unplaced(gfid, os.path.basename(target))
+
+    def _note_unplaced(self, gfid: str, name: str) -> None:
+        """The file's current name reveals the directory, or else the operation that removes it."""
+        found = {BY_GFID + n for n in self._brick.names(gfid) if os.path.basename(n) == name}
+        self._names |= found
+        if not found:
+            self._unplaced.add((gfid, name))
+
+    def _finish_batch(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
+        if not ((done := wait(crawler)) and self._names):
+            return done
+        wanted = _on_primary(self._names)
+        for _ in range(CORRECTIONS_MAX):
+            if not (wrong := self._wrong(wanted)):
+                break
+            wanted = {name: wanted[name] for name in wrong}
+            records = [r for name in wrong for r in self._records(name, wrong[name], wanted[name])]
+            hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
+            self._changed_at = time.monotonic()
+            if not wait(crawler):
+                return False
+        else:
+            for name in self._wrong(wanted):
+                self._delivery.skip(name, "the name does not lead to the same file at both sites")
+        self._names.clear()
+        return done
+
+    def _wrong(self, wanted: dict[str, str]) -> dict[str, str]:
+        """Return the secondary's gfid, or "", for each name that differs.
+
+        A name that has changed again on the primary is left to a later batch.
+        """
+        time.sleep(max(0.0, self._changed_at + CACHE_S - time.monotonic()))
+        found = self._delivery.files_named(sorted(wanted))
+        now = _on_primary(name for name in found if found[name] != wanted[name])
+        may_delete = not patches.find("primary.gconf.get")("ignore-deletes") and is_complete()
+        return {n: found[n] for n in now if now[n] == wanted[n] and (now[n] or may_delete)}
+
+    def _records(self, name: str, found: str, wanted: str) -> Iterator[str]:
+        entry = name.removeprefix(BY_GFID)
+        if found:
+            # Link the file's current names first, so that it does not have to be copied again.
+            for other in self._brick.entries(found):
+                yield from _creation(found, other)
+            yield f"E {found} UNLINK {hints.escaped(entry)}"
+        if wanted:
+            yield from _creation(wanted, entry)
+
+
+def _creation(gfid: str, entry: str) -> Iterator[str]:
+    with _unless_unreadable():
+        if gfid_of(BY_GFID + entry) == gfid:
+            status = os.lstat(BY_GFID + gfid)
+            yield hints.creation(gfid, status, entry)
+            yield f"D {gfid}" if stat.S_ISREG(status.st_mode) else f"M {gfid} SETATTR"
+
+
+def _on_primary(names: Iterable[str]) -> dict[str, str]:
+    """Return the gfid of each name, or "" if it is free. Directories are left to names.py."""
+    found = {}
+    for name in names:
+        with _unless_unreadable():
+            if not (gfid := gfid_of(name)) or not stat.S_ISDIR(os.lstat(name).st_mode):
+                found[name] = gfid
+    return found
+
+
+@contextlib.contextmanager
+def _unless_unreadable() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if error.errno in OF_VOLUME:
+            raise
