@@ -28,6 +28,7 @@ class Copy(NamedTuple):
     gfid: str
     size: int | None
     """The size of the whole file, which a fragment or a first shard records in an attribute."""
+    times: bytes = b""
 
 
 class Brick(NamedTuple):
@@ -49,6 +50,7 @@ def read_brick(name: str, root: str) -> Brick:
             entry,
             str(uuid.UUID(bytes=gfid)) if gfid else "",
             int.from_bytes(size, "big") if size else None,
+            read("trusted.glusterfs.mdata"),
         )
     return Brick(name, copies, errors)
 
@@ -83,6 +85,14 @@ def doubled_names(kind: VolumeType, bricks: Sequence[Brick]) -> set[str]:
     """Return the names that stand for different files in different sets."""
     files = {(path, copy.gfid) for b in bricks[:: kind.width] for path, copy in b.copies.items()}
     return {path for path, count in Counter(path for path, _ in files).items() if count > 1}
+
+
+def without_agreed_times(kind: VolumeType, bricks: Sequence[Brick]) -> list[str]:
+    """Return the dispersed files of which too few fragments agree on the times for a heal."""
+    copies = [(path, copy.times) for brick in bricks for path, copy in brick.copies.items()]
+    votes = Counter(each for each in copies if each[1])
+    agreed = {path for (path, _), count in votes.items() if count >= kind.data_bricks}
+    return sorted({path for path, _ in votes} - agreed)
 
 
 def _holders(sets: Sequence[Sequence[Brick]], path: str) -> list[Sequence[Brick]]:

@@ -130,6 +130,9 @@ class Cell:
             now = time.monotonic()
             since = first_seen.setdefault(frozenset(found), now)
             if now > min(began + SETTLE_S, since + STANDSTILL_S):
+                if now < began + SETTLE_S and self._set_times_again(volume, pool):
+                    first_seen.clear()
+                    continue
                 summary = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
                 raise NotDone(f"{volume} does not become healthy: {summary}")
             if self.kind.redundant and now > max(since, crawled) + CRAWL_S:
@@ -137,6 +140,16 @@ class Cell:
                 crawled = now
             time.sleep(POLL_S / 2)
         return found
+
+    def _set_times_again(self, volume: str, pool: Pool) -> bool:
+        """Follow health's advice for a heal that the fragments' times block, if there is one."""
+        if paths := bricks.without_agreed_times(self.kind, pool.read_bricks(volume)):
+            self.limits_met[limits.DISPERSED_TIME.reason] = f"{paths[0]!r} could not be healed"
+            mount = pool.fresh_mount(volume)
+            for file in (f"{mount}/{path}" for path in paths):
+                pool.client.run(["touch", "-h", "-r", file, file])
+            pool.clients.unmount(mount)
+        return bool(paths)
 
     def judge_mount(
         self,

@@ -66,7 +66,9 @@ def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) ->
 def _last_resort(view: model.View, volume: model.Volume, behind: list[model.Brick]) -> str:
     """Return the advice for files that neither self-heal nor a repair can heal."""
     name = brick_name(view, behind[0]) if len(behind) == 1 else "BRICK"
-    return (
+    # Self-heal finds no source for the attributes of fragments that record different times.
+    touch = "If it finds nothing, run `touch -r FILE FILE` on each file in a mount. "
+    return (touch if volume.kind == "disperse" else "") + (
         "If the files remain, look for the error in glustershd.log, or refill the outdated brick "
         f"with `gd2 volume reset-brick {volume.name} {shlex.quote(name)} refill`."
     )
