@@ -9,15 +9,16 @@ from __future__ import annotations
 
 import errno
 import logging
+import os
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NoReturn
 
 from . import hints, patches
 from .brick_files import BY_GFID
 from .delivery import Delivery
 from .names import CACHE_S
-from .session_files import Notes
+from .session_files import Notes, printable
 
 RECORDS_FILE = "UNWRITABLE.0"
 
@@ -31,7 +32,9 @@ class Unwritable:
     def __init__(self, notes: Notes, delivery: Delivery) -> None:
         self._brick, self._notes, self._delivery = notes.brick, notes, delivery
         self._replaced: set[str] = set()
-        """Each file is replaced only once in a batch. If that does not help, it is reported."""
+        """Each file is replaced only once in a batch. A copy that cannot be removed is reported."""
+        self._new: set[str] = set()
+        """The files of this batch whose copies were really removed."""
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryChangelogMixin.process", self._start_batch)
@@ -40,6 +43,7 @@ class Unwritable:
 
     def _start_batch(self, process: Callable[..., None], crawler: Any, *more: object) -> None:
         self._replaced.clear()
+        self._new.clear()
         if records := self._creations():
             hints.replay(crawler, RECORDS_FILE, records, lambda file: process(crawler, [file], 0))
             self._notes.update(removed=[])
@@ -49,6 +53,8 @@ class Unwritable:
         """Replace the damaged copies whose contents this batch would overwrite anyway."""
         done, failed = wait(crawler), self._delivery.transfers.failed
         damaged = {gfid for gfid, number in failed.items() if number == errno.EIO}
+        for gfid in damaged & self._new:
+            self._wait_for_room(gfid)
         damaged = (damaged & self._delivery.transfers.written) - self._replaced
         self._replaced |= damaged
         failed.clear()
@@ -68,6 +74,19 @@ class Unwritable:
             logging.warning("replacing the damaged copy of %r", self._brick.path_of(gfid))
             self._delivery.remove(gfid, self._brick.entries(gfid))
         time.sleep(CACHE_S)
+        for gfid in gfids:
+            names = [BY_GFID + entry for entry in self._brick.entries(gfid)]
+            if names and self._delivery.files_named(names) == dict.fromkeys(names, ""):
+                self._new.add(gfid)
+
+    def _wait_for_room(self, gfid: str) -> NoReturn:
+        """Exit, so that the batch is repeated later. If a new copy fails too, the volume is at fault."""
+        path = printable(self._brick.path_of(gfid))
+        self._notes.update(
+            cause=f"cannot copy {path}: even a new copy fails with an I/O error, which on a "
+            "dispersed secondary usually means: No space left on device"
+        )
+        raise OSError(errno.EIO, os.strerror(errno.EIO), path)
 
     def _creations(self) -> list[str]:
         return [
