@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from bench.georep import machine
 from bench.rig.namespaces import Host
+from bench.rig.sides import wait_for
 
 XFS, BTRFS = "xfs", "btrfs"
 STATE, BRICKS = "/var/lib/gd2raft", machine.BRICKS
@@ -51,7 +52,13 @@ class Disk:
 
     def remount(self, *, from_backup: bool = False) -> None:
         restore = [f"mv {self.image}.backup {self.image}"] if from_backup else []
-        _shell(self.host, f"umount {self.mount_point}", *restore, self._mount_command())
+        # A killed process leaves the list of processes before it has closed its files.
+        wait_for(
+            f"{self.mount_point} is unmounted",
+            lambda: not self.host.run(["umount", self.mount_point], check=False).returncode,
+            every=0.1,
+        )
+        _shell(self.host, *restore, self._mount_command())
 
     def _mount_command(self) -> str:
         options = "loop,nouuid" if self.file_system == XFS else "loop"
