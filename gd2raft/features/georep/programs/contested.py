@@ -34,7 +34,8 @@ class Contested:
 
     def install(self) -> None:
         self._delivery.on_applied = self._note
-        patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
+        for engine in ("RsyncEngine", "TarSSHEngine"):
+            patches.wrap(f"primary.{engine}.syncdata_wait", self._finish_batch)
 
     def _note(self, operations: list[Entry], failures: list[Any]) -> None:
         """Note the names of renames, or all names if a failure makes gsyncd repeat the operations."""

@@ -31,7 +31,8 @@ NAMES = {
     "GPrimaryCommon.__init__ GPrimaryChangelogMixin.process GPrimaryChangelogMixin.crawl "
     "GPrimaryCommon.crawlwrap GPrimaryCommon.wait GPrimaryChangelogMixin.process_change "
     "GPrimaryChangelogMixin.log_failures GPrimaryXsyncMixin.is_sticky "
-    "GPrimaryXsyncMixin.write_entry_change RsyncEngine.syncdata_wait matching_disk_gfid gconf.get",
+    "GPrimaryXsyncMixin.write_entry_change RsyncEngine.syncdata_wait matching_disk_gfid gconf.get "
+    "TarSSHEngine.syncdata_wait",
 }
 """The names that these programs replace or call, by gsyncd's module."""
 
