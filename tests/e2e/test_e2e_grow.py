@@ -6,7 +6,6 @@ import os
 import shutil
 import signal
 import threading
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -51,7 +50,6 @@ def left_the_volume(pool: Pool, volume: str, brick: str) -> None:
         assert "still holds files" in refusal.message and "start it again" in refusal.message, (
             refusal
         )
-        warnings.warn(f"a remove-brick left a file behind: {refusal.message}", stacklevel=2)
         pool[1].must("POST", f"{path}/stop", bricks)
         pool[1].must("POST", f"{path}/start", bricks)
         over(pool[1], volume, "remove-brick", writer_on=pool)

@@ -220,7 +220,11 @@ class LossyProxy:
             writer.transport.abort()
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        far_reader, far_writer = await asyncio.open_connection(self._host, CLIENT)
+        try:
+            far_reader, far_writer = await asyncio.open_connection(self._host, CLIENT)
+        except OSError:  # The member is stopped, which the client must notice as well.
+            writer.transport.abort()
+            return
         self._writers |= {writer, far_writer}
         asked: list[bytes] = []
 

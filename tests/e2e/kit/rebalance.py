@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import warnings
 from pathlib import Path
 from typing import Any
 
@@ -66,11 +65,6 @@ def over(
     ]
     met = sum(HALF_MADE.search(line) is not None for line in errors) if writer_on else 0
     assert found["status"] == "completed" and found["failures"] <= met, (found, errors[-20:])
-    if found["failures"]:
-        warnings.warn(
-            f"the {what} met {found['failures']} directories or files that were just being made",
-            stacklevel=2,
-        )
     return found
 
 
