@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
 from gd2raft.observe import unlisted_marks
-from gd2raft.process import heal_index
+from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
@@ -50,6 +50,7 @@ class WatchedBrick(NamedTuple):
     if the index also lists files that are merely being written, as in a complete dispersed
     subvolume. `reported` holds the gfids of the volume's files that were reported as being in
     split-brain. `members` names the bricks of its set, as `heal_index.members_of` returns them.
+    `running` is true from the moment that it has a process.
     """
 
     path: str
@@ -59,6 +60,7 @@ class WatchedBrick(NamedTuple):
     lists_writes: bool
     members: frozenset[str]
     reported: frozenset[str] = frozenset()
+    running: bool = True
 
 
 class Disk(NamedTuple):
@@ -69,7 +71,8 @@ class Disk(NamedTuple):
     a reported split-brain is in the index. `failure` is the error with which the disk fails.
     `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
     files have no name, so that self-heal cannot finish. While the brick `searches` for marks that
-    its index lacks, it counts as having pending heals.
+    its index lacks, it counts as having pending heals. `interrupted` means that it has none, but
+    has files whose copies may differ after a crash.
     """
 
     percent: int = 0
@@ -81,6 +84,7 @@ class Disk(NamedTuple):
     inodes: bool = False
     nameless: tuple[str, ...] = ()
     searches: bool = False
+    interrupted: bool = False
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -121,6 +125,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
     )
     pending = sorted(gfid for gfid, at in due.items() if at <= now)
     nameless = itertools.islice((g for g in pending if _is_nameless(brick, g)), NAMELESS_MAX)
+    interrupted = interrupted_writes.find(brick.path, brick.members, running=brick.running)
     return Disk(
         percent,
         bool(pending) or searches,
@@ -130,6 +135,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         inodes=inodes,
         nameless=tuple(nameless),
         searches=searches,
+        interrupted=not pending and any(interrupted),
     )
 
 

@@ -126,7 +126,7 @@ class DiskWatch:
             disk = disks[brick.path] = look_at(brick, before, now)
             if disk.due and not disk.heals:  # A file's markers can change while the index does not.
                 due = min(due, now + WRITTEN_S, *disk.due.values())
-            elif disk.searches or (disk.due and brick.lists_writes):
+            elif disk.searches or disk.interrupted or (disk.due and brick.lists_writes):
                 due = min(due, now + WRITTEN_S)
         self.disks = disks
         self.pulses = {b.path: pulse_of(b, self.pulses.get(b.path, Pulse()), now) for b in bricks}

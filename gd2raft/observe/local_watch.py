@@ -14,7 +14,7 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.conditions import MACHINE, Condition, lost_bricks
+from gd2raft.core.monitoring.conditions import MACHINE, WRITES_INTERRUPTED, Condition, lost_bricks
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
@@ -185,7 +185,8 @@ class LocalWatch:
                 yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
             if (disk := self._files.disks.get(key)) is not None:
                 # The heal index of a rolled-back brick describes the past.
-                heals = disk.heals and suspect_copies.find(self._membership.view(), brick) is None
+                current = suspect_copies.find(self._membership.view(), brick) is None
+                heals = disk.heals and current
                 used = f"{disk.percent} % {'of its inodes are ' * disk.inodes}used"
                 full = msgspec.structs.replace(
                     plain,
@@ -196,6 +197,8 @@ class LocalWatch:
                 )
                 yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
+                if disk.interrupted and current:
+                    yield msgspec.structs.replace(plain, code=WRITES_INTERRUPTED), True
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
                 if heals and disk.nameless:
@@ -246,9 +249,16 @@ class LocalWatch:
             for subvol in volume.subvols
             if brick in subvol.bricks
         )
-        online = self._processes.status(brick.path).online
+        status = self._processes.status(brick.path)
         reported |= self._search.found.get(brick.path, frozenset())
         members = heal_index.members_of(volume, brick)
         return WatchedBrick(
-            brick.path, volume.name, volume.options, online, lists_writes, members, reported
+            brick.path,
+            volume.name,
+            volume.options,
+            status.online,
+            lists_writes,
+            members,
+            reported,
+            running=bool(status.pid),
         )

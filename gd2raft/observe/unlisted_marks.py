@@ -34,7 +34,7 @@ def advance(brick: str, members: frozenset[str]) -> bool:
     with contextlib.suppress(OSError):
         for directory in _directories(f"{brick}/.glusterfs", position.read_text()):
             for gfid in os.listdir(f"{brick}/.glusterfs/{directory}"):
-                if _is_marked(brick, gfid, marks):
+                if heal_index.is_marked(brick, gfid, marks):
                     heal_index.add(brick, gfid)
             if time.monotonic() > deadline:
                 position.write_text(directory)
@@ -48,12 +48,3 @@ def _directories(top: str, after: str) -> Iterator[str]:
         names = os.listdir(f"{top}/{first}") if first >= after[:2] else ()
         paths = (f"{first}/{second}" for second in filter(_LEVEL.fullmatch, names))
         yield from sorted(path for path in paths if path > after)
-
-
-def _is_marked(brick: str, gfid: str, marks: set[str]) -> bool:
-    try:
-        file = heal_index.file_of(brick, gfid)
-        present = marks.intersection(os.listxattr(file, follow_symlinks=False))
-        return any(any(os.getxattr(file, name, follow_symlinks=False)) for name in present)
-    except OSError:  # It has just been deleted.
-        return False

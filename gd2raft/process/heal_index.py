@@ -73,6 +73,16 @@ def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
 
 
+def is_marked(path: str, gfid: str, marks: set[str]) -> bool:
+    """Return whether one of the attributes `marks` of a file has a count above zero."""
+    try:
+        file = file_of(path, gfid)
+        present = marks.intersection(os.listxattr(file, follow_symlinks=False))
+        return any(any(os.getxattr(file, name, follow_symlinks=False)) for name in present)
+    except OSError:  # It has just been deleted.
+        return False
+
+
 def file_of(path: str, gfid: str) -> str:
     """Return a path to the file with this gfid. Use it without following links. Raises OSError."""
     handle = f"{path}/{handle_of(gfid)}"

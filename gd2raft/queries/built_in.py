@@ -63,9 +63,10 @@ HISTORY = QueryKind(throughput.ASK, Nothing, dict[str, History])
 
 
 class EntryCount(TypedDict, total=False):
-    """The number of changes that other copies may be missing."""
+    """The number of changes that other copies may be missing, and whether a crash has cut one off."""
 
     entries: int
+    interrupted: bool
     error: str
 
 

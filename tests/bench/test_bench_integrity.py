@@ -31,7 +31,8 @@ def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
     """The pool of the power cut is young, and the growing volume has had only one set."""
     cells = ["snapshot/sharded", "grow/replica2", "power-cut-all/arbiter"]
     summary = summary_of(capsys, *cells, "--jobs", "1")
-    assert (summary["cells"], summary["failed"], summary["refused"]) == (3, 0, 0), summary
+    counts = (summary["cells"], summary["failed"], summary["refused"])
+    assert counts == (3, 0, 0), json.dumps(summary["results"], indent=1)
 
 
 @pytest.mark.real

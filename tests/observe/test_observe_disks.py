@@ -10,9 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, handle_of
 from gd2raft.observe import brick_disk
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
 from gd2raft.observe.brick_pulse import FILE, OPTION, Pulse, pulse_of
+from gd2raft.process import interrupted_writes
 
 MEMBERS = frozenset({"v-client-0", "v-client-1"})
 
@@ -145,3 +147,28 @@ def test_a_heal_ends_only_when_the_index_lists_nothing_but_writes_in_progress(
         seen = look_at(brick, Disk(heals=True, due={earlier: brick_disk.HEALING}), 0.0)
         assert seen.heals or (earlier != "abcd" and not heals)
         assert look_at(brick, seen, brick_disk.BUSY_S + 1).heals == heals
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("crash", ["brick is down", "brick has restarted", "client has died"])
+def test_a_dirty_file_counts_only_after_a_crash(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crash: str
+) -> None:
+    handle = tmp_path / handle_of("abcd")
+    for path in (tmp_path / DIRTY_INDEX / "abcd", handle):
+        path.parent.mkdir(parents=True)
+        path.touch()
+    os.setxattr(handle, "trusted.afr.dirty", struct.pack(">III", 1, 0, 0))
+    brick = WatchedBrick(str(tmp_path), "v", {}, True, False, MEMBERS)
+    assert look_at(brick, Disk(), 0.0) == Disk()
+
+    if crash == "brick is down":
+        brick = brick._replace(running=False)
+    elif crash == "brick has restarted":
+        interrupted_writes.note_start(brick.path)
+    else:
+        monkeypatch.setattr(interrupted_writes, "ABANDONED_S", -1.0)
+    assert look_at(brick, Disk(), 0.0) == Disk(interrupted=True)
+
+    os.setxattr(handle, "trusted.afr.dirty", bytes(12))
+    assert look_at(brick, Disk(), 0.0) == Disk()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
 from gd2raft.core.events import Event
@@ -60,6 +61,12 @@ def healing_volumes(view: model.View) -> list[model.Volume]:
     conditions = (c for peer in of_peers(view).values() for c in peer.found)
     names = {condition.volume for condition in conditions if condition.code == "HEAL_PENDING"}
     return list(filter(None, map(view.volume, sorted(names))))
+
+
+def replicated_volumes(view: model.View, online: AbstractSet[str]) -> list[model.Volume]:
+    """Return the started replicated volumes whose peers are all online."""
+    started = (volume for volume in view.volumes() if volume.state is model.VolumeState.STARTED)
+    return [v for v in started if v.kind == "replicate" and all(p in online for p in v.peer_ids())]
 
 
 def just_emptied_volumes(view: model.View, now: float) -> list[model.Volume]:

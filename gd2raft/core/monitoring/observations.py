@@ -45,6 +45,7 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     voter_ids: The voters, or nothing if the store is etcd.
     pending_heals: The number of entries in each brick's heal index, for the bricks that were asked.
     new_sources: The bricks that have just begun to list heals, and may have no condition yet.
+    interrupted: The bricks that were asked and have writes that a crash has cut off.
     quorum_lost_at: The time in epoch seconds, or 0 if unknown.
     """
 
@@ -61,6 +62,7 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     voter_ids: Sequence[str] = ()
     pending_heals: Mapping[str, int] = {}
     new_sources: AbstractSet[str] = frozenset()
+    interrupted: AbstractSet[str] = frozenset()
 
 
 class Facts(NamedTuple):

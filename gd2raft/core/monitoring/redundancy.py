@@ -72,18 +72,20 @@ def copies_of(
     down: AbstractSet[str],
     online: AbstractSet[str],
     sources: AbstractSet[str],
+    interrupted: AbstractSet[str] = frozenset(),
 ) -> Copies:
     """Rate the bricks from the stored conditions.
 
     `down` and `sources` hold the ids of the bricks that are offline and that list pending heals.
     A brick lists what other bricks lack, so the stale ones are those that list nothing. If all
-    bricks of a set list something, none of them is known to be complete.
+    bricks of a set list something, none of them is known to be complete. The same holds if none
+    does, but one has `interrupted` writes.
     """
     copies = {b.id: Copy.UNKNOWN for b in volume.bricks() if b.peer_id not in online}
     copies |= {b.id: Copy.OFFLINE for b in volume.bricks() if b.id in down}
     for subvol in volume.subvols:
         ids = {brick.id for brick in subvol.bricks}
-        if ids & sources and not ids & copies.keys():
+        if (ids & sources or ids & interrupted) and not ids & copies.keys():
             copies |= dict.fromkeys(ids - sources or ids, Copy.STALE)
     return copies
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 INDEX = ".glusterfs/indices/xattrop"
 """Contains a link, named by gfid, for each file whose other copies may be missing changes."""
+DIRTY_INDEX = ".glusterfs/indices/dirty"
+"""Contains such a link for each file of a replica in which a change has begun and not ended."""
 STAMP = ".glusterfs/gd2raft-generation"
 """The brick's generation (generations.py). GlusterFS ignores this file."""
 SET_ASIDE_DIRECTORY = ".glusterfs/stale"
@@ -13,8 +15,8 @@ KEPT = ".glusterfs/gd2-kept"
 
 
 def is_entry(name: str) -> bool:
-    """Return whether a name in INDEX is an entry, not the base file that the entries link to."""
-    return not name.startswith("xattrop-")
+    """Return whether a name in an index is an entry, not the base file that entries link to."""
+    return not name.startswith(("xattrop-", "dirty-"))
 
 
 def handle_of(gfid: str) -> str:

@@ -30,13 +30,14 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import records
 from gd2raft.gluster.scan.tree import GFID, Tree, attribute, gfid_of
 from gd2raft.observe.stalled_files import StalledFiles
-from gd2raft.process import heal_index
+from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.queries.built_in import HEAL_LAUNCH, HEAL_STATISTICS, HealWanted, Nothing
 
 INTERVAL_S = 10.0
 """All passes together must outlast the locks of a dead client, which expire after 42 seconds."""
 RETRY_S, DISK_S, JITTER_S = 60.0, 20.0, 1.0
 ENTRIES_MAX, NAMES_MAX, NAME_CHARS_MAX = 1000, 3, 200
+HEALING = ("HEAL_PENDING", conditions.WRITES_INTERRUPTED)
 
 
 class StalledHeals:
@@ -67,7 +68,7 @@ class StalledHeals:
         """Return this peer's bricks that wait for self-heal without any known obstacle."""
         view, found = self._context.view(), []
         for condition in conditions.stored(view, self._context.peer_id).found:
-            volume = view.volume(condition.volume) if condition.code == "HEAL_PENDING" else None
+            volume = view.volume(condition.volume) if condition.code in HEALING else None
             for subvol in volume.subvols if volume else ():
                 brick = next((b for b in subvol.bricks if b.id == condition.brick), None)
                 if volume and brick and heal_blockers.can_heal(view, volume, subvol):
@@ -116,11 +117,12 @@ class StalledHeals:
 
 
 def _read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
-    listed = heal_index.pending(brick.path, heal_index.members_of(volume, brick))
+    members = heal_index.members_of(volume, brick)
+    listed = heal_index.pending(brick.path, members)
     gfids, opened = list(itertools.islice(listed, ENTRIES_MAX)), _open_gfids(pid)
     further, files = sum(1 for _ in listed), {}
     gfids += [gfid for gfid in opened if os.path.lexists(f"{brick.path}/{INDEX}/{gfid}")]
-    for gfid in gfids:
+    for gfid in gfids or interrupted_writes.find(brick.path, members, running=True):
         with contextlib.suppress(FileNotFoundError):
             status = os.lstat(file := os.fsencode(heal_index.file_of(brick.path, gfid)))
             dirty = struct.unpack_from(">qq", attribute(file, "trusted.ec.dirty").ljust(16, b"\0"))
@@ -159,7 +161,7 @@ def _name(tree: Tree, gfid: str) -> str:
 
 def _is_relevant(context: FeatureContext, event: Event) -> bool:
     own = conditions.stored(context.view(), context.peer_id).found
-    healing = any(condition.code == "HEAL_PENDING" for condition in own)
+    healing = any(condition.code in HEALING for condition in own)
     return healing or event.key == conditions.key_of(context.peer_id)
 
 

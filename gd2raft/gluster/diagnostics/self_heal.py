@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.process import heal_index
+from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.queries.built_in import Crawls, EntryCount, HealLaunched, HealWanted, Nothing
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
@@ -29,12 +29,20 @@ async def count(
     for brick in context.bricks(volume):
         try:
             async with asyncio.timeout(COUNT_TIMEOUT_S):
-                entries = await asyncio.to_thread(heal_index.count, volume, brick)
-            found[brick.id] = {"entries": entries}
+                running = bool(context.processes.status(brick.path).pid)
+                found[brick.id] = await asyncio.to_thread(_count, volume, brick, running)
         except TimeoutError:
             found[brick.id] = {"error": "its disk does not respond"}
         except OSError as error:
             found[brick.id] = {"error": f"{brick.path}: {error.strerror}"}
+    return found
+
+
+def _count(volume: model.Volume, brick: model.Brick, running: bool) -> EntryCount:
+    found = EntryCount(entries=heal_index.count(volume, brick))
+    members = heal_index.members_of(volume, brick)
+    if any(interrupted_writes.find(brick.path, members, running=running)):
+        found["interrupted"] = True
     return found
 
 

@@ -67,6 +67,7 @@ class Gate:
                 return 0  # The process reports what is wrong with the directory.
             # A brick that only crashed while this daemon watched need not wait for anyone.
             stamp = await self._examine(local, stamp, patient=known is None)
+            await local.note_interrupted_writes()
             local.begin(stamp)
             if enabled(self._context.view(), "brick-generations"):
                 with contextlib.suppress(OSError):  # A full disk must not keep the brick offline.

@@ -17,6 +17,7 @@ from gd2raft.core.volumes import generations, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations import stamp_file
+from gd2raft.process import interrupted_writes
 
 T = TypeVar("T")
 THREADS_MAX = 64
@@ -86,6 +87,10 @@ class LocalBrick:
             return None
         self.empty = found.empty
         return generations.valid_stamp(self.brick, found.stamp, empty=found.empty)
+
+    async def note_interrupted_writes(self) -> None:
+        """Set apart what the brick's previous process left unfinished. Raises OSError."""
+        await self._on_disk(lambda: interrupted_writes.note_start(self.brick.path))
 
     def accuse(self, stamp: Stamp, remembered: Generation | None, witness: str) -> None:
         """Note what a witness remembers, and stop the brick if that proves a rollback."""

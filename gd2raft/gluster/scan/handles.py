@@ -9,11 +9,11 @@ import re
 import stat
 from collections.abc import Iterator
 
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
 from gd2raft.gluster.scan.requests import ListNameless, Nameless, Resolved
 from gd2raft.gluster.scan.tree import Tree, gfid_of, opened, sorted_names, status_of
 
-INDICES = (INDEX, ".glusterfs/indices/dirty")
+INDICES = (INDEX, DIRTY_INDEX)
 BEING_DELETED = (".glusterfs/unlink", ".shard/.remove_me")
 """These list deleted files that are still open, or whose shards are still being removed."""
 EXAMINED_MAX, FOUND_MAX = 5000, 200

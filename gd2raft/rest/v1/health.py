@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import math
 import re
 import time
 from collections.abc import Callable, Mapping, Set
@@ -17,7 +18,7 @@ from gd2raft.core.monitoring.expected import expected
 from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObservation
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
-from gd2raft.queries.built_in import HEAL_COUNT
+from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
@@ -129,12 +130,16 @@ class HealthRoutes:
     def __init__(self, quorum_lost_at: Callable[[], float]) -> None:
         self._quorum_lost_at = quorum_lost_at
         self._first_seen: dict[str, float] = {}
+        self._settled_at = math.inf
 
     @ROUTES.read("GET /v1/health", "health", Health, parameters=PAGED, scope="any")
     async def get(self, call: Call) -> Reply:
         """Show the pool's problems, when each began, and what to do about it."""
         status = call.api.cluster_status()
-        looking = look(call, status, self._quorum_lost_at())
+        if status["quorum"]:
+            self._settled_at = min(self._settled_at, time.monotonic() + health_checks.NOTICED_S)
+        booting = status["quorum"] and time.monotonic() < self._settled_at
+        looking = look(call, status, self._quorum_lost_at(), booting=booting)
         seen, unreachable = await asyncio.gather(looking, call.api.unreachable())
         view, now = call.view(), time.time()
         volumes = [volume for volume in view.volumes() if call.access.sees(volume.id)]
@@ -202,21 +207,28 @@ def counts(code: str, muted: Set[str]) -> bool:
     return code not in muted and catalog()[code].severity is not findings.Severity.INFO
 
 
-async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> PoolObservation:
-    """Collect this peer's observations of the pool and the reports of other peers."""
+async def look(
+    call: Call, status: Mapping[str, Any], quorum_lost_at: float, *, booting: bool = False
+) -> PoolObservation:
+    """Collect this peer's observations of the pool and the reports of other peers.
+
+    `booting` means that the peers may not have stored yet what a power cut has left on their bricks.
+    """
     api, view = call.api, call.view()
     asked = volumes_to_ask_for(view)
     emptied = health_checks.just_emptied_volumes(view, time.time())
-    reports, failing, pending, facts = await asyncio.gather(
+    unsettled = health_checks.replicated_volumes(view, api.online().keys()) if booting else []
+    reports, failing, heals, facts = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
-        pending_heals(call, emptied),
+        heal_counts(call, [*emptied, *health_checks.healing_volumes(view), *unsettled]),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
     )
     down = {
         brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
     }
     online = api.online().keys()
+    pending = {brick: count.get("entries", 0) for brick, count in heals.items()}
     return PoolObservation(
         quorum=status["quorum"],
         leader=status["leader"],
@@ -231,6 +243,7 @@ async def look(call: Call, status: Mapping[str, Any], quorum_lost_at: float) -> 
         voter_ids=status["voters"],
         pending_heals=pending,
         new_sources={b.id for volume in emptied for b in volume.bricks() if pending.get(b.id)},
+        interrupted={brick for brick, count in heals.items() if count.get("interrupted")},
     )
 
 
@@ -244,18 +257,13 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
     ]
 
 
-async def pending_heals(call: Call, emptied: list[model.Volume]) -> dict[str, int]:
-    """Return the size of each brick's heal index, for the volumes that are being healed."""
-    healing = {v.id: v for v in (*emptied, *health_checks.healing_volumes(call.view()))}
-    volumes = list(healing.values())[:HEALING_ASKED_MAX]
+async def heal_counts(call: Call, wanted: list[model.Volume]) -> dict[str, EntryCount]:
+    """Return what each brick's heal index lists, for the first of the `wanted` volumes."""
+    volumes = list({volume.id: volume for volume in wanted}.values())[:HEALING_ASKED_MAX]
     found = await asyncio.gather(
         *(HEAL_COUNT.send(call, v, {}, timeout_s=COUNT_S) for v in volumes)
     )
-    return {
-        brick: count.get("entries", 0)
-        for replies in found
-        for brick, count in replies.merged().items()
-    }
+    return {brick: count for replies in found for brick, count in replies.merged().items()}
 
 
 async def failing_parts(call: Call) -> list[FailingPart]:

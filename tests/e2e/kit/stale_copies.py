@@ -21,9 +21,9 @@ def files(root: Path) -> dict[str, str]:
     return {str(path): (root / path).read_text() for path in found if (root / path).is_file()}
 
 
-def filled(pool: Pool, name: str, **layout: object) -> Path:
+def filled(pool: Pool, name: str, options: dict[str, str] | None = None, **layout: object) -> Path:
     """Create a volume with the OLD files, and return its mount."""
-    pool.made(name, options=NO_SPINNING, **layout)
+    pool.made(name, options=NO_SPINNING | (options or {}), **layout)
     bricks = pool.online(name)
     root = pool.mount(name).path
     clients = root.glob(f".meta/graphs/active/{name}-client-*/private")

@@ -13,7 +13,7 @@ from gd2raft.core.findings import (
     Severity,
 )
 from gd2raft.core.monitoring import redundancy
-from gd2raft.core.monitoring.conditions import POOL
+from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.availability import usable
@@ -68,12 +68,15 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     yield from _of_split_brains(facts)
     sources = {condition.brick for condition in facts.with_code("HEAL_PENDING")}
     sources |= facts.seen.new_sources
+    interrupted = {c.brick for c in facts.with_code(WRITES_INTERRUPTED)} | facts.seen.interrupted
     for volume in facts.started:
         if facts.down and not usable(volume, facts.down.keys()):
             yield _unavailable(volume, facts)
         else:
             yield from _of_unknown_bricks(volume, facts)
-        copies = redundancy.copies_of(volume, facts.down.keys(), facts.seen.online, sources)
+        copies = redundancy.copies_of(
+            volume, facts.down.keys(), facts.seen.online, sources, interrupted
+        )
         yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
         if any(brick.id in sources for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)

@@ -1,0 +1,51 @@
+"""Finds the files of a replica whose last change was cut off by a crash. All functions block.
+
+A client marks a file as dirty on all replicas before a change, and accuses those that missed it only
+afterwards. If the bricks or the client die in between, the copies differ and none is accused. The
+dirty index lists such files, but also every file that is being written.
+
+Index entries are hard links to a base file, and each brick process creates its own base file. The
+entries that earlier processes left can therefore be told apart by that file's time.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import time
+from collections.abc import Iterator
+
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, is_entry
+from gd2raft.process import heal_index
+
+ENTRIES_MAX = 1000
+ABANDONED_S = 60.0
+"""A client removes its mark a second after its last write, so an older mark is a dead client's."""
+_LEFT_OVER = 0
+
+
+def note_start(brick: str) -> None:
+    """Mark the present index entries as left over. Call it just before the brick's process starts."""
+    for entry in _entries(brick):
+        with contextlib.suppress(OSError):
+            os.utime(entry, (_LEFT_OVER, _LEFT_OVER), follow_symlinks=False)
+
+
+def find(brick: str, members: frozenset[str], *, running: bool) -> Iterator[str]:
+    """Yield the gfids of marked files that no change in progress explains, some of them twice."""
+    marks = {f"trusted.afr.{name}" for name in (*members, "dirty")}
+    for entry in _entries(brick) if members else ():
+        if not heal_index.is_marked(brick, entry.name, marks):
+            continue
+        with contextlib.suppress(OSError):  # The file has just been healed or deleted.
+            changed_at = os.lstat(heal_index.file_of(brick, entry.name)).st_ctime
+            left_over = not running or entry.stat().st_mtime == _LEFT_OVER
+            if left_over or time.time() - changed_at > ABANDONED_S:
+                yield entry.name
+
+
+def _entries(brick: str) -> Iterator[os.DirEntry[str]]:
+    for index in (DIRTY_INDEX, INDEX):
+        with contextlib.suppress(OSError), os.scandir(f"{brick}/{index}") as entries:
+            yield from itertools.islice((e for e in entries if is_entry(e.name)), ENTRIES_MAX)

@@ -1,0 +1,44 @@
+"""Replicas that a crash left different are not called healthy, although none accuses another."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+import pytest
+from kit import stale_copies as copies
+from kit.backups import findings, power_off, set_option
+from kit.pool import MakePool
+from kit.waiting import until
+
+pytestmark = pytest.mark.real
+ONLY_STORED = "from gd2raft.core.monitoring import health_checks; health_checks.NOTICED_S = 0.0"
+
+
+def test_a_write_that_a_power_cut_interrupts_degrades_the_volume(make_pool: MakePool) -> None:
+    pool = make_pool(2).start().form()
+    slow_to_finish = {"performance.write-behind": "off", "cluster.post-op-delay-secs": "50"}
+    root = copies.filled(pool, "v", slow_to_finish, replica=2)
+    set_option(pool[0], "v", "cluster.self-heal-daemon", "off")
+    files = [peer.brick_directory("v") / "image" for peer in pool.peers]
+
+    command = ["dd", f"of={root}/image", "bs=3"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as writer:
+        writer.stdin.write(b"new")
+        until(lambda: all(f.exists() and f.read_text() == "new" for f in files), "it is written")
+        assert "VOLUME_DEGRADED" not in findings(pool[0]), "a write in progress does not count"
+        power_off(*pool.peers)
+    assert all(any(os.getxattr(file, "trusted.afr.dirty")) for file in files)
+    files[1].write_text("old")
+
+    pool[1].altered(ONLY_STORED, after_imports=True)
+    pool.start()
+    assert not pool[0].get("/v1/health")["healthy"]
+    pool.online("v")
+    until(lambda: set(findings(pool[1])) >= {"VOLUME_DEGRADED"}, "the finding is stored")
+    advice = "gd2 volume heal v enable"
+    until(lambda: findings(pool[1])["VOLUME_DEGRADED"]["command"] == advice, "the bricks are back")
+
+    pool[1].gd2(*advice.split()[1:])
+    until(lambda: "VOLUME_DEGRADED" not in findings(pool[1]), "self-heal has finished", 60.0)
+    assert files[0].read_text() == files[1].read_text()
