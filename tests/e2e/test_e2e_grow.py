@@ -233,3 +233,30 @@ def test_directories_made_while_the_second_set_arrives_keep_their_mode(make_pool
     for _ in range(3):  # GlusterFS does the damage in a later look-up.
         pause(1.1)
         assert {path.stat().st_mode & 0o777 for path in made} == {0o750}
+
+
+def test_a_file_that_every_migration_skips_moves_with_force_migration(unmounted: Pool) -> None:
+    """A write during an earlier migration can leave its mark on the file for good."""
+    peer = unmounted[0]
+    bricks = [peer.brick_directory(name) for name in ("staying", "leaving")]
+    names = [f"{peer.address}:{brick}" for brick in bricks]
+    peer.gd2("volume", "create", "v", *names, "force")
+    peer.gd2("volume", "start", "v")
+    root = unmounted.mount("v").path
+    for number in range(30):
+        (root / f"file{number}").write_text("data")
+    marked = data_files(bricks[1])[0]
+    os.setxattr(bricks[1] / marked, "trusted.glusterfs.protect.writes", b"1")
+
+    def files_left() -> list[str]:
+        peer.gd2("-y", "volume", "remove-brick", "v", names[1], "start")
+        until(lambda: job_of(peer, "v", "remove-brick")["status"] == "completed", "it ends", JOB_S)
+        return data_files(bricks[1])
+
+    for _ in range(2):
+        assert files_left() == [marked]
+        peer.gd2("volume", "remove-brick", "v", names[1], "stop")
+    peer.gd2("volume", "set", "v", "cluster.force-migration", "on")
+    assert files_left() == []
+    peer.gd2("-y", "volume", "remove-brick", "v", names[1], "commit")
+    assert (unmounted.mount("v").path / marked).read_text() == "data"
