@@ -402,7 +402,9 @@ class Feed(Worker):
         """Send heartbeats for as long as this peer has followers."""
         while True:
             await self._followed.wait()
+            self._liveness.sleeps(self._now(), self._now() + STATE_EVERY_S)
             await asyncio.sleep(STATE_EVERY_S)
+            self._liveness.sleeps(self._now(), math.inf)
             self.tell_all()
             self._resume_left_behind()
             if not self._subscribers:

@@ -200,3 +200,12 @@ def test_the_peers_below_a_resubscribing_relay_stay_online_but_do_not_return_wit
     liveness.lost("relay", 102.0)
     liveness.follows("relay", 110.0)
     assert liveness.online(110.0) == {"leader", "relay"}
+
+
+def test_a_stall_of_this_peer_neither_expires_nor_revives_a_lease() -> None:
+    seen = Liveness("me")
+    seen.lease("gone", (), 0.0)
+    seen.lease("relay", ["below"], 5.0)
+    seen.sleeps(6.0, until=7.0)
+    assert seen.online(67.0) == seen.online(69.9) == {"me", "relay", "below"}
+    assert seen.online(70.0) == {"me", "below"}

@@ -24,6 +24,9 @@ ORPHANS_S = 3.5
 They notice the silence up to two seconds later and then need time to find another upstream.
 """
 
+STALL_S = 1.0
+"""A timer that is this late shows that this process was not running."""
+
 NEVER = -math.inf
 
 
@@ -47,6 +50,22 @@ class Liveness:
         self._online = frozenset((me,))
         self._below = frozenset[str]()
         self._sure_until = NEVER  # No lease expires before this time.
+        self._awake_at = math.inf
+
+    def sleeps(self, now: float, until: float) -> None:
+        """Record when this peer's next timer is due, so that a stall of its own can be noticed."""
+        self._discount_stall(now)
+        self._awake_at = until
+
+    def _discount_stall(self, now: float) -> None:
+        """Extend the leases by the time in which this peer could not have received a renewal."""
+        if (stalled_s := now - self._awake_at) > STALL_S:
+            self._awake_at = math.inf
+            for lease in self._leases.values():
+                lease.until += stalled_s
+                lease.below_until += stalled_s
+        elif stalled_s > 0:
+            self._awake_at = now
 
     def lease(
         self,
@@ -61,6 +80,7 @@ class Liveness:
 
         If `below` is None, the follower's previous list is updated with `came` and `went`.
         """
+        self._discount_stall(now)
         lease = self._leases.setdefault(peer, _Lease(until=now, since=now))
         if lease.until <= now or lease.exited or below is not None or came or went:
             self._sure_until = NEVER
@@ -77,11 +97,13 @@ class Liveness:
         Peers that are still online below it stay so until its first lease arrives. Otherwise they
         would briefly appear offline.
         """
+        self._discount_stall(now)
         lease = self._leases.get(peer)
         self.lease(peer, None if lease is not None and lease.below_until > now else (), now)
 
     def lost(self, peer: str, now: float) -> None:
         """Record that the connection to a follower broke."""
+        self._discount_stall(now)
         if (lease := self._leases.get(peer)) is not None:
             lease.until = min(lease.until, now + LOST_GRACE_S)
             lease.below_until = min(lease.below_until, now + LOST_GRACE_S)
@@ -102,6 +124,7 @@ class Liveness:
         Each of them has one lease period to report. A lease that expired while this peer was not
         the leader is replaced, because the follower had no reason to renew it then.
         """
+        self._discount_stall(now)
         self._sure_until = NEVER
         for peer in peers:
             if peer != self._me and (peer not in self._leases or self._leases[peer].until <= now):
@@ -122,6 +145,7 @@ class Liveness:
         Every command calls this, so the same object is returned as long as nothing changes.
         """
         if now >= self._sure_until:
+            self._discount_stall(now)
             seen, self._sure_until = {self._me}, math.inf
             for peer, lease in self._leases.items():
                 # Expired leases are kept. The follower may only have been paused, and its next
