@@ -338,7 +338,7 @@ class Demo:
         return found if len(found := self.bricks()) == len(self.peers) else {}
 
     def form_pool(self) -> None:
-        say("\nThree daemons, each on its own address. A fresh one is a pool of one.")
+        say("\nWe start three daemons, each on its own address. A new daemon is a pool of one.")
         for peer in self.peers:
             peer.start()
         for peer in self.peers:
@@ -353,7 +353,7 @@ class Demo:
 
     def make_volume(self) -> None:
         say(
-            "\nA volume of three bricks that hold the same. `force`, because these bricks are on the root file system."
+            "\nWe create a volume with three replicas. It needs `force`, because these bricks are on the root file system."
         )
         bricks = [f"{peer.address}:{peer.directory}/bricks/b1" for peer in self.peers]
         self.gd2("volume", "create", "demo", "replica", "3", *bricks, "force")
@@ -364,7 +364,7 @@ class Demo:
 
     def use_it(self) -> None:
         say(
-            "\nMounted as any GlusterFS volume is; a file written, read back, and found on every brick."
+            "\nWe mount it like any GlusterFS volume, write a file, and compare it with every brick."
         )
         self.mount_point.mkdir()
         source, log = f"{self.peers[0].address}:/demo", self.directory / "mount.log"
@@ -391,7 +391,7 @@ class Demo:
             f"    written and read back: {(self.mount_point / 'while-it-is-away').read_text().strip()!r}"
         )
         self.gd2("volume", "set", "demo", "performance.io-cache", "on", peer=1)
-        say("\nStarted again, it finds its brick running, and learns what was changed.")
+        say("\nAfter a restart, it adopts its running brick and receives the change.")
         victim.start()
         victim.wait_until_up()
         wait_for("it knows the change", self.change_known, START_WAIT_S)
@@ -476,11 +476,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         prog="./dev demo", description=__doc__.splitlines()[0] if __doc__ else None
     )
+    parser.add_argument("--once", action="store_true", help="stop and clean up after the last step")
     parser.add_argument(
-        "--once", action="store_true", help="end and tidy up when all has been shown"
-    )
-    parser.add_argument(
-        "--clean", action="store_true", help="only end what earlier demos left behind"
+        "--clean", action="store_true", help="only stop what earlier demos left behind"
     )
     arguments = parser.parse_args()
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"

@@ -129,7 +129,7 @@ def all_of(problems: Sequence[CommandError], count: int) -> CommandError:
         f"{len(problems)} of {count} peers cannot join, so none were added: "
         + "; ".join(p.message for p in problems[:PROBLEMS_SHOWN])
         + more,
-        hint="fix these peers, or leave them out" + (f". {first.hint}" if first.hint else ""),
+        hint="fix these peers, or leave them out" + (f"; {first.hint}" if first.hint else ""),
         code=first.code,
         http=first.http,
     )

@@ -44,8 +44,8 @@ async def who_answers(host: str, port: int) -> str:
     if greeting := heard or reply:
         return f"a service that is not gd2raft and replied {greeting[:SHOWN_BYTES_MAX]!r}"
     return (
-        "a service that does not reply: either it is not gd2raft, or it is gd2raft 0.1.0, which "
-        "must be upgraded first"
+        "a service that does not reply: a daemon that hangs, another program, or gd2raft 0.1.0, "
+        "which must be upgraded first"
     )
 
 
