@@ -33,7 +33,7 @@ class Describer:
         self._peer_id = peer_id
         self._workdir = workdir
         self._hosts: dict[str, str] = {}
-        self._sharing: dict[str, int] | None = None
+        self._file_systems: dict[str, Counter[int | str]] = {}
 
     def host(self, peer_id: str) -> str:
         if peer_id not in self._hosts:
@@ -110,13 +110,14 @@ class Describer:
         """
         if brick.peer_id != self._peer_id:
             return 0
-        if self._sharing is None:
-            claims = self._view.brick_claims(self._peer_id)
-            counts = Counter((c.volume, c.file_system) for c in claims.values() if not c.leaving)
-            self._sharing = {
-                path: counts[c.volume, c.file_system] if c.fsid else 1 for path, c in claims.items()
-            }
-        return self._sharing.get(brick.path, 1)
+        index = self._view.brick_index(self._peer_id)
+        own = index.bricks.claims.get(brick.path)
+        if own is None or not own.fsid:
+            return 1
+        if own.volume not in self._file_systems:
+            claims = (index.bricks.claims[path] for path in index.by_volume[own.volume])
+            self._file_systems[own.volume] = Counter(c.file_system for c in claims if not c.leaving)
+        return self._file_systems[own.volume][own.file_system]
 
 
 def describer_of(context: FeatureContext) -> Describer:

@@ -68,4 +68,8 @@ def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
         asyncio.run(store.commit(make_commit(store, (), changes), timeout_s=5))
         reader.reset_mock()
         assert view.brick_index("p") == model.View(store).brick_index("p")
+        grouped = {
+            at: name for name, paths in view.brick_index("p").by_volume.items() for at in paths
+        }
+        assert grouped == {at: claim.volume for at, claim in view.brick_claims("p").items()}
         assert reader.list.called == lists
