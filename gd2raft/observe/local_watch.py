@@ -197,16 +197,17 @@ class LocalWatch:
                 )
                 yield full, disk.percent > 0
                 yield msgspec.structs.replace(plain, code="HEAL_PENDING"), heals
-                if disk.interrupted and current:
+                if interrupted := disk.interrupted and current:
                     yield msgspec.structs.replace(plain, code=WRITES_INTERRUPTED), True
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
+                stalled = self._context.instance(StalledFiles).names.get(key, "")
                 if heals and disk.nameless:
                     files = ", ".join(f"<gfid:{gfid}>" for gfid in disk.nameless)
                     yield msgspec.structs.replace(plain, code="HEAL_STUCK", why=files), True
-                elif heals and (files := self._context.instance(StalledFiles).names.get(key, "")):
+                elif stalled and (heals or interrupted):
                     stuck = msgspec.structs.replace(plain, code="HEAL_STUCK", reason=STALLED)
-                    yield msgspec.structs.replace(stuck, why=files), True
+                    yield msgspec.structs.replace(stuck, why=stalled), True
                 if disk.split:
                     yield msgspec.structs.replace(plain, code="SPLIT_BRAIN"), True
         for notice in self._files.notices:

@@ -7,7 +7,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from kit import damage
+from kit import damage, stale_copies
+from kit.backups import power_off
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.pool import MakePool
 from kit.waiting import until
@@ -72,6 +73,32 @@ def test_a_file_that_survives_several_passes_is_named_and_the_advice_heals_it(
     pool[1].gd2_done("volume", "heal", "v", "--wait")
     damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
     assert through_fresh_mount(pool, "v") == original
+    until(lambda: "HEAL_STUCK" not in pool[1].gd2("health").out, "the finding ends", every=0.5)
+
+
+def test_an_interrupted_write_that_cannot_be_healed_is_named(make_pool: MakePool) -> None:
+    pool = make_pool(2)
+    for peer in pool.peers:
+        peer.altered(SOONER, after_imports=True)
+    slow_to_finish = {"performance.write-behind": "off", "cluster.post-op-delay-secs": "50"}
+    root = stale_copies.filled(pool.start().form(), "v", slow_to_finish, replica=2)
+    files = [peer.brick_directory("v") / "frozen" for peer in pool.peers]
+    command = ["dd", f"of={root}/frozen", "bs=3"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as writer:
+        writer.stdin.write(b"new")
+        until(lambda: all(f.exists() and f.read_text() == "new" for f in files), "it is written")
+        power_off(*pool.peers)
+    files[1].write_text("old")
+    if not chattr("+i", *files):
+        pytest.skip("the file system of the bricks has no immutable flag")
+    try:
+        pool.start()
+        until(lambda: "/frozen" in str(pool[1].get("/v1/health")), "health names it", 90, every=0.5)
+        assert "will not help" in pool[1].gd2("health").prose
+    finally:
+        chattr("-i", *files)
+    until(lambda: pool[1].gd2("volume", "heal", "v", "--wait").code == 0, "it heals", every=1.0)
+    assert files[0].read_text() == files[1].read_text()
     until(lambda: "HEAL_STUCK" not in pool[1].gd2("health").out, "the finding ends", every=0.5)
 
 

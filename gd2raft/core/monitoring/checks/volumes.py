@@ -78,7 +78,7 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             volume, facts.down.keys(), facts.seen.online, sources, interrupted
         )
         yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
-        if any(brick.id in sources for brick in volume.bricks()):
+        if any(brick.id in sources or brick.id in interrupted for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
