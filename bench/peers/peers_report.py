@@ -67,7 +67,8 @@ def write_docs() -> None:
     """Write the section of bench/RESULTS.md from all kept results."""
     kept, rivals = _results("peers"), _results("glusterd")
     series = _series(kept, "commit", "machine", "per_process")
-    plot(max(series, key=len, default=[]), max(_series(rivals, "machine"), key=len, default=[]))
+    widest = max(series, key=lambda runs: runs[-1]["peers"] / runs[0]["peers"], default=[])
+    plot(widest, max(_series(rivals, "machine"), key=len, default=[]))
     lines = [
         "## Many peers", "",
         "- All daemons are real and run on one machine, forked from one process. The pool has one replica 3 volume with real bricks.",
@@ -78,7 +79,7 @@ def write_docs() -> None:
         "- Repeat: `./dev bench peers --peers N --write-docs`. The raw results are in bench/results/peers-N.json, and `--report` rebuilds this section from them.", "",
         *(line for runs in series for line in _runs(runs, f"Commit {runs[0]['commit']}", ROWS)),
         *(_beside(rivals) if rivals else []),
-        "The plot shows the longest series of each daemon. Dashed lines are extrapolations.", "", "![Many peers](../docs/plots/peers.svg)",
+        "The plot shows the series of each daemon that covers the widest range of sizes. Dashed lines are extrapolations.", "", "![Many peers](../docs/plots/peers.svg)",
     ]  # fmt: skip
     report.replace_section(report.PAGE, "peers", "\n".join(lines))
 
