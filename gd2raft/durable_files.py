@@ -30,7 +30,7 @@ def write_atomically(path: Path, data: bytes, mode: int | None = None) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f".{os.getpid()}.{threading.get_ident()}.new")
     draft.unlink(missing_ok=True)
-    draft.touch(0o666 if mode is None else mode)  # A key must never be readable by others.
+    draft.touch(0o666 if mode is None else 0o600)  # A key must never be readable by others.
     draft.write_bytes(data)
     if mode is not None:
         draft.chmod(mode)
