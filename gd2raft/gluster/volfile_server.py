@@ -25,8 +25,10 @@ from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, multiplexing
+from gd2raft.gluster.changelog_links import ChangelogLinks
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
@@ -73,6 +75,7 @@ class VolfileServer:
         self._certificates = certificates
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
+        self._changelog_links = ChangelogLinks()
 
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         if is_of_mount(key) and connection.program not in ADMINISTRATION_TOOLS:
@@ -120,7 +123,7 @@ class VolfileServer:
         describer = self._describer()
         if (volume := view.volume(volume_of(key))) is not None:
             return self._client_reply(request, volume, describer)
-        return self._brick_reply(request, view, key, describer)
+        return await self._brick_reply(request, view, key, describer)
 
     def _remote_reply(self, request: GetspecRequest, key: str) -> GetspecReply | None:
         volume = self._membership.view().volume(volume_of(key))
@@ -182,7 +185,7 @@ class VolfileServer:
         described = self._describer().describe(jobs.for_clients(volume))
         return gd2volgen.client_volfile(described, trusted)
 
-    def _brick_reply(
+    async def _brick_reply(
         self, request: GetspecRequest, view: model.View, key: str, describer: Describer
     ) -> GetspecReply | None:
         volume = view.volume(key.partition(".")[0])
@@ -202,6 +205,8 @@ class VolfileServer:
                     brick.path, multiplexing.settings_of(spec)
                 ):
                     return None
+                if truth(volume.options.get("changelog.changelog", "off")):
+                    await self._changelog_links.make(brick.path)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 

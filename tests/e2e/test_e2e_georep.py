@@ -302,10 +302,13 @@ def test_renames_and_deletions_that_were_made_during_reboots_reach_the_secondary
 
 
 def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
-    """Change an option while files are created, until the brick closes two changelogs at once."""
+    """Change an option while files are renamed, until the brick closes two changelogs at once.
+
+    A worker also finds a new name without a changelog, but not the removal of the old name.
+    """
     htime = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs/htime")
     (index,) = htime.iterdir()
-    values, numbers = itertools.cycle(("15", "16")), itertools.count()
+    values, files = itertools.cycle(("15", "16")), iter(sorted(mount.glob("old*")))
     deadline = time.monotonic() + WAIT_S
 
     def overwritten() -> int:
@@ -319,28 +322,42 @@ def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
             option = ("performance.io-thread-count", next(values))
             change = pool.submit(primary.gluster, "volume", "set", "v", *option)
             while not change.done():
-                (mount / f"{prefix}{next(numbers)}").touch()
+                (file := next(files)).rename(mount / f"{prefix}{file.name}")
                 time.sleep(0.05)
             change.result()
 
 
 @long
-def test_an_overwritten_changelog_is_sent_or_else_reported_and_repaired_by_a_resync() -> None:
+def test_an_overwritten_changelog_is_sent_or_else_reported_and_repaired() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
         here, there, _ = connect(primary, secondary)
+        for number in range(600):
+            (here / f"old{number}").write_text(str(number))
+        trees.until_equal(here, there)
         for attempt in range(3):
             overwrite_a_changelog(primary, here, f"running{attempt}-")
         trees.until_equal(here, there)
         assert session(primary)["problems"] == []
 
+        for halt, proceed in (("pause", "resume"), ("stop", "start")):
+            primary.gd2("georep", halt, "v")
+            for attempt in range(3):
+                overwrite_a_changelog(primary, here, f"{halt}{attempt}-")
+            primary.gd2("georep", proceed, "v")
+            trees.until_equal(here, there)
+            assert "GEOREP_INCOMPLETE" not in health(primary)
+
         primary.gd2("georep", "pause", "v")
         overwrite_a_changelog(primary, here, "busy")
+        changelogs = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs")
+        for link in changelogs.glob("*/*/*/links.*/*"):
+            link.unlink()
         primary.gd2("georep", "resume", "v")
         until("health reports it", lambda: "GEOREP_INCOMPLETE" in health(primary))
         until("the worker is idle", lambda: session(primary)["lag_seconds"] == 0)
-        assert any("busy" in line for line in trees.differences(here, there))
-        primary.gd2("georep", "start", "v", "resync", "force", "no-wait")
-        until("the files arrive", lambda: "busy" not in str(trees.differences(here, there)))
+        assert any("old" in line for line in trees.differences(here, there))
+        primary.gd2("georep", "repair", "v", "--wait")
+        trees.until_equal(here, there)
         until("health recovers", lambda: "GEOREP" not in health(primary))
 
 

@@ -7,6 +7,7 @@ import socket
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -15,6 +16,7 @@ from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, 
 from gd2raft.features.georep.programs.changelog_reader import Reader
 from gd2raft.features.georep.status import Outage, Report
 from gd2raft.features.georep.turns import Choice
+from gd2raft.gluster import changelog_links
 
 HEADER = b"GlusterFS Changelog | version: v1.2 | encoding : 2\n"
 
@@ -99,18 +101,27 @@ def test_an_overwritten_changelog_is_reported_unless_it_was_read(
     assert caplog.text.count("moving on") == 1
 
 
-def test_an_overwritten_changelog_survives_a_restart_of_the_worker(
-    brick: Brick, tmp_path: Path, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("state", ["open", "closed"])
+def test_an_overwritten_changelog_is_read_through_the_daemons_link(
+    brick: Brick, tmp_path: Path, caplog: pytest.LogCaptureFixture, state: str
 ) -> None:
-    earlier = Reader(str(tmp_path), brick.listener.getsockname(), "", lambda: 0, LookupError)
-    with earlier._socket:
-        earlier.register(str(tmp_path), str(tmp_path / "work"))
-    brick.roll_over(1003, "a")
-    (current := tmp_path / CHANGELOGS / "CHANGELOG").hardlink_to(brick.day / "CHANGELOG.1003")
-    earlier.rescue.hold()
-    current.unlink()
-    brick.roll_over(1003, "b")
-    earlier.rescue.hold()
+    def serve_volfile(now: float) -> None:
+        with patch.object(changelog_links.time, "time", return_value=now):
+            changelog_links.link_latest(str(tmp_path))
+
+    brick.roll_over(1017, "earlier")
+    serve_volfile(1017.5)
+    brick.roll_over(1020, "a")
+    if state == "open":  # It is linked in one minute and closed in the next.
+        current = (brick.day / "CHANGELOG.1020").rename(tmp_path / CHANGELOGS / "CHANGELOG")
+        serve_volfile(1019.9)
+        current.rename(brick.day / "CHANGELOG.1020")
+    brick.limit = 1019
+    assert brick.read() == ["earlier"]
+    if state == "closed":
+        serve_volfile(1020.5)
+    brick.roll_over(1020, "b")
+    brick.limit = math.inf
     brick.reader.scan()
     assert [Path(name).read_text() for name in brick.reader.getchanges()] == ["D a\nD b\n"]
     assert caplog.text == ""

@@ -7,7 +7,6 @@ import logging
 import math
 import os
 import struct
-import threading
 import time
 from collections.abc import Callable
 from functools import partial
@@ -180,7 +179,6 @@ def read_changelogs_directly(role: Role, notes: Notes) -> None:
             first = max(Index(index_paths(brick)[-1]).created, started)
             reader.continue_from(first)
             patches.wrap("primary.GPrimaryCommon.crawlwrap", partial(_crawl_until, first))
-        threading.Thread(target=reader.rescue.run, daemon=True).start()
         notes.update(registered=int(time.time()))
 
     vars(reader)["register"] = register_with_notes

@@ -5,11 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import struct
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 CHANGELOGS = ".glusterfs/changelogs"
 INDEX_ENTRY_BYTES_MAX = 4200
+CLOCK_TICK_S = 0.01
 ENTRY_OPERATIONS = {
     b"3": (b"MKNOD", 4),
     b"4": (b"MKDIR", 4),
@@ -104,6 +106,27 @@ class Index:
 def index_paths(brick: str) -> list[Path]:
     """Return the brick's indexes, oldest first."""
     return sorted(Path(brick, CHANGELOGS, "htime").glob("HTIME.*"))
+
+
+def day_of(brick: str, moment: int) -> Path:
+    """Return the directory of the changelogs that were closed on the day of this moment."""
+    return Path(brick, CHANGELOGS, time.strftime("%Y/%m/%d", time.gmtime(moment)))
+
+
+def overwritten(brick: str, index: Index, moment: int, last: os.stat_result) -> list[Path]:
+    """Return the changelogs that were closed in the same second as `last`, oldest first.
+
+    Only the link that the daemon has made is left of them (gd2raft/gluster/changelog_links.py).
+    """
+    opened, found = max(index.latest_before(moment), index.created) - 1, []
+    for minute in range(opened // 60, moment // 60 + 1):
+        for link in (day_of(brick, minute * 60) / f"links.{minute}").glob("*"):
+            status = link.stat()
+            replaced = moment <= status.st_ctime <= last.st_ctime + CLOCK_TICK_S
+            if status.st_nlink == 1 and replaced and status.st_mtime_ns <= last.st_mtime_ns:
+                found.append((status.st_mtime_ns, link))
+    # A brick deletes a changelog that has only its header.
+    return [link for _, link in sorted(found) if link.read_bytes().partition(b"\n")[2]]
 
 
 def read_mark(brick: str, xattr_prefix: str) -> int:

@@ -20,11 +20,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from .changelog_files import CHANGELOGS, Index, decode, index_paths, read_mark
-from .changelog_rescue import Rescue
+from .changelog_files import Index, day_of, decode, index_paths, overwritten, read_mark
 
 BATCH_FILES_MAX = 1000
-CONNECT_S, POLL_S, CLOCK_TICK_S = 10.0, 0.05, 0.01
+CONNECT_S, POLL_S = 10.0, 0.05
 
 
 class Reader:
@@ -63,7 +62,6 @@ class Reader:
             time.sleep(POLL_S)
         self._socket_version = _version(os.stat(self._socket_path))
         self._work, self._index, self._next = Path(work, ".processing"), indexes[-1], _now()
-        self.rescue = Rescue(brick, Path(work, ".overwritten"))
         shutil.rmtree(self._work, ignore_errors=True)
         for name in (".processing", ".processed", ".history/.processed"):
             Path(work, name).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -137,12 +135,13 @@ class Reader:
         return bool(restarted or closed) or not _is_listening(self._socket_path)
 
     def _read_one(self, index: Index, moment: int) -> None:
-        day, name = time.strftime("%Y/%m/%d", time.gmtime(moment)), f"CHANGELOG.{moment}"
-        with open(f"{self._brick}/{CHANGELOGS}/{day}/{name}", "rb") as file:
+        name = f"CHANGELOG.{moment}"
+        with open(day_of(self._brick, moment) / name, "rb") as file:
             closed = index.names_at(moment).count(name)
             status, versions = os.fstat(file.fileno()), self._versions.setdefault(moment, set())
             if _version(status) not in versions:
-                found = self.rescue.overwritten(moment, status.st_ctime + CLOCK_TICK_S)
+                links = overwritten(self._brick, index, moment, status)
+                found = {_version(link.stat()): link.read_bytes() for link in links}
                 found[_version(status)] = file.read()
                 new = {key: content for key, content in found.items() if key not in versions}
                 versions.update(new)
