@@ -10,6 +10,7 @@ from bench.integrity import bricks, disks, model, reshaping
 from bench.integrity.cell import SETTLE_S, Cell, Refused, WrongBytes
 from bench.integrity.outages import CHANGES
 from bench.integrity.pool import PEERS, Pool
+from bench.integrity.tree import Tree
 from bench.rig.sides import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"
@@ -63,9 +64,7 @@ def _judge_after_moves(cell: Cell, when: str) -> bool:
     """
     _catch_up(cell)
     doubled = bricks.doubled_names(cell.kind, cell.pool.read_bricks(cell.volume))
-    mount = cell.pool.fresh_mount(cell.volume)
-    damage = [fault for fault in cell.workload.inspect(mount)[1] if "cannot be read" in fault]
-    cell.pool.clients.unmount(mount)
+    damage = [fault for fault in _faults(cell, 0) if "cannot be read" in fault]
     if not (damage := damage + [f"{path!r} stands for two files" for path in doubled]):
         _judge_secondary(cell, when)
         return True
@@ -126,15 +125,42 @@ def _connect(cell: Cell) -> None:
 
 
 def _judge_secondary(cell: Cell, when: str) -> None:
-    """Compare the secondary with the model and with the primary, which no limit excuses."""
+    """Compare the secondary with the model and with the primary."""
     _catch_up(cell)
     cell.settle()
     copy = cell.judge(f"the secondary after {when}", pool=cell.pools[1])
     original = cell.judge_mount(f"the primary after {when}")
+    if site_differences(original, copy, [], []):
+        of_primary = _faults(cell, 0)
+        cell.require_none(f"the primary after {when}", of_primary)
+        if faults := site_differences(original, copy, of_primary, _faults(cell, 1)):
+            raise WrongBytes(f"the secondary after {when}, compared with the primary", faults)
+
+
+def site_differences(
+    original: Tree, copy: Tree, of_primary: list[str], of_secondary: list[str]
+) -> list[str]:
+    """Compare two sites, given the differences between each one and the model.
+
+    A limit never excuses the secondary here. However, it need not copy damage of the primary.
+    """
+
+    def counts(path: str) -> bool:
+        name = repr(path)
+        return any(name in f for f in of_secondary) or not any(name in f for f in of_primary)
+
     # The model has judged the times that were set. No other time is promised.
-    wanted = {path: entry._replace(mtime_s=None) for path, entry in original.items()}
-    if faults := model.differences(copy, [wanted]):
-        raise WrongBytes(f"the secondary after {when}, compared with the primary", faults)
+    wanted = {path: e._replace(mtime_s=None) for path, e in original.items() if counts(path)}
+    return model.differences({path: e for path, e in copy.items() if counts(path)}, [wanted])
+
+
+def _faults(cell: Cell, site: int) -> list[str]:
+    """Return all differences between a fresh mount and the model, including those of limits."""
+    mount = cell.pools[site].fresh_mount(cell.volume)
+    try:
+        return cell.workload.inspect(mount)[1]
+    finally:
+        cell.pool.clients.unmount(mount)
 
 
 def _catch_up(cell: Cell) -> None:
