@@ -1,8 +1,9 @@
 """brick.emptied: verify that removing a brick would not remove any file from the volume.
 
 A rebalance process that dies while it migrates a file leaves debris that no later run cleans up.
-This is either a link file that still has its old size, or the complete file on both bricks. Neither
-is lost with the brick, so neither may block the commit forever.
+This is either a link file that still has its old size, or the complete file on both bricks. A hard
+link that a client makes during the migration can also leave an empty stub without any mode. No file
+is lost with such debris, so it must not block the commit forever.
 """
 
 from __future__ import annotations
@@ -84,7 +85,7 @@ def _has_other_handles(brick: str, inodes: Collection[int], cancelled: threading
 def _data(
     entries: Iterator[os.DirEntry[str]],
 ) -> Iterator[tuple[os.DirEntry[str], os.stat_result, bool]]:
-    """Yield each entry that is not a link file, its status, and whether it is being migrated."""
+    """Yield each entry that is not a link file, its status, and whether it may be debris."""
     for entry in entries:
         try:
             info = entry.stat(follow_symlinks=False)
@@ -92,7 +93,12 @@ def _data(
         except FileNotFoundError:
             continue
         if not (info.st_mode == stat.S_IFREG | LINK_MODE and (linked or not info.st_size)):
-            yield entry, info, linked
+            yield entry, info, linked or _is_stub(info)
+
+
+def _is_stub(info: os.stat_result) -> bool:
+    """A user's file can look the same, so only a mount can show that this one is not in use."""
+    return info.st_mode == stat.S_IFREG and not info.st_size
 
 
 async def _first_only_here(
@@ -119,8 +125,8 @@ def _served_by(volume: model.Volume, in_mount: Path, left: Path) -> set[str]:
     try:
         places = os.fsdecode(os.getxattr(in_mount, "trusted.glusterfs.pathinfo"))
         peers = os.fsdecode(os.getxattr(in_mount, "trusted.glusterfs.node-uuid"))
-        is_source = left.stat().st_mode & BEING_MOVED == BEING_MOVED
-        if not is_source and not filecmp.cmp(left, in_mount, shallow=False):
+        is_source = (info := left.stat()).st_mode & BEING_MOVED == BEING_MOVED
+        if not (is_source or _is_stub(info) or filecmp.cmp(left, in_mount, shallow=False)):
             return set()
     except OSError:
         return set()
