@@ -201,7 +201,9 @@ class Cell:
             raise WrongBytes(where, unexplained)
 
     @contextlib.contextmanager
-    def at_risk(self, reason: str, *effects: Effect) -> Iterator[None]:
+    def at_risk(
+        self, reason: str, *effects: Effect, only: Callable[[str], bool] = bool
+    ) -> Iterator[None]:
         """Apply a limit to the files that get changes with these effects during the block."""
         first = self.workload.position()
         try:
@@ -210,4 +212,4 @@ class Cell:
             paths = functools.partial(
                 self.workload.changed_paths, first, self.workload.position(), effects
             )
-            self.limits.append(limits.confined_to(reason, paths))
+            self.limits.append(limits.confined_to(reason, paths, only))

@@ -38,6 +38,7 @@ class WrongData(Exception):
 
 class Effect(enum.Enum):
     WRITE = "creates a file, or writes to it"
+    APPEND = "writes to a file with O_APPEND"
     NAMES = "changes only directories"
     OTHER = "changes a file's size, holes or attributes"
 
@@ -136,7 +137,7 @@ class Changes:
         record = self._random.randbytes(self._random.randrange(1, 3000, 2))
         after = self._with(path, content=self.tree[path].content + record, mtime_s=None)
         step = self._on_file("append to", path, after, lambda fd: _write(fd, record), os.O_APPEND)
-        yield step.as_write()
+        yield step._replace(effect=Effect.APPEND)
 
     def punch_hole(self, path: str, offset: int | None = None) -> Steps:
         old = self.tree[path].content

@@ -24,6 +24,7 @@ DISPERSED_TIME = Limit(
 REBALANCE = (
     "a rebalance can undo a change to a file's name, size or attributes as it moves the file"
 )
+REPEATED_APPEND = "a rebalance can write an appended record twice as it moves the file"
 UNSYNCED_NAMES = "bricks ignore the fsync of a directory, so a power cut can undo changes of names"
 WRITE_HOLE = "a power cut of all peers can damage a dispersed file that is being written"
 
@@ -35,5 +36,16 @@ def surplus_link(linked_paths: Callable[[], Collection[str]]) -> Limit:
     )
 
 
-def confined_to(reason: str, paths: Callable[[], Collection[str]]) -> Limit:
-    return Limit(reason, lambda fault: any(repr(path) in fault for path in paths()))
+def is_too_long(fault: str) -> bool:
+    """
+    >>> is_too_long("'f' has 13 bytes instead of 7"), is_too_long("'f' has 1 bytes instead of 7")
+    (True, False)
+    """
+    sizes = re.search(r"""['"] has (\d+) bytes instead of (\d+)$""", fault)
+    return sizes is not None and int(sizes[1]) > int(sizes[2])
+
+
+def confined_to(
+    reason: str, paths: Callable[[], Collection[str]], only: Callable[[str], bool] = bool
+) -> Limit:
+    return Limit(reason, lambda fault: only(fault) and any(repr(path) in fault for path in paths()))

@@ -64,7 +64,10 @@ def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
 
     if not busy:
         cell.workload.pause()
-    with cell.at_risk(limits.REBALANCE, Effect.NAMES, Effect.OTHER):
+    with (
+        cell.at_risk(limits.REBALANCE, Effect.NAMES, Effect.OTHER),
+        cell.at_risk(limits.REPEATED_APPEND, Effect.APPEND, only=limits.is_too_long),
+    ):
         cell.attempt(*command, "start")
         wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
 

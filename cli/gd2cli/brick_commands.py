@@ -29,7 +29,7 @@ STYLES = {
 }
 MIGRATION_RISK = (
     "\nnote: GlusterFS can undo a rename, a truncation or a change of attributes that a client "
-    "makes while the file is being moved"
+    "makes while the file is being moved, and can write an appended record twice"
 )
 MOVE_OLD = (
     "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
