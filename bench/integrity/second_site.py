@@ -131,7 +131,8 @@ def _judge_secondary(cell: Cell, when: str) -> None:
     copy = cell.judge(f"the secondary after {when}", pool=cell.pools[1])
     original = cell.judge_mount(f"the primary after {when}")
     if site_differences(original, copy, [], []):
-        of_primary = _faults(cell, 0)
+        left = cell.workload.interrupted_paths() & original.keys() - copy.keys()
+        of_primary = _faults(cell, 0) + [f"{path!r} remains from a failed call" for path in left]
         cell.require_none(f"the primary after {when}", of_primary)
         if faults := site_differences(original, copy, of_primary, _faults(cell, 1)):
             raise WrongBytes(f"the secondary after {when}, compared with the primary", faults)
