@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
 from gd2raft.observe import unlisted_marks
+from gd2raft.observe.heal_leftovers import has_names
 from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.process.disk_errors import failure_of
 
@@ -50,7 +51,7 @@ class WatchedBrick(NamedTuple):
     if the index also lists files that are merely being written, as in a complete dispersed
     subvolume. `reported` holds the gfids of the volume's files that were reported as being in
     split-brain. `members` names the bricks of its set, as `heal_index.members_of` returns them.
-    `running` is true from the moment that it has a process.
+    `running` is true from the moment that it has a process. `hidden` is self-heal's directory.
     """
 
     path: str
@@ -61,6 +62,7 @@ class WatchedBrick(NamedTuple):
     members: frozenset[str]
     reported: frozenset[str] = frozenset()
     running: bool = True
+    hidden: str = ""
 
 
 class Disk(NamedTuple):
@@ -72,7 +74,7 @@ class Disk(NamedTuple):
     `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
     files have no name, so that self-heal cannot finish. While the brick `searches` for marks that
     its index lacks, it counts as having pending heals. `interrupted` means that it has none, but
-    has files whose copies may differ after a crash.
+    has files whose copies may differ after a crash. `hides_names` is explained in heal_leftovers.py.
     """
 
     percent: int = 0
@@ -85,6 +87,7 @@ class Disk(NamedTuple):
     nameless: tuple[str, ...] = ()
     searches: bool = False
     interrupted: bool = False
+    hides_names: bool = False
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -136,6 +139,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         nameless=tuple(nameless),
         searches=searches,
         interrupted=not pending and any(interrupted),
+        hides_names=has_names(brick.hidden),
     )
 
 

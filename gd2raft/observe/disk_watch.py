@@ -123,6 +123,8 @@ class DiskWatch:
         for brick in bricks:
             before = self.disks.get(brick.path, Disk())
             files.watch_once(f"{brick.path}/{INDEX}")
+            if brick.hidden:
+                files.watch_once(brick.hidden)
             disk = disks[brick.path] = look_at(brick, before, now)
             if disk.due and not disk.heals:  # A file's markers can change while the index does not.
                 due = min(due, now + WRITTEN_S, *disk.due.values())

@@ -24,6 +24,7 @@ from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
+from gd2raft.observe.heal_leftovers import HealLeftovers, directory_of
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
 from gd2raft.observe.stalled_files import StalledFiles
@@ -53,6 +54,7 @@ class LocalWatch:
     ) -> None:
         self._files = DiskWatch(certificate_ends, notices, self.changed)
         self._search = SplitBrainSearch(context, self.changed)
+        self._leftovers = HealLeftovers(context)
         self._context = context
         self._membership = membership
         self._processes = processes
@@ -72,6 +74,7 @@ class LocalWatch:
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
             start_supervised("split-brain search", lambda: self._search.run(self._pending)),
+            start_supervised("removal of self-heal's leftovers", self._leftovers.run),
         ]
 
     async def close(self) -> None:
@@ -111,6 +114,8 @@ class LocalWatch:
             ).items()
         }
         self._search.watch(frozenset(brick.path for _, brick, _ in self._pending()))
+        hiding = {path for path, disk in self._files.disks.items() if disk.hides_names}
+        self._leftovers.watch([(v, brick) for v, brick in bricks if brick.path in hiding])
         self._files.watch(
             [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
         )
@@ -262,4 +267,5 @@ class LocalWatch:
             members,
             reported,
             running=bool(status.pid),
+            hidden=directory_of(volume, brick),
         )

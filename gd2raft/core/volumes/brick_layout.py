@@ -6,6 +6,8 @@ INDEX = ".glusterfs/indices/xattrop"
 """Contains a link, named by gfid, for each file whose other copies may be missing changes."""
 DIRTY_INDEX = ".glusterfs/indices/dirty"
 """Contains such a link for each file of a replica in which a change has begun and not ended."""
+HEAL_DIRECTORY = ".glusterfs-anonymous-inode-"
+"""With the volume's id appended, it names the directory in which self-heal hides outdated names."""
 STAMP = ".glusterfs/gd2raft-generation"
 """The brick's generation (generations.py). GlusterFS ignores this file."""
 SET_ASIDE_DIRECTORY = ".glusterfs/stale"
@@ -30,6 +32,4 @@ def handle_of(gfid: str) -> str:
 
 def is_internal(name: str) -> bool:
     """Return whether a name in a brick's root belongs to GlusterFS or to the file system."""
-    return name in (".glusterfs", ".trashcan", "lost+found") or name.startswith(
-        ".glusterfs-anonymous-inode-"
-    )
+    return name in (".glusterfs", ".trashcan", "lost+found") or name.startswith(HEAL_DIRECTORY)
