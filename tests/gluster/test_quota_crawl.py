@@ -81,6 +81,7 @@ class Peer:
         self.context: Any = SimpleNamespace(
             state_dir=self.directory.parent,
             mounts=self.mounts,
+            processes=SimpleNamespace(status=lambda path: SimpleNamespace(online=True)),
             bricks=lambda volume: [brick for brick in volume.bricks() if brick.peer_id == ME],
         )
         return Crawls(self.context)
@@ -124,6 +125,23 @@ def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer)
             assert daemon.counted(wanted, next(wanted.bricks()))
         assert peer.mounts.mounted_ids == ["client_per_brick/v.client.h.bricks-v.vol"] * 2
         assert list(peer.directory.iterdir()) == []
+
+    run(test)
+
+
+def test_an_offline_brick_is_not_mounted(peer: Peer) -> None:
+    answers = [False, True]
+
+    def status(path: str) -> SimpleNamespace:
+        assert peer.mounts.mounted_ids == []
+        return SimpleNamespace(online=answers.pop(0))
+
+    async def test() -> None:
+        daemon = peer.daemon()
+        peer.context.processes.status = status
+        peer.follow(daemon, volume())
+        await peer.idle(daemon)
+        assert (answers, peer.visited) == ([], [False])
 
     run(test)
 

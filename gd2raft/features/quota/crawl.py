@@ -39,7 +39,7 @@ DIRECTORY = "quota"
 """The directory for the progress notes, inside the state directory."""
 AT_ONCE = 2
 MOUNT_S = 30.0
-POLL_S = 0.1
+POLL_S, OFFLINE_S = 0.1, 0.5
 LOOKED_UP_AGAIN_S = 1.1
 """A mount caches lookups for one second."""
 RETRY_FIRST_S, RETRY_MOST_S = 2.0, 60.0
@@ -146,6 +146,9 @@ class Crawls:
         await asyncio.to_thread(self._write, note)
         wait_s = RETRY_FIRST_S
         while not stop.is_set():
+            # A mount would only fail, and would outlive GlusterFS's script that stops everything.
+            while not self._context.processes.status(brick.path).online:  # noqa: ASYNC110
+                await asyncio.sleep(OFFLINE_S)
             try:
                 async with self._gate:
                     entries = await self._once(volume, brick, stop, clean=version == 0)
