@@ -88,7 +88,7 @@ def test_an_interrupted_pause_is_detected(brick: int, monkeypatch: pytest.Monkey
             with pytest.raises(ProvisionFailed, match=why):
                 pauses.left_s(key)
         await pauses.close()
-        monkeypatch.setattr(pause, "PAUSE_S", 0.001)
+        monkeypatch.setattr(pause, "PAUSE_S", 0.0)
         with pytest.raises(ProvisionFailed, match="may last only"):
             await pauses.pause("late", "/running")
         assert not is_stopped(brick)
