@@ -14,7 +14,6 @@ from bench.integrity.tree import Tree
 from bench.rig.sides import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"
-HANDED_OVER = "a write to its copy failed"
 """Health asks for a repair with this reason if the active brick changes while the secondary is full."""
 ROOM_BYTES = 256 << 10
 """What a full secondary has left, so that files are created and then cannot be written whole."""
@@ -87,9 +86,6 @@ def outages(cell: Cell) -> None:
         cell.workload.work(10)
         _judge_secondary(cell, what)
     _fill_secondary(cell)
-    _catch_up(cell)
-    if any(HANDED_OVER in found.what for found in cell.settle(until="GEOREP_INCOMPLETE")):
-        cell.attempt("georep", "repair", cell.volume, "--no-copies", "--wait")
     _judge_secondary(cell, "it was full")
 
 

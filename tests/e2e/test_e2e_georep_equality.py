@@ -363,8 +363,9 @@ def test_names_converge_although_several_workers_replay_their_changes_independen
 
 
 @long
-def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated() -> None:
-    with sites(GD2RAFT, GD2RAFT, peers=(1, 2)) as (primary, secondary):
+@pytest.mark.parametrize("senders", [1, 3], ids=["by the same brick", "by another brick"])
+def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated(senders) -> None:
+    with sites(GD2RAFT, GD2RAFT, peers=(senders, 2)) as (primary, secondary):
         disk = f"{machine.BRICKS}/w"
         for at in (0, 1):
             secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=6m", "tmpfs", disk, at=at)
@@ -378,9 +379,17 @@ def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated
                 file.seek(at * MIB)
                 file.write(bytes(4096))
             secondary.run("mount", "-o", "remount,size=20m", disk, at=at)
+        if senders > 1:
+            primary.gd2("volume", "reset-brick", "v", primary.brick("v"), "start")
         primary.gd2("georep", "resume", "v")
-        assert pair.differences() == []
+
+        def has_no_lag() -> bool:
+            found = json.loads(primary.gd2("--json", "georep", "status", "v").stdout)
+            return found["sessions"][0]["lag_seconds"] == 0
+
+        wait_for("the session has caught up", has_no_lag, 90, every=0.5)
         assert len({path.read_bytes() for path in (pair.here / "f", *copies)}) == 1
+        assert trees.differences(pair.here, pair.there) == []
 
 
 @long

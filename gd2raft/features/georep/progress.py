@@ -44,6 +44,7 @@ class WorkerNotes(msgspec.Struct):
     from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
     `unlogged` is the end of the last period with changes that no changelog has recorded. The
     worker has yet to search for such changes from `unsearched` on, unless that is 0.
+    The remaining notes are those of status.Unfinished.
     """
 
     pid: int = 0
@@ -54,6 +55,11 @@ class WorkerNotes(msgspec.Struct):
     cause: str = ""
     unlogged: int = 0
     unsearched: int = 0
+    failed_ns: int = 0
+    failed_mark: int = 0
+    rewrite: tuple[str, ...] = ()
+    removed: tuple[str, ...] = ()
+    finished: tuple[int, ...] = ()
 
 
 class Journal(msgspec.Struct, frozen=True):

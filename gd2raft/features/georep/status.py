@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Literal
 
 import msgspec
@@ -30,6 +30,18 @@ class Outage(msgspec.Struct, frozen=True):
     ended: int
 
 
+class Unfinished(msgspec.Struct, frozen=True):
+    """The gfids of the copies to send whole or to create again (programs/unfinished.py).
+
+    The time of the latest failed write identifies them. `failed_mark` was the progress mark then.
+    """
+
+    failed_ns: int
+    failed_mark: int
+    rewrite: tuple[str, ...] = ()
+    removed: tuple[str, ...] = ()
+
+
 class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The state of one brick in one session. Times are in epoch seconds by the brick's clock.
 
@@ -42,6 +54,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     skipped_paths: The first of those files, each with the reason.
     online: The brick is running.
     outages, crossed, missed: See turns.Turn.
+    finished: The `failed_ns` of each Unfinished of the set that this worker has dealt with.
     """
 
     status: WorkerState = "Unknown"
@@ -62,6 +75,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     outages: tuple[Outage, ...] = ()
     crossed: tuple[Outage, ...] = ()
     missed: bool = False
+    unfinished: Unfinished | None = None
+    finished: tuple[int, ...] = ()
     cause: str = ""
     remedy: str = ""
 
@@ -211,8 +226,24 @@ def combine(
     return SessionStatus(session, list(map(_with_lag_of_set, sets)), known, of_shards)
 
 
+def unfinished(reports: Collection[Report]) -> tuple[Unfinished, ...]:
+    """Return the unfinished copies of a set that none of its workers has dealt with."""
+    finished = {failure for report in reports for failure in report.finished}
+    noted = filter(None, (report.unfinished for report in reports))
+    return tuple(each for each in noted if each.failed_ns not in finished)
+
+
+def _held_back(report: Report, left: Unfinished) -> Report:
+    """Count the changes since a failed write as not sent, wherever the progress mark is."""
+    age_s = max(1, report.journal_latest - left.failed_ns // 10**9)
+    lag_s = None if report.lag_s is None else max(report.lag_s, age_s)
+    return replace(report, lag_s=lag_s, complete_until=min(report.complete_until, left.failed_mark))
+
+
 def _with_lag_of_set(copies: list[BrickStatus]) -> list[BrickStatus]:
     """Give passive bricks the lag of the active one, which sends the same changes."""
+    for left in unfinished([each.report for each in copies]):
+        copies = [replace(each, report=_held_back(each.report, left)) for each in copies]
     lead = _leading(copies).report
     shared = {"lag_s": lead.lag_s, "complete_until": lead.complete_until}
     return [

@@ -44,6 +44,7 @@ class Turn(msgspec.Struct, frozen=True, kw_only=True):
     crossed: The outages that the brick has passed over while another brick was offline.
     examined, missed: The outages that other bricks have crossed, and whether this brick had changes
         from one of them. A new `position`, such as a resync, clears these and `crossed`.
+    unfinished, finished: What the other bricks of the set report about failed writes.
     """
 
     started_ns: int = 0
@@ -54,6 +55,8 @@ class Turn(msgspec.Struct, frozen=True, kw_only=True):
     examined: tuple[Outage, ...] = ()
     missed: bool = False
     position: records.Position | None = None
+    unfinished: tuple[status.Unfinished, ...] = ()
+    finished: tuple[int, ...] = ()
 
 
 class Choice(msgspec.Struct, frozen=True):
@@ -138,8 +141,11 @@ class Turns:
             turn = replace(turn, active=False)
         if turn.crossed and not turn.active and report.synced <= turn.crossed[-1].began:
             turn = replace(turn, crossed=turn.crossed[:-1])  # Another brick has returned in time.
-        others = [o for name, each in copies.items() if name != own.id for o in each.crossed]
-        await asyncio.to_thread(_store, monitor, own.path, turn, tuple(others))
+        others = [each for name, each in copies.items() if name != own.id]
+        finished = tuple(failure for each in others for failure in each.finished)
+        turn = replace(turn, unfinished=status.unfinished(others), finished=finished)
+        crossed = tuple(outage for each in others for outage in each.crossed)
+        await asyncio.to_thread(_store, monitor, own.path, turn, crossed)
 
     def _with_role(
         self, monitor: Monitor, brick: str, turn: Turn, choice: Choice | None, lacks_copy: bool

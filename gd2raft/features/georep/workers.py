@@ -98,6 +98,7 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
         until = min(until, seen.notes.unsearched)
     counts = {name: getattr(seen.worker, name) for name in ("entry", "data", "meta", "failures")}
     known: dict[str, Any] = {name: n for name, n in counts.items() if isinstance(n, int)}
+    left = msgspec.convert(seen.notes, status.Unfinished, from_attributes=True)
     return Report(
         synced=seen.synced,
         complete_until=until,
@@ -109,6 +110,8 @@ def measured(seen: Observation, session: records.Session, rollover_s: int, now: 
         outages=seen.turn.outages,
         crossed=tuple(each for each in seen.turn.crossed if each.began < seen.synced),
         missed=seen.turn.missed,
+        unfinished=left if left.rewrite or left.removed else None,
+        finished=seen.notes.finished,
         **known,
     )
 

@@ -23,6 +23,7 @@ from .names import Names
 from .patches import POLL_S
 from .resend import RECORDS_FILE, Resend
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
+from .unfinished import UnfinishedCopies
 from .unlogged import Unlogged
 from .unwritable import Unwritable
 
@@ -138,6 +139,7 @@ def adjust() -> None:
     Names(brick, delivery).install()
     Contested(brick, delivery).install()
     Unwritable(notes, delivery).install()
+    UnfinishedCopies(notes).install()
     follow_crawls(notes, Resend(brick, delivery))
     note_if_added(notes, wanted)
     apply_position(brick.path, wanted)

@@ -32,7 +32,7 @@ class Resend:
 
     def run(self, crawler: Any) -> None:
         if not self._has_sent_root:  # A full crawl leaves out the attributes of the root directory.
-            self._replay(crawler, [f"M {ROOT} SETATTR"])
+            replay(crawler, [f"M {ROOT} SETATTR"])
             self._has_sent_root = True
         for request in sorted(session_file("resend", self._brick.path).glob("*.json"))[:1]:
             try:
@@ -48,7 +48,7 @@ class Resend:
     def _send_hidden_changes(self, crawler: Any, since: int) -> None:
         found = hidden_changes(self._brick, since)
         while records := [f"D {gfid}" for gfid in itertools.islice(found, BATCH_MAX)]:
-            self._replay(crawler, records)
+            replay(crawler, records)
 
     def _send(self, crawler: Any, paths: list[str]) -> None:
         records: list[str] = []
@@ -62,7 +62,7 @@ class Resend:
             except OSError as error:  # The next comparison reports the file again.
                 if error.errno in OF_VOLUME:
                     raise
-        self._replay(crawler, records)
+        replay(crawler, records)
         # A directory whose rename was lost has been moved by now, and is not deleted.
         for path in absent:
             if is_complete() and not gfid_of(path):
@@ -89,8 +89,9 @@ class Resend:
         if holes and self._delivery.has_receiver and is_complete():
             server.drop_shards(holes)
 
-    def _replay(self, crawler: Any, records: list[str]) -> None:
-        hints.replay(crawler, RECORDS_FILE, records, lambda path: crawler.process([path], 0))
+
+def replay(crawler: Any, records: list[str]) -> None:
+    hints.replay(crawler, RECORDS_FILE, records, lambda path: crawler.process([path], 0))
 
 
 def _purge(server: Any, path: str) -> None:

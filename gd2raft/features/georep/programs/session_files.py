@@ -14,14 +14,17 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote_plus
 
 from .brick_files import Brick
+from .changelog_files import read_mark
 
 UNSUPPORTED_FILE = "unsupported"
-LASTING_NOTES = ("added", "removed", "rewrite")
+UNFINISHED_NOTES = ("removed", "rewrite")
+LASTING_NOTES = ("added", "failed_ns", "failed_mark", "finished", *UNFINISHED_NOTES)
 """The notes about unfinished work, which outlast a pause and a reboot."""
 CLEAN_UP = """
 read -r _
@@ -85,6 +88,13 @@ class Notes(logging.Handler):
     def update(self, **values: object) -> None:
         self.notes.update(values)
         _write_json(self.path, self.notes)
+
+    def add_unfinished(self, note: str, gfids: Iterable[str]) -> None:
+        """Add files to one of the UNFINISHED_NOTES, and record the time and the progress mark."""
+        known = set(self.notes.get(note, ()))
+        if new := set(gfids) - known:
+            mark = read_mark(self.brick.path, launch()["xattr_prefix"])
+            self.update(**{note: sorted(known | new)}, failed_ns=time.time_ns(), failed_mark=mark)
 
     def progressed(self) -> None:
         """Record that the worker has done its work, which alone ends an earlier fault."""

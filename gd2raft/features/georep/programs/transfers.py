@@ -142,8 +142,7 @@ class Transfers:
         errors = _errors(self._rsync.errors or "") if run.returncode else []
         torn = {gfids.get(name) for name, _, number in errors if number in FAILED_WRITE}
         with self._state:
-            if torn - {None}:
-                self._notes.update(rewrite=sorted(self._to_rewrite().union(filter(None, torn))))
+            self._notes.add_unfinished("rewrite", filter(None, torn))
             for name, reason, _ in (each for each in errors if each[2] in OF_VOLUME):
                 run.returncode, path = RSYNC_FATAL, printable(self._brick.with_paths(name))
                 self._notes.update(cause=f"cannot copy {path}: {reason}")

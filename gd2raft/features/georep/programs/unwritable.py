@@ -39,7 +39,6 @@ class Unwritable:
     def install(self) -> None:
         patches.wrap("primary.GPrimaryChangelogMixin.process", self._start_batch)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_try)
-        patches.wrap("primary.GPrimaryCommon.should_crawl", self._report_if_passive)
 
     def _start_batch(self, process: Callable[..., None], crawler: Any, *more: object) -> None:
         self._replaced.clear()
@@ -69,7 +68,7 @@ class Unwritable:
 
     def _remove(self, gfids: list[str]) -> None:
         time.sleep(CACHE_S)  # gsyncd needs the copy's status, which only a new lookup can provide.
-        self._notes.update(removed=gfids)
+        self._notes.add_unfinished("removed", gfids)
         for gfid in gfids:
             logging.warning("replacing the damaged copy of %r", self._brick.path_of(gfid))
             self._delivery.remove(gfid, self._brick.entries(gfid))
@@ -95,15 +94,6 @@ class Unwritable:
             if (status := self._brick.status(gfid))
             for entry in self._brick.entries(gfid)
         ]
-
-    def _report_if_passive(self, is_active: Callable[[Any], bool], crawler: Any) -> bool:
-        """Report the unfinished copies if another worker has taken over, which has no such notes."""
-        notes, active = self._notes.notes, is_active(crawler)
-        if not active and (gfids := {*notes.get("removed", ()), *notes.get("rewrite", ())}):
-            for gfid in gfids:
-                self._delivery.skip(BY_GFID + gfid, "a write to its copy failed")
-            self._notes.update(removed=[], rewrite=[])
-        return active
 
 
 def _is_readable(gfid: str) -> bool:
