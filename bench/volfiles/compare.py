@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
-from gd2raft.core.volumes.option_conflicts import IO_CACHE, implied
+from gd2raft.core.volumes.option_conflicts import IO_CACHE, ORDERED, implied
 from gd2raft.core.volumes.option_values import in_seconds, truth
 from gd2volgen.tables import option_table
 
@@ -202,9 +202,9 @@ IMPLIED = "an option that works only with another sets that one too; glusterd le
 
 
 def sets_more(words: Words) -> bool:
-    """See IMPLIED."""
+    """See IMPLIED. Sharding is left out, because its cases continue with the option on both sides."""
     given = {name: value for name in option_table().options if (value := _set_to(words, name))}
-    return bool(implied(given, {IO_CACHE: "on"}))
+    return bool(implied(given, {IO_CACHE: "on", ORDERED: "off"}))
 
 
 IN_SECONDS = "keepalive times and some timeouts are stored in seconds; glusterd keeps the unit"

@@ -44,6 +44,7 @@ from bench.volfiles.compare import (
 )
 from bench.volfiles.volfile_sides import Ours, Outcome, Theirs
 from gd2raft.commands.op_versions import WITHOUT_NFS
+from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.process import installed
 from gd2volgen.tables import option_table
@@ -159,6 +160,10 @@ class Pair:
                 self.tally.deviations[meaning] += 1
                 raise Parted(words)
         seen = self.their.seen(name)
+        if has_unordered_shards(seen.options) and ORDERED in self.our.seen(name).options:
+            self.tally.deviations[IMPLIED] += 1
+            self.their.run(("set", name, ORDERED, "on"))
+            seen = self.their.seen(name)
         found = list(seen_differences(seen, self.our.seen(name)))
         if found and first.accepted != second.accepted:
             raise Parted(words)

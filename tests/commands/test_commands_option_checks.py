@@ -219,6 +219,14 @@ def test_a_reset_creates_no_conflict_and_an_existing_conflict_blocks_nothing() -
     option_checks.check_usable(pool.view(), old, old | {"user.a": "b"})
 
 
+def test_sharding_orders_writes_unless_the_administrator_has_decided() -> None:
+    sharded, ordered = {"features.shard": "enable"}, "performance.strict-write-ordering"
+    assert option_conflicts.implied(sharded, {}) == {ordered: "on"}
+    assert option_conflicts.implied(sharded, {ordered: "off"}) == {}
+    assert option_conflicts.implied({"features.shard": "off"}, sharded) == {}
+    assert option_conflicts.implied({"user.a": "b"}, sharded) == {}
+
+
 def test_compression_needs_ordered_writes_and_glusterfs_10() -> None:
     given = {"network.compression": "on"}
     stored = given | option_conflicts.implied(given, {})

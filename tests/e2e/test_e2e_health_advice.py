@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import pytest
 from kit import stale_copies as copies
-from kit.backups import back_up, restore, set_option
+from kit.backups import back_up, findings, restore, set_option
 from kit.machine import run_well, tmpfs
 from kit.peer import Peer
 from kit.pool import MakePool, Pool
@@ -26,7 +26,7 @@ from gd2raft.gluster.generations import stamp_file
 FOLLOWED = """
     BRICK_FULL BRICK_OFFLINE BRICK_STALE CHECK_MISSED CLIENT_KEYS_OLD DEVICE_SHORT HEAL_PENDING
     HEAL_STUCK LOG_LOST PEER_MAINTENANCE PEER_OFFLINE PLAIN_HTTP SERVICE_OFFLINE SPLIT_BRAIN
-    VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_KEYS_KNOWN VOLUME_OFFLINE
+    SHARD_WRITES_UNORDERED VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_KEYS_KNOWN VOLUME_OFFLINE
 """
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
@@ -291,3 +291,13 @@ def test_health_leads_out_of_the_rarer_faults(make_pool: MakePool) -> None:
     for fault in faults:
         fault(pool)
         becomes_healthy(pool[0])
+
+
+@pytest.mark.real
+def test_the_advice_orders_the_writes_of_a_sharded_volume(make_pool: MakePool) -> None:
+    pool, code = make_pool(1).start().form(), "SHARD_WRITES_UNORDERED"
+    pool.made("v", options={"features.shard": "on"})
+    assert code not in findings(pool[0])
+    pool[0].gd2_done("volume", "reset", "v", "performance.strict-write-ordering")
+    pool[0].gd2_done(*findings(pool[0])[code]["command"].split()[1:])
+    assert code not in findings(pool[0])

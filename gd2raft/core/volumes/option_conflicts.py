@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
+from gd2raft.core.volumes.option_effects import SHARD
 from gd2raft.core.volumes.option_values import ValueRefused, size_bytes, truth
 
 ALLOW_INSECURE, BIND_INSECURE = "server.allow-insecure", "client.bind-insecure"
@@ -34,9 +35,18 @@ def implied(wanted: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, s
         found[MAX_FILE] = NO_LIMIT  # The default 0 also means no limit, but is compared as zero.
     if not _on(wanted, ALLOW_INSECURE, True):
         found[BIND_INSECURE] = "off"  # Otherwise even root's clients connect from a high port.
-    if _on(wanted, COMPRESSION):
+    if _on(wanted, COMPRESSION) or (SHARD in wanted and has_unordered_shards(after)):
         found[ORDERED] = "on"
     return {name: value for name, value in found.items() if name not in wanted}
+
+
+def has_unordered_shards(options: Mapping[str, str]) -> bool:
+    """Return whether a sharded volume sends buffered writes in parallel, although nobody chose that.
+
+    The shard xlator adds the difference from its cached size to the stored size. If one write
+    refreshes that cache while another extends the file, the same bytes are counted twice.
+    """
+    return _on(options, SHARD) and _on(options, WRITE_BEHIND, True) and ORDERED not in options
 
 
 def conflicts(options: Mapping[str, str], op_version: int) -> Iterator[str]:

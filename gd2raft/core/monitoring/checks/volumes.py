@@ -17,6 +17,7 @@ from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.availability import usable
+from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.wording import counted
 
 VOLUME_OFFLINE = Code(
@@ -62,6 +63,15 @@ HEAL_STUCK = Code(
     "gd2 volume repair {volume} --wait",
     followed=True,
 )
+SHARD_WRITES_UNORDERED = Code(
+    "SHARD_WRITES_UNORDERED",
+    Severity.INFO,
+    "A sharded volume lets clients send buffered writes in parallel. GlusterFS can then record too "
+    "large a size for a growing file, which ends in zeros that nobody wrote "
+    "([sharding](../operate/options.md#sharding)).",
+    f"Turn on `{ORDERED}`. To accept the risk instead, set it to `off`.",
+    f"gd2 volume set {{volume}} {ORDERED} on",
+)
 
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
@@ -80,6 +90,10 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
         yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
         if any(brick.id in sources or brick.id in interrupted for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)
+        if has_unordered_shards(volume.options):
+            name = volume.name
+            what = f"volume {name} is sharded, and its growing files can get a wrong size"
+            yield Finding(SHARD_WRITES_UNORDERED.name, what, About.VOLUME, name, volume=name)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
 
