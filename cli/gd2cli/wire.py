@@ -16,6 +16,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import http.client
+import math
 import os
 import socket
 import ssl
@@ -164,11 +165,9 @@ def exchange(
     `deadline` is a time.monotonic value. A peer is considered hung if it does not answer a liveness
     check within `patience_s`. With 0, no liveness checks are made.
     """
-    connection = connect(
-        endpoint,
-        tls,
-        min(deadline, time.monotonic() + (patience_s + QUIET_S if patience_s else CONNECT_S)),
-    )
+    # A busy daemon is slow in the TLS handshake too, so a liveness check may use all of its time.
+    usual_s = math.inf if request is PING else CONNECT_S
+    connection = connect(endpoint, tls, deadline, patience_s + QUIET_S if patience_s else usual_s)
     watch = _Watch(connection.sock, endpoint, tls, deadline, patience_s)
     old = tls_problems.by_old_authority(connection.sock)
     try:
@@ -201,13 +200,15 @@ def look_alive(endpoint: Endpoint, tls: Tls, deadline: float) -> str:
     return ""
 
 
-def connect(endpoint: Endpoint, tls: Tls, deadline: float) -> http.client.HTTPConnection:
+def connect(
+    endpoint: Endpoint, tls: Tls, deadline: float, limit_s: float = CONNECT_S
+) -> http.client.HTTPConnection:
     left_s = deadline - time.monotonic()
     if left_s <= 0:
         raise NotSent(
             "this endpoint was not tried, because the time limit (--timeout) had already passed"
         )
-    connection = _connection(endpoint, tls, min(CONNECT_S, left_s))
+    connection = _connection(endpoint, tls, min(limit_s, left_s))
     try:
         connection.connect()
     except ssl.SSLCertVerificationError as error:

@@ -9,6 +9,7 @@ import ipaddress
 import socket
 import ssl
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -79,6 +80,16 @@ def test_a_read_fails_over_when_the_first_peer_accepts_connections_but_never_res
     assert first.ignored >= 2, "the read was followed by a liveness check"
     alone = gd2("volume", "list", peers=first)
     assert alone.code == 1 and "not even a liveness check" in alone.err
+
+
+def test_a_liveness_check_waits_for_a_slow_handshake_until_its_deadline(monkeypatch):
+    monkeypatch.setattr(wire, "CONNECT_S", 0.01)
+    with socket.create_server((ADDRESS, 0)) as silent:
+        endpoint = wire.parse_endpoint(f"https://{ADDRESS}:{silent.getsockname()[1]}")
+        deadline = time.monotonic() + 1.0
+        with pytest.raises(wire.NotSent):
+            wire.look_alive(endpoint, wire.Tls(), deadline)
+    assert time.monotonic() >= deadline
 
 
 @pytest.mark.usefixtures("impatient")
