@@ -20,7 +20,7 @@ from bench.common import arguments, report
 from bench.georep.sites import GLUSTERD
 from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
-from bench.integrity.results import FAILED, Result, Run
+from bench.integrity.results import FAILED, REFUSED, Result, Run
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import unpack
 from bench.rig import namespaces
@@ -104,7 +104,7 @@ class Runner:
         directory = Path(tempfile.mkdtemp(prefix=f"gd2-integrity-{operation}-"))
         found = []
         for result in self._results(directory, operation, types):
-            keep = result.outcome == FAILED or self._options.keep
+            keep = result.outcome in (FAILED, REFUSED) or self._options.keep
             found.append(result._replace(logs=str(directory) if keep else ""))
             print(found[-1].line(), flush=True)
         if not any(result.logs for result in found):
