@@ -369,15 +369,21 @@ def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated
         disk = f"{machine.BRICKS}/w"
         for at in (0, 1):
             secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=6m", "tmpfs", disk, at=at)
-        pair = connect(primary, secondary)
-        pair.shell("head -c 8M /dev/urandom > f")
+        pair = connect(primary, secondary, before="head -c 1100K /dev/urandom > bystander")
+        pair.catch_up()
+        primary.gd2("georep", "pause", "v")
+        pair.shell("head -c 8M /dev/urandom > f; echo x | dd of=bystander conv=notrunc,fsync")
+        logs = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs")
+        wait_for("one batch has both", lambda: read_open_changelog(logs).endswith(b"\n"), 30)
+        primary.gd2("georep", "resume", "v")
         wait_for("health names the cause", lambda: "No space left" in pair.health(), 90, every=1.0)
         primary.gd2("georep", "pause", "v")
-        copies = [host.path(f"{disk}/f") for host in secondary.hosts]
-        for at, copy in enumerate(copies):
-            with copy.open("r+b") as file:
-                file.seek(at * MIB)
-                file.write(bytes(4096))
+        copies = {n: [h.path(f"{disk}/{n}") for h in secondary.hosts] for n in ("f", "bystander")}
+        for at in (0, 1):
+            for paths in copies.values():
+                with paths[at].open("r+b") as file:
+                    file.seek((at + 1) * MIB // 2)
+                    file.write(bytes(4096))
             secondary.run("mount", "-o", "remount,size=20m", disk, at=at)
         if senders > 1:
             primary.gd2("volume", "reset-brick", "v", primary.brick("v"), "start")
@@ -388,7 +394,8 @@ def test_a_write_that_reached_only_some_replicas_of_a_full_secondary_is_repeated
             return found["sessions"][0]["lag_seconds"] == 0
 
         wait_for("the session has caught up", has_no_lag, 90, every=0.5)
-        assert len({path.read_bytes() for path in (pair.here / "f", *copies)}) == 1
+        for name, paths in copies.items():
+            assert len({path.read_bytes() for path in (pair.here / name, *paths)}) == 1, name
         assert trees.differences(pair.here, pair.there) == []
 
 

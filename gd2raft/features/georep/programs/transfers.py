@@ -21,7 +21,8 @@ OF_VOLUME = (
     *(errno.ENOTCONN, errno.ECONNABORTED),
 )
 """The errors that are not one file's fault. The worker exits, and repeats its batch later."""
-FAILED_WRITE = (errno.ENOSPC, errno.EDQUOT, errno.EIO)
+NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
+FAILED_WRITE = (*NO_ROOM, errno.EIO)
 GONE = (errno.ENOENT, errno.ESTALE)
 RSYNC_COST_BYTES, FILE_COST_BYTES = 4 << 20, 128 << 10
 RSYNC_FATAL, RSYNC_PARTIAL = 11, 23
@@ -34,7 +35,8 @@ class Transfers:
     """The note `rewrite` lists the files to send whole, because a write to them has failed.
 
     Such a write can reach only some of the secondary's replicas or fragments. rsync would read one
-    of them, and would not write the ranges that look right there.
+    of them, and would not write the ranges that look right there. rsync does not name every file that
+    a full disk has cut short, so the whole batch is listed then.
     """
 
     def __init__(self, notes: Notes, has_receiver: Callable[[], bool]) -> None:
@@ -80,10 +82,11 @@ class Transfers:
         unwritten = {gfid: self._brick.status(gfid) for gfid in gfids if gfid not in self.written}
         cost = sum(FILE_COST_BYTES + (each.st_size if each else 0) for each in unwritten.values())
         groups: dict[str, dict[str, str]] = {}
+        whole = self._to_rewrite()
         for gfid in gfids:
             trusted = gfid in unwritten and cost > RSYNC_COST_BYTES
             name, option = self.path_for_rsync(gfid), "" if trusted else "--ignore-times"
-            if gfid in self._to_rewrite():
+            if gfid in whole:
                 option = "--ignore-times --whole-file"
             if gfid == ROOT:
                 name, option = ".", "--exclude=/*"
@@ -141,6 +144,9 @@ class Transfers:
         run = rsync(list(gfids), log_err=last_try)
         errors = _errors(self._rsync.errors or "") if run.returncode else []
         torn = {gfids.get(name) for name, _, number in errors if number in FAILED_WRITE}
+        if any(number in NO_ROOM for _, _, number in errors):
+            files = (gfid for gfid in gfids.values() if not self._brick.directory(gfid))
+            torn.update(self.written, files)
         with self._state:
             self._notes.add_unfinished("rewrite", filter(None, torn))
             for name, reason, _ in (each for each in errors if each[2] in OF_VOLUME):
