@@ -182,6 +182,14 @@ def test_an_arbiter_finds_a_hole_by_the_markers_time(tmp_path: Path) -> None:
     assert search.records(1000, 1003, set()) == [punched]
 
 
+@pytest.mark.real
+def test_an_empty_file_that_a_rebalance_has_brought_is_compared(tmp_path: Path) -> None:
+    moved = brick_file(tmp_path, "moved", on_disk=100, for_clients=100)
+    os.truncate(tmp_path / "moved", 0)
+    search = unlogged.Unlogged(brick_files.Brick(str(tmp_path)), "trusted.a.b", lambda **_: None)
+    assert search.records(1000, 1003, set(), moves=True) == [moved]
+
+
 def test_the_receiver_sets_no_attribute_that_glusterfs_takes_for_a_command() -> None:
     assert all(map(attributes.is_copied, ("security.NTACL", "system.posix_acl_default")))
     assert not any(

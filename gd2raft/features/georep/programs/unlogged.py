@@ -96,7 +96,8 @@ def _time_of_write(_: str, status: os.stat_result) -> float:
 
 
 def _time_of_arrival(_: str, status: os.stat_result) -> float:
-    return status.st_ctime if status.st_size else -math.inf
+    """Empty files count too, because the secondary may have got the mode that marks a moving file."""
+    return status.st_ctime
 
 
 def hidden_changes(brick: Brick, since: int) -> Iterator[str]:
