@@ -35,7 +35,7 @@ class Transfers:
     """The note `rewrite` lists the files to send whole, because a write to them has failed.
 
     Such a write can reach only some of the secondary's replicas or fragments. rsync would read one
-    of them, and would not write the ranges that look right there. rsync does not name every file that
+    of them, and would not write the ranges that look right there. rsync may not name every file that
     a full disk has cut short, so the whole batch is listed then.
     """
 
