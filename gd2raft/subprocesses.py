@@ -66,10 +66,10 @@ async def finish(
     stays None.
     """
     output, errors, code = bytearray(), bytearray(), None
-    transfers = [
+    transfers: list[asyncio.Future[None]] = [
         asyncio.create_task(_read(process.stdout, output, bytes_max)),
         asyncio.create_task(_read(process.stderr, errors, bytes_max)),
-        asyncio.create_task(_write(process.stdin, feed)),
+        asyncio.shield(_write(process.stdin, feed)),
     ]
     try:
         with contextlib.suppress(TimeoutError):
@@ -92,13 +92,15 @@ async def _read(stream: asyncio.StreamReader | None, into: bytearray, limit: int
 
 
 async def _write(stream: asyncio.StreamWriter | None, data: bytes) -> None:
+    """Write and wait for the pipe to close. asyncio logs a broken pipe that nobody waits for."""
     if stream is None:
         return
     # A program may exit without reading its input. Its exit status then tells why.
-    with contextlib.suppress(BrokenPipeError, ConnectionResetError), contextlib.closing(stream):
+    with contextlib.suppress(BrokenPipeError, ConnectionResetError):
         if data and not stream.is_closing():  # uvloop raises RuntimeError for a closed pipe.
             stream.write(data)
-            await stream.drain()
+        stream.close()
+        await stream.wait_closed()
 
 
 async def _kill(process: asyncio.subprocess.Process) -> None:

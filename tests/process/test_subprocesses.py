@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import signal
 from collections.abc import Callable
 from typing import Any
@@ -30,8 +31,12 @@ def test_large_input_and_output_pass_without_a_deadlock(run: Run) -> None:
 
 
 @pytest.mark.parametrize("feed", [b"", b"x" * 1_000_000], ids=["empty", "large"])
-def test_a_program_may_ignore_its_input(run: Run, feed: bytes) -> None:
-    assert run(shell("echo done", feed=feed)) == (0, "done\n", "")
+def test_a_program_may_ignore_its_input(
+    run: Run, feed: bytes, caplog: pytest.LogCaptureFixture
+) -> None:
+    assert run(shell("sleep 0.1; echo done", feed=feed)) == (0, "done\n", "")
+    gc.collect()
+    assert "never retrieved" not in caplog.text
 
 
 def test_endless_output_is_refused(run: Run) -> None:
