@@ -127,5 +127,8 @@ def _content(path: Path, status: os.stat_result) -> str:
         return os.readlink(path)
     if not stat.S_ISREG(status.st_mode):
         return f"device {status.st_rdev}" if status.st_rdev else ""
-    data = path.read_bytes()
+    with path.open("rb") as file:
+        # A mount's cache can outlive a change that keeps the file's size and time.
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        data = file.read()
     return f"{len(data)} bytes, SHA-256 {hashlib.sha256(data).hexdigest()[:16]}"
