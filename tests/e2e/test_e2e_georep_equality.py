@@ -116,6 +116,21 @@ def test_every_kind_of_change_arrives_without_a_repair(sharded: Pair) -> None:
     assert "GEOREP" not in sharded.health()
 
 
+def test_a_hole_arrives_although_its_name_or_its_time_changes_next(sharded: Pair) -> None:
+    sharded.shell(
+        "mkdir kept lost; head -c 5M /dev/urandom | tee kept/deleted kept/replaced dated > redated;"
+        "ln kept/* lost; touch -r dated time"
+    )
+    sharded.catch_up()
+    sharded.catch_up()  # The search no longer lists the directory that keeps the files.
+    punch = "fallocate -p -o 100 -l 1000"
+    sharded.shell(
+        f"{punch} lost/deleted; rm lost/deleted; {punch} dated; touch -r time dated;"
+        f"{punch} lost/replaced; touch new; mv new lost/replaced; {punch} redated; touch -d @9 redated"
+    )
+    assert sharded.differences() == []
+
+
 def test_a_check_can_be_scheduled_and_stopped(sharded: Pair) -> None:
     def check(*words: str) -> str:
         return sharded.primary.gd2("georep", "check", "v", *words).stdout

@@ -173,6 +173,24 @@ def test_a_period_counts_as_searched_only_after_its_changes_were_sent(tmp_path: 
 
 
 @pytest.mark.real
+def test_a_file_whose_name_has_changed_is_compared_only_if_it_may_hide_a_hole(
+    tmp_path: Path,
+) -> None:
+    recent = brick_file(tmp_path, "recent", on_disk=995, for_clients=995)
+    punched = brick_file(tmp_path, "punched long ago", on_disk=500, for_clients=400)
+    written = brick_file(tmp_path, "written long ago", on_disk=500, for_clients=500)
+    older = brick_file(tmp_path, "before the failover", on_disk=200, for_clients=100)
+    logged = brick_file(tmp_path, "in this batch", on_disk=1001, for_clients=1001)
+    search = unlogged.Unlogged(brick_files.Brick(str(tmp_path)), "t.a.b", lambda **_: None, 300)
+    assert search.records(1000, 1003, {logged}) == []
+    deleted = str(uuid.uuid4())
+    assert search.among([recent, punched, written, older, logged, deleted], 1000) == [
+        recent,
+        punched,
+    ]
+
+
+@pytest.mark.real
 def test_an_arbiter_finds_a_hole_by_the_markers_time(tmp_path: Path) -> None:
     punched = brick_file(tmp_path, "punched", on_disk=100, for_clients=100)
     os.truncate(tmp_path / "punched", 0)

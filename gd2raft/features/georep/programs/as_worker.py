@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import hints, patches
+from . import hints, patches, replaced
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
@@ -102,7 +102,7 @@ class Rebalances:
         self._search, self._notes = search, notes
         self._covered = notes.notes.get("covered_job", "")
 
-    def records(self, start: int, end: int, written: set[str]) -> list[str]:
+    def records(self, start: int, end: int, written: set[str], named: set[str]) -> list[str]:
         if self._covered != self._notes.notes.get("covered_job", ""):
             self._notes.update(covered_job=self._covered)  # The previous batch has been sent.
         now = launch()
@@ -111,7 +111,7 @@ class Rebalances:
         found = self._search.records(start, end, written, moves)
         if moves and is_due and self._search.has_searched(end) and not now["job_runs"]:
             self._covered = now["job"]
-        return found
+        return found + self._search.among(named.difference(found), start)
 
 
 def adjust() -> None:
@@ -140,6 +140,7 @@ def adjust() -> None:
     Contested(brick, delivery).install()
     Unwritable(notes, delivery).install()
     UnfinishedCopies(notes).install()
+    replaced.install(brick, delivery)
     follow_crawls(notes, Resend(brick, delivery))
     note_if_added(notes, wanted)
     apply_position(brick.path, wanted)

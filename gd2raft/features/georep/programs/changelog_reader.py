@@ -24,6 +24,7 @@ from .changelog_files import Index, day_of, decode, index_paths, overwritten, re
 
 BATCH_FILES_MAX = 1000
 CONNECT_S, POLL_S = 10.0, 0.05
+GFID_END = len("E ") + 36
 
 
 class Reader:
@@ -50,7 +51,9 @@ class Reader:
         """The files that were read under the name of the latest rollover, by inode and time."""
         self._batch: list[str] = []
         self._written: set[str] = set()
-        self.unlogged: Callable[[int, int, set[str]], list[str]] = lambda *_: []
+        self._named: set[str] = set()
+        """The gfids in the batch that gained, lost or changed a name."""
+        self.unlogged: Callable[[int, int, set[str], set[str]], list[str]] = lambda *_: []
         """Returns further gfids whose data changed in a period (see unlogged.py)."""
 
     def register(self, brick: str, work: str, *_: object) -> None:
@@ -112,14 +115,14 @@ class Reader:
         if self._brick_has_stopped():
             # rsync would skip the files of an offline brick as if they had been deleted.
             raise ConnectionError("the brick has stopped")
-        self._batch, self._written, moment = [], set(), start
+        self._batch, self._written, self._named, moment = [], set(), set(), start
         for moment in range(start, end + 1):
             with contextlib.suppress(FileNotFoundError):
                 self._read_one(index, moment)
             if len(self._batch) == BATCH_FILES_MAX:
                 break
         self._versions = {moment: self._versions.get(moment, set())}
-        if start <= end and (gfids := self.unlogged(start, moment, self._written)):
+        if start <= end and (gfids := self.unlogged(start, moment, self._written, self._named)):
             self._batch = self._batch or [str(self._work / f"CHANGELOG.{moment}")]
             with open(self._batch[-1], "a") as file:
                 file.writelines(f"D {gfid}\n" for gfid in gfids)
@@ -157,6 +160,8 @@ class Reader:
                     file.write(line)
                     if line.startswith(b"D "):
                         self._written.add(line[2:-1].decode(errors="replace"))
+                    elif line.startswith((b" LINK ", b" UNLINK ", b" RENAME "), GFID_END):
+                        self._named.add(line[2:GFID_END].decode(errors="replace"))
             except ValueError as error:
                 logging.error("cannot read all of %s, because %s, moving on", name, error)
         self._batch.append(file.name)

@@ -20,6 +20,7 @@ from typing import Any
 
 from . import patches
 from .brick_files import BY_GFID, HEAL_DIRECTORY, Brick, gfid_of
+from .unlogged import has_lost_its_time
 
 CREATING = ("CREATE", "MKNOD", "MKDIR")
 
@@ -48,7 +49,7 @@ def replay(crawler: Any, file: str, records: list[str], process: Callable[[str],
 
 
 def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]:
-    """Return the records to replay, and add the files whose contents changed to `written`."""
+    """Return the records to replay, and add the files whose contents may differ to `written`."""
     records = list(_entries_for_secondary(brick, (line.split(" ") for line in lines)))
     created = {words[1] for words in records if words[0] == "E" and words[2] in CREATING}
     data = {words[1] for words in records if words[0] == "D"}
@@ -58,16 +59,18 @@ def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]
     for gfid in sorted(changed | data):
         if (status := brick.status(gfid)) is None:
             if gfid not in created:  # A rebalance may have moved it to another brick.
-                more += [f"M {gfid} {'SETXATTR' if _is_file(gfid) else 'SETATTR'}"]
+                more += [f"M {gfid} {'SETXATTR' if is_file(gfid) else 'SETATTR'}"]
         elif stat.S_ISREG(status.st_mode):
             more += [] if gfid in created else _ensure_exists(brick, gfid, status)
             more += [] if gfid in data else [f"M {gfid} SETXATTR"]
+            if has_lost_its_time(brick, gfid, status):
+                written.add(gfid)
         else:
             more += [f"M {gfid} {'SETXATTR' if stat.S_ISDIR(status.st_mode) else 'SETATTR'}"]
     return [*map(" ".join, records), *more]
 
 
-def _is_file(gfid: str) -> bool:
+def is_file(gfid: str) -> bool:
     return os.path.isfile(BY_GFID + gfid) and not os.path.islink(BY_GFID + gfid)
 
 

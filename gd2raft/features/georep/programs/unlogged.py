@@ -2,7 +2,9 @@
 
 The marker xlator notes the time of every change on the file and on all directories above it, so
 only the directories that have changed need to be listed. It follows only one name of a file, and
-that name may be deleted before the search. A planned failover therefore searches the whole brick.
+that name may be gone before the search. Files whose names have changed are therefore examined by
+their gfid, except those that a rename has replaced (see replaced.py). As a last safeguard, a planned
+failover searches the whole brick.
 
 A rebalance can move a file before its old brick is searched, and the new copy shows no trace of the
 change. During a rebalance, each file that arrives on a brick is therefore compared once.
@@ -16,7 +18,7 @@ import os
 import stat
 import struct
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from .brick_files import Brick
 
@@ -26,6 +28,7 @@ LOOK_BACK_S = 60
 """How far before the progress mark a worker begins, because its predecessor may have been pausing."""
 WRITE_DELAY_S = 1.0
 """How long after a client has stamped a write with its time the brick usually performs it."""
+SAME_TIME_S = 1e-5
 
 
 class Unlogged:
@@ -62,12 +65,29 @@ class Unlogged:
             )
         found = [gfid for gfid, moment in changed if moment >= self._compared.get(gfid, 0)]
         self._compared.update(dict.fromkeys(found if moves else (), time.time()))
-        self._compared = {gfid: at for gfid, at in self._compared.items() if at >= end}
+        self._compared = {
+            gfid: at for gfid, at in self._compared.items() if at >= end - LOOK_BACK_S
+        }
         since, self._searched = self._searched, end
         self._not_before = began + (time.monotonic() - began) * PAUSE_FACTOR
         if found:
             self._note(unlogged=end)
         self._note_pause(since if found else 0)  # The next call comes after they were sent.
+        return found
+
+    def among(self, gfids: Iterable[str], start: int) -> list[str]:
+        """Return those of these files that a search may have missed, as their names have changed.
+
+        A worker that is behind has searched the earlier periods when the name was already gone.
+        An old change therefore counts too, unless it is a write, which sets the clients' time.
+        """
+        recent, found = min(start, self._searched) - LOOK_BACK_S, []
+        for gfid in gfids:
+            if (status := self._brick.status(gfid)) and stat.S_ISREG(status.st_mode):
+                moment = self._time_of_change(self._brick.place(gfid), status)
+                is_unsent = moment >= max(self._since, self._compared.get(gfid, 0))
+                if is_unsent and (moment >= recent or _is_hidden(self._brick, gfid, moment)):
+                    found.append(gfid)
         return found
 
     def has_searched(self, end: int) -> bool:
@@ -106,8 +126,22 @@ def hidden_changes(brick: Brick, since: int) -> Iterator[str]:
     A punched hole is such a change. No comparison of sizes and times can find it.
     """
     for gfid, moment in _changed(brick, since, math.inf, lambda _: True, _time_of_write):
-        if (times := brick.client_times(gfid)) and moment > times[1] + WRITE_DELAY_S:
+        if _is_hidden(brick, gfid, moment):
             yield gfid
+
+
+def _is_hidden(brick: Brick, gfid: str, moment: float) -> bool:
+    times = brick.client_times(gfid)
+    return times is not None and moment > times[1] + WRITE_DELAY_S
+
+
+def has_lost_its_time(brick: Brick, gfid: str, status: os.stat_result) -> bool:
+    """Return whether a client may have set the file's time, which erases the trace of a change.
+
+    Only that gives the disk exactly the time that clients see.
+    """
+    times = brick.client_times(gfid)
+    return times is None or abs(times[1] - status.st_mtime) < SAME_TIME_S
 
 
 def _changed(
