@@ -37,6 +37,7 @@ from gd2cli.wire import (
 
 PREFIX = "/v1"
 NOBODY = "no peer answered"
+ACCEPTED = "the command was accepted, but the peers then stopped answering"
 IN_CLEAR = "sent without TLS"
 EXPOSED = "request not sent, because a secret would cross the network unencrypted"
 READ_S, WRITE_S = 38.0, 130.0
@@ -80,7 +81,7 @@ class Client:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.request_id = str(uuid.uuid4())
-        self.writing = False
+        self.writing = self.has_written = False
         self.silent: set[Endpoint] = set()
 
     def endpoints(self) -> list[Endpoint]:
@@ -117,7 +118,7 @@ class Client:
             raise Previewed(_Attempt(self, method, path, body, query).run())
         self.writing = True
         answer = _Attempt(self, method, path, body, query, if_match=if_match).run()
-        self.writing = False
+        self.writing, self.has_written = False, True
         return answer
 
 
@@ -344,7 +345,10 @@ class _Attempt:
             hint = "nothing was sent; bricks and clients are not affected"
         if any(isinstance(failure, NeedsCacert) for failure in self.failures.values()):
             hint = f"give --cacert {WHICH_CA}"
-        problem = NoPeerAnswered(NOBODY, hint=hint, lines=lines, trail=trail)
+        message = NOBODY
+        if self.client.has_written and not self.write:
+            message, hint = ACCEPTED, f"look at the result before you repeat the command; {hint}"
+        problem = NoPeerAnswered(message, hint=hint, lines=lines, trail=trail)
         problem.untrusted = any(untrusted)
         return problem
 

@@ -13,6 +13,7 @@ from gd2cli.problems import Problem, clean
 from gd2cli.progress import progress
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
+from gd2cli.waiting import Poll
 from gd2cli.words import Grammar, Parsed, Word
 
 if TYPE_CHECKING:
@@ -44,11 +45,14 @@ def _poll(
     session: Session, path: tuple[str, ...], done: Callable[[Any], bool], timeout_s: float
 ) -> Response:
     """Return the first answer that is done, or the last one. The daemon does the work regardless."""
-    deadline = time.monotonic() + timeout_s
+    deadline, poll = time.monotonic() + timeout_s, Poll(session)
     with progress(session.what):
-        while not done((answer := session.client.get(*path)).data) and time.monotonic() < deadline:
+        while True:
+            if answer := poll.get(*path):
+                if done(answer.data) or time.monotonic() >= deadline:
+                    return answer
+                poll.fine()
             time.sleep(POLL_S)
-    return answer
 
 
 def invite(session: Session, words: Parsed) -> None:

@@ -42,7 +42,7 @@ def check_waitable(words: Parsed, waitable: bool, forms: str) -> None:
         raise WordError(f"--wait can only be used with {forms}")
 
 
-class _Poll:
+class Poll:
     """Paces a wait, and tolerates an obstacle for PATIENCE_S."""
 
     def __init__(self, session: Session) -> None:
@@ -84,7 +84,7 @@ class _Poll:
 
 def until_job_ends(session: Session, job_id: str) -> Response:
     """Return the job once it has ended, or raise Problem if its progress cannot be read."""
-    poll = _Poll(session)
+    poll = Poll(session)
     with Bar() as bar:
         for _ in poll.rounds():
             if (answer := poll.get("jobs", job_id)) is None:
@@ -128,7 +128,7 @@ def check_completed(job: dict[str, Any]) -> None:
 
 def until_check_ends(session: Session, *path: str) -> Response:
     """Return the report at `path` once its check or repair has ended."""
-    poll, working_at = _Poll(session), time.monotonic()
+    poll, working_at = Poll(session), time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():
             if (answer := poll.get(*path)) is None:
@@ -150,7 +150,7 @@ def until_check_ends(session: Session, *path: str) -> Response:
 def until_healed(session: Session, volume: str) -> Response:
     """Return the heal summary once nothing is pending, or raise Problem if waiting cannot help."""
     session.get("volumes", volume, "heal-count")  # A volume that cannot heal fails at once.
-    poll, most, triggered_at = _Poll(session), 1, -math.inf
+    poll, most, triggered_at = Poll(session), 1, -math.inf
     least, progress_at = math.inf, time.monotonic()
     with Bar() as bar:
         for _ in poll.rounds():

@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from gd2cli import wire
+from gd2cli import waiting, wire
 from gd2cli.client import READ_S, WRITE_S, Client
 from gd2cli.settings import Settings
 from gd2raft.rest.backend import Limits
@@ -136,6 +136,35 @@ def test_a_write_whose_peer_hangs_is_retried_elsewhere_as_the_same_command(gd2, 
     assert len(keys(first, second)) == 1
     first.frozen = False
     assert start(gd2, first).code == 7
+
+
+def created_session(peer, *later):
+    """Accept `georep create`, and give the `later` answers in turn to the queries that follow."""
+    info = {
+        "master_volume": "v1",
+        "secondary": "s::w",
+        "remote_volume_id": "id",
+        "monitor_status": "Started",
+        "content_check": "passed",
+        "problems": [],
+        "workers": [],
+    }
+    answers = iter(later)
+    peer.answers["POST /v1/geo-replication/v1"] = (200, info)
+    peer.answers["GET /v1/geo-replication/v1/id"] = lambda _: next(answers, (200, info))
+
+
+def test_a_short_outage_does_not_fail_a_session_that_was_created(gd2, peer):
+    created_session(peer, RESET, RESET, RESET)
+    result = gd2("georep", "create", "v1", "token", peers=peer)
+    assert result.code == 0 and "arrived intact" in result.out
+
+
+def test_silence_after_a_write_does_not_suggest_that_nothing_was_done(gd2, peer, monkeypatch):
+    monkeypatch.setattr(waiting, "PATIENCE_S", 0)
+    created_session(peer, RESET, RESET)
+    result = gd2("georep", "create", "v1", "token", peers=peer)
+    assert result.code == 1 and "the command was accepted" in result.err
 
 
 def test_a_peer_without_quorum_is_skipped_for_one_that_has_it(gd2, make_peer):
