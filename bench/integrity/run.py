@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -85,16 +86,27 @@ class Runner:
         self._processes: list[subprocess.Popen[str]] = []
 
     def run(self, cells: Sequence[str]) -> list[Result]:
-        rows = []
-        for name, operation in reversed(OPERATIONS.items()):  # The slowest ones are last.
+        rows: deque[tuple[str, list[str]]] = deque()
+        for name, operation in OPERATIONS.items():  # The heaviest ones are last.
             types = [kind for kind in TYPES if f"{name}/{kind}" in cells]
             count = -(-len(types) // operation.cells_per_pool)
             rows += [(name, types[first::count]) for first in range(count)]
+
+        def work(job: int) -> list[Result]:
+            """Take rows from one end. Two heavy rows at once would starve a small machine's daemons."""
+            found: list[Result] = []
+            while True:
+                try:
+                    row = rows.popleft() if job % 2 else rows.pop()
+                except IndexError:
+                    return found
+                found += self._run_row(*row)
+
         threads = ThreadPoolExecutor(self._options.jobs)
         try:
-            found = [one for row in threads.map(lambda r: self._run_row(*r), rows) for one in row]
+            found = [one for part in threads.map(work, range(self._options.jobs)) for one in part]
         finally:
-            threads.shutdown(wait=False, cancel_futures=True)
+            rows.clear()
             for process in self._processes:
                 process.terminate()
             threads.shutdown()
