@@ -28,7 +28,7 @@ from bench.rig.sides import NotDone, wait_for
 
 PEERS = 3
 POLL_S = 0.6
-NOT_SENT, ATTEMPTS = "no peer answered", 3
+NOT_SENT, PATIENCE_S = "no peer answered", 120.0
 """On an overloaded machine, `gd2` can give up before it has sent its request."""
 NOT_ABOUT_DATA = ("LOG_LOST",)
 """This warning stays after a peer was restored, until that daemon restarts."""
@@ -134,9 +134,10 @@ class Pool(Site):
             return self.gluster(*words, at=at, check=check)
         waits = "--wait" in words or words[0] == "georep"
         with contextlib.nullcontext() if waits else self._commands:
-            for _ in range(ATTEMPTS):
+            deadline = time.monotonic() + PATIENCE_S
+            while True:
                 done = self.run(PROGRAMS / "gd2", "-y", *words, at=at, check=False)
-                if NOT_SENT not in done.stderr:
+                if NOT_SENT not in done.stderr or time.monotonic() > deadline:
                     break
         return _succeeded(done) if check else done
 
