@@ -12,7 +12,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections import deque
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -28,6 +27,8 @@ from bench.rig import namespaces
 from bench.rig.sides import NotDone
 
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
+JOBS = max(1, min(4, (os.cpu_count() or 2) // 2))
+"""One row keeps two cores busy. With less, its daemons starve and its deadlines pass."""
 
 
 def parse(words: Sequence[str]) -> argparse.Namespace:
@@ -42,7 +43,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--types", type=arguments.some_of(TYPES), help="run only these, with commas")
     add("--cells", type=arguments.count, metavar="N", help="run a sample of N cells")
     arguments.seed(parser, "decides the workloads, the disturbed peer and the sample")
-    add("--jobs", type=arguments.count, default=2, help="rows that run at once (default: 2)")
+    add("--jobs", type=arguments.count, default=JOBS, help=f"rows at once (default here: {JOBS})")
     add("--against", metavar="VERSION", help="judge a release, a commit or `glusterd` instead")
     add(
         "--incomplete",
@@ -86,27 +87,16 @@ class Runner:
         self._processes: list[subprocess.Popen[str]] = []
 
     def run(self, cells: Sequence[str]) -> list[Result]:
-        rows: deque[tuple[str, list[str]]] = deque()
-        for name, operation in OPERATIONS.items():  # The heaviest ones are last.
+        rows = []
+        for name, operation in reversed(OPERATIONS.items()):  # The slowest ones are last.
             types = [kind for kind in TYPES if f"{name}/{kind}" in cells]
             count = -(-len(types) // operation.cells_per_pool)
             rows += [(name, types[first::count]) for first in range(count)]
-
-        def work(job: int) -> list[Result]:
-            """Take rows from one end. Two heavy rows at once would starve a small machine's daemons."""
-            found: list[Result] = []
-            while True:
-                try:
-                    row = rows.popleft() if job % 2 else rows.pop()
-                except IndexError:
-                    return found
-                found += self._run_row(*row)
-
         threads = ThreadPoolExecutor(self._options.jobs)
         try:
-            found = [one for part in threads.map(work, range(self._options.jobs)) for one in part]
+            found = [one for row in threads.map(lambda r: self._run_row(*r), rows) for one in row]
         finally:
-            rows.clear()
+            threads.shutdown(wait=False, cancel_futures=True)
             for process in self._processes:
                 process.terminate()
             threads.shutdown()
