@@ -6,6 +6,7 @@ files that a test creates exist only on that host.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from bench import debian
@@ -67,9 +68,9 @@ def libexec() -> Path:
     return next(Path("/usr/lib").glob("*/glusterfs/gsyncd")).parent
 
 
-def start_sshd(host: Host, port: int = SSH_PORT) -> None:
+def start_sshd(host: Host, port: int = SSH_PORT, options: Sequence[str] = ()) -> None:
     host.run(["mkdir", "-p", "/run/sshd"])
-    host.run([SSHD, "-p", str(port), "-E", host.directory / "sshd.log"])
+    host.run([SSHD, "-p", str(port), "-E", host.directory / "sshd.log", *options])
     wait_for(f"sshd on {host.name} listens", lambda: port in host.listening(), every=0.02)
 
 

@@ -20,8 +20,9 @@ ROOM_BYTES = 256 << 10
 
 
 def start_sshd(pool: Pool) -> None:
+    """Allow the workers of a whole row to log in at once, as the manual advises."""
     for host in pool.hosts:
-        machine.start_sshd(host)
+        machine.start_sshd(host, options=["-oMaxStartups=100"])
 
 
 def georep(cell: Cell) -> None:
