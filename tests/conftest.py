@@ -26,6 +26,8 @@ import structlog
 import tiers
 from _pytest.nodes import coerce_node_id
 
+from gd2raft.daemon import safe_decoding
+
 pytest.register_assert_rewrite(
     "kit", *(kit.stem for kit in Path(__file__).parent.glob("*/*_kit.py"))
 )
@@ -62,6 +64,7 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(50_000)
+    safe_decoding.install()  # Tests run parts of the daemon, with their threads, in this process.
     # Linux shares the CPU among sessions (autogroup, sched(7)), and every daemon and brick is a
     # session. All workers together would get only as much as a single brick.
     if hasattr(config, "workerinput"):

@@ -19,8 +19,6 @@ import time
 from collections import Counter
 from pathlib import Path
 
-import msgspec
-
 from bench.chaos import appends, clients, commands, faults, restarts, tables, verdict
 from bench.chaos.appends import Appender
 from bench.chaos.clients import Client, Results
@@ -33,7 +31,7 @@ from bench.rig.namespaces import RigError
 from bench.rig.namespaces import why_not as no_rig
 from bench.rig.rest_client import ANSWER_S
 from bench.rig.sides import NotDone
-from gd2raft.core.model import prepare_decoding
+from gd2raft.daemon import safe_decoding
 
 REST_S = (0.5, 5.0)
 TOGETHER = 0.25
@@ -255,7 +253,7 @@ class Chaos:
                 thread.join(clients.GIVE_UP_S + 3 * ANSWER_S)
 
     def _start_clients(self, pool: Pool, stop: threading.Event) -> list[threading.Thread]:
-        prepare_decoding(msgspec.Struct)  # appenders decode in threads
+        safe_decoding.install()  # The appenders decode in threads.
         count, threads = CLIENTS_PER_PEER * pool.size, []
         for number in range(count):
             seed = f"{self._options.seed} client {number}"

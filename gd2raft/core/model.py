@@ -147,11 +147,7 @@ class BadRecord(ValueError):
 
 
 def prepare_decoding(base: type[msgspec.Struct] = Record) -> None:
-    """Build the decoders for all record types. Call this before any thread calls `load`.
-
-    msgspec 0.22 analyses a type when it first decodes it. If a second thread decodes the same type
-    during that analysis, the process crashes.
-    """
+    """Analyse all record types now, so that their first `load` is fast."""
     for type_ in base.__subclasses__():
         # A type from another package may be invalid. `load` reports that when the type is used.
         with contextlib.suppress(NameError, TypeError):

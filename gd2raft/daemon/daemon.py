@@ -19,9 +19,8 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.certificates.own_certificate import OwnCertificate
 from gd2raft.config import Config
 from gd2raft.core.addresses import is_loopback
-from gd2raft.core.model import prepare_decoding
 from gd2raft.core.plan import BadExtension
-from gd2raft.daemon import glusterd_socket
+from gd2raft.daemon import glusterd_socket, safe_decoding
 from gd2raft.daemon.parts import Parts
 from gd2raft.daemon.start import CantStart, listen, make_directories
 from gd2raft.daemon.systemd import Supervisor
@@ -88,6 +87,7 @@ class Daemon:
         self._stop.set()
 
     async def _start(self) -> None:
+        safe_decoding.install()
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._stop_at_signal, number)
@@ -103,7 +103,6 @@ class Daemon:
         loop.add_signal_handler(signal.SIGUSR2, lambda: parts.local.processes.resume())
         parts: Parts = Parts(self.config, self.pool, self._spawn, self.stop)
         self._to_close = parts.to_close
-        prepare_decoding()
         await parts.local.processes.start()
         await forget_mounts(Path(self.config.rundir))
         await parts.switch.open()

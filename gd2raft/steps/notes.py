@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
-import threading
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TypeVar
@@ -22,7 +21,6 @@ from gd2raft.durable_files import create_durably
 from gd2raft.steps.step import StepContext, StepFailed
 
 DIRECTORY = "undo"
-_DECODING = threading.Lock()  # Steps read notes in threads (see core.model.prepare_decoding).
 
 N = TypeVar("N", bound=msgspec.Struct)
 
@@ -49,8 +47,7 @@ def read(context: StepContext, what: str, type_: type[N]) -> N | None:
     """Return the step's note, or None if it is missing or incomplete and so nothing was changed."""
     try:
         data = path_of(context, what).read_bytes()
-        with _DECODING:
-            return msgspec.json.decode(data, type=type_)
+        return msgspec.json.decode(data, type=type_)
     except (FileNotFoundError, NotADirectoryError, msgspec.MsgspecError):
         return None
 
