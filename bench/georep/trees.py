@@ -29,14 +29,14 @@ class Entry(NamedTuple):
     attributes: tuple[tuple[str, bytes], ...] = ()
 
 
-def describe(root: Path) -> dict[str, Entry]:
-    """Return every entry below the root by its relative path."""
+def describe(root: Path, ignored: tuple[str, ...] = ()) -> dict[str, Entry]:
+    """Return every entry below the root by its relative path, except names that begin with `ignored`."""
     entries = {".": _entry(root, root.stat())}
     names_by_inode: dict[int, list[str]] = defaultdict(list)
     pending = [root]
     while pending:
         for path in pending.pop().iterdir():
-            if path.name.startswith((SELF_HEAL_DIRECTORY, KEPT_DIRECTORY)):
+            if path.name.startswith((SELF_HEAL_DIRECTORY, KEPT_DIRECTORY, *ignored)):
                 continue
             name, status = str(path.relative_to(root)), path.lstat()
             entries[name] = _entry(path, status)
@@ -49,9 +49,9 @@ def describe(root: Path) -> dict[str, Entry]:
     return entries
 
 
-def differences(primary: Path, secondary: Path) -> list[str]:
+def differences(primary: Path, secondary: Path, *ignored: str) -> list[str]:
     """Return one line for each path that differs. A lost rename or delete leaves an extra path."""
-    wanted, found = describe(primary), describe(secondary)
+    wanted, found = describe(primary, ignored), describe(secondary, ignored)
     lines = [f"{name!r} is missing" for name in wanted.keys() - found.keys()]
     lines += [f"{name!r} exists only on the secondary" for name in found.keys() - wanted.keys()]
     for name in wanted.keys() & found.keys():

@@ -20,6 +20,7 @@ from bench.georep.sites import GD2RAFT, Site, sites
 from bench.peers.against import unpack
 from bench.rig.sides import wait_for
 from gd2raft.features.georep import accounts
+from gd2raft.features.georep.differences import TEST_FILE
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 long = pytest.mark.long
@@ -200,7 +201,8 @@ def test_a_check_finds_damage_that_stops_a_failover_until_it_is_repaired(sharded
     # This hole has no record, changes no time, and marks no directory that still has the file.
     sharded.shell("fallocate -p -o 0 -l 8K d/linked; touch d/other; mv d/other d/linked")
     primary.gd2("georep", "failover", "v")
-    assert trees.differences(here, there) == []
+    # The reverse session has just started, so its test file may be on its way.
+    assert trees.differences(here, there, TEST_FILE) == []
     assert stat.S_ISREG((there / "d/found").stat().st_mode)
 
 
