@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
+from gd2cli import known_faults
 from gd2cli.maintenance_commands import confirm_outage
 from gd2cli.problems import Problem
 from gd2cli.repair_commands import ACCEPT_LOSS
@@ -27,10 +28,6 @@ STYLES = {
     "stopped": "warn",
     "waiting": "warn",
 }
-MIGRATION_RISK = (
-    "\nnote: GlusterFS can undo a rename, a truncation or a change of attributes that a client "
-    "makes while the file is being moved, and can write an appended record twice"
-)
 MOVE_OLD = (
     "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
     "rebalance {} start"
@@ -128,7 +125,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body=body,
     )
     if action in ("start", "stop"):
-        risk = MIGRATION_RISK if action == "start" else ""
+        risk = known_faults.note(known_faults.MIGRATION) if action == "start" else ""
         show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n", risk)
     else:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
@@ -177,7 +174,7 @@ def rebalance(session: Session, words: Parsed) -> None:
         else ""
     )
     if action == "start" and not words.flag("fix-layout"):
-        hint = MIGRATION_RISK + hint
+        hint = known_faults.note(known_faults.MIGRATION) + hint
     show_job(session, words, answer, f"volume rebalance {action}: {name}: success\n", hint)
 
 

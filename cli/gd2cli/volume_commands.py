@@ -6,6 +6,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from gd2cli import known_faults
 from gd2cli.spec import Spec
 from gd2cli.volume_text import detail_text, status_text, tasks_text, volume_text, volumes_text
 from gd2cli.volume_words import CREATE as CREATE_GRAMMAR
@@ -16,11 +17,6 @@ if TYPE_CHECKING:
     from gd2cli.session import Session
 
 ALL_VOLUMES = ("", "all")
-
-DISPERSED_RISK = (
-    "\nnote: GlusterFS can damage a dispersed file that is being written when all peers lose power."
-    "\nIt can also undo a time that is set back while a brick is offline."
-)
 
 
 def create(session: Session, words: Parsed) -> None:
@@ -46,7 +42,7 @@ def clone(session: Session, words: Parsed) -> None:
 def made_text(how: str, volume: dict[str, Any]) -> str:
     return (
         f"volume {how}: {volume['name']}: success\nstart it to use it: gd2 volume start "
-        f"{volume['name']}{DISPERSED_RISK if 'Disperse' in volume['type'] else ''}"
+        f"{volume['name']}{known_faults.note(known_faults.of_volume_type(volume['type']))}"
     )
 
 

@@ -189,10 +189,13 @@ def test_process_details_are_shown_for_all_started_volumes(gd2, peer, what, line
     ]
 
 
-@pytest.mark.parametrize(("kind", "warns"), [("Disperse", True), ("Replicate", False)])
-def test_creating_a_dispersed_volume_warns_about_a_power_cut(gd2, peer, kind, warns):
-    bricks = [brick_info(host, "/b") for host in ("n1", "n2", "n3")]
-    peer.answers["POST /v1/volumes"] = (201, volume_info(kind, [subvol(kind, bricks)]))
-    layout = "disperse" if warns else "replica"
-    ran = gd2("volume", "create", "v1", layout, "3", "n1:/b", "n2:/b", "n3:/b", peers=peer)
-    assert ran.code == 0 and ("when all peers lose power" in ran.out) is warns
+@pytest.mark.parametrize(
+    "kind", ["Distribute", "Replicate", "Dist-Replicate", "Disperse", "Dist-Disperse"]
+)
+def test_creating_a_volume_warns_about_the_known_faults_of_its_type(gd2, peer, kind):
+    sets = [subvol(kind.removeprefix("Dist-"), [brick_info("n1", "/b")])]
+    peer.answers["POST /v1/volumes"] = (201, volume_info(kind, sets))
+    ran = gd2("volume", "create", "v1", "n1:/b", peers=peer)
+    assert ran.code == 0 and "power cut can undo the last renames" in ran.out
+    assert ("all peers lose power" in ran.out) is ("Disperse" in kind)
+    assert ("hard-linked file" in ran.out) is ("Replicate" in kind)

@@ -1,0 +1,33 @@
+"""Notes about the faults of GlusterFS that can lose a change and that gd2raft cannot prevent.
+
+A command prints a note when it exposes data to the fault. docs/operate/guarantees.md describes
+every fault, and bench/integrity/limits.py defines the ones that the benchmark meets.
+"""
+
+from __future__ import annotations
+
+MIGRATION = (
+    "A rename, a truncation or a change of attributes can be undone while the file is being moved.",
+    "A record that is appended while the file is being moved can be written twice.",
+)
+_EVERY_TYPE = (
+    "A power cut can undo the last renames and deletions, even after an fsync of the directory.",
+)
+_BY_TYPE = {
+    "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),
+    "Disperse": (
+        "A file that is being written can be damaged if all peers lose power or a disk fills up.",
+        "A file's time can revert if it is set back while a brick is offline.",
+    ),
+}
+
+
+def of_volume_type(volume_type: str) -> tuple[str, ...]:
+    """Return the faults that affect a volume, given its type as the REST API names it."""
+    return _EVERY_TYPE + _BY_TYPE.get(volume_type.removeprefix("Dist-"), ())
+
+
+def note(faults: tuple[str, ...]) -> str:
+    """Return the lines to append to a command's output."""
+    heading = "\nnote: GlusterFS has these limits (see docs/operate/guarantees.md in the manual):"
+    return "\n  ".join((heading, *faults))
