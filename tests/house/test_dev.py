@@ -86,6 +86,15 @@ def test_help_works_with_a_bare_python_and_names_every_command(words):
     ] == list(COMMANDS)
 
 
+@pytest.mark.parametrize("command", COMMANDS)
+def test_the_help_of_a_command_installs_nothing(module, monkeypatch, capsys, command):
+    monkeypatch.setattr(sys, "argv", ["dev", command, "--help"])
+    for name in ("one_at_a_time", "become"):
+        monkeypatch.setattr(module, name, lambda *_: pytest.fail("the command was run"))
+    assert module.main() == 0
+    assert module.COMMANDS[command].__doc__ in capsys.readouterr().out
+
+
 def test_an_unknown_command_is_a_usage_error_that_names_it():
     result = dev("dmeo")
     assert result.returncode == 2
