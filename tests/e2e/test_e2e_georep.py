@@ -19,6 +19,7 @@ from bench.georep import machine, sessions, trees
 from bench.georep.sites import GD2RAFT, Site, sites
 from bench.rig.namespaces import Host
 from gd2raft.features.georep import records, turns
+from gd2raft.features.georep.differences import TEST_FILE
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 long = pytest.mark.long
@@ -80,8 +81,7 @@ def test_two_commands_make_a_copy_that_a_planned_failover_takes_over_without_los
         for name in ("large", "private"):
             assert os.getxattr(there / "before" / name, "user.colour") == b"red"
         assert_read_only(here)
-        changed = [line for line in trees.differences(here, there) if "georep-check" not in line]
-        assert changed == []
+        assert trees.differences(here, there, TEST_FILE) == []
 
         (there / "before/large").rename(there / "renamed")
         (there / "new").write_text("written at the second site")
