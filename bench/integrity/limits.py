@@ -27,11 +27,22 @@ REBALANCE = (
 REPEATED_APPEND = "a rebalance can write an appended record twice as it moves the file"
 UNSYNCED_NAMES = "bricks ignore the fsync of a directory, so a power cut can undo changes of names"
 WRITE_HOLE = "a power cut of all peers can damage a dispersed file that is being written"
+SURPLUS_LINK = (
+    "self-heal can leave an old name of a hard-linked file on the replica that was offline"
+)
+REASONS = (
+    DISPERSED_TIME.reason,
+    REBALANCE,
+    REPEATED_APPEND,
+    UNSYNCED_NAMES,
+    WRITE_HOLE,
+    SURPLUS_LINK,
+)
 
 
 def surplus_link(linked_paths: Callable[[], Collection[str]]) -> Limit:
     return Limit(
-        "self-heal can leave an old name of a hard-linked file on the replica that was offline",
+        SURPLUS_LINK,
         lambda fault: any(fault.endswith(f"{path!r} should not exist") for path in linked_paths()),
     )
 

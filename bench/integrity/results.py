@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.common import report
+from bench.integrity import limits
 from bench.integrity.volume_types import TYPES
 from bench.rig.sides import NotDone
 
@@ -97,8 +98,18 @@ def table(runs: Sequence[Run]) -> list[list[str]]:
     return [["operation", *types], *rows]
 
 
+def limits_met(runs: Sequence[Run]) -> list[str]:
+    """Return a sentence for each limit that was met, with the cells that met it."""
+    excused = [result for run in runs for result in run.results if result.outcome == LIMIT]
+    return [
+        f"{reason.capitalize()}: {', '.join(names)}."
+        for reason in limits.REASONS
+        if (names := sorted({f"`{one.name}`" for one in excused if reason in one.reason}))
+    ]
+
+
 def write_docs(runs: Sequence[Run]) -> None:
-    facts = [run.totals() for run in runs]
+    facts = [run.totals() for run in runs] + limits_met(runs)
     outcomes = report.markdown(table(runs))
     report.write_section("integrity", "Data integrity", facts, outcomes)
     report.replace_section(report.DOCS / GUARANTEES, "integrity", outcomes)

@@ -94,7 +94,9 @@ def test_the_table_is_written_to_the_results_and_to_the_guarantees(
     guarantees.write_text((report.DOCS / GUARANTEES).read_text())
     monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
-    write_docs([Run(7, [Result("grow", "arbiter", "refused")], 9)])
+    excused = Result("shrink", "arbiter", "limit", f"{limits.REPEATED_APPEND} ('f' is too long)")
+    write_docs([Run(7, [Result("grow", "arbiter", "refused"), excused], 9)])
+    assert "record twice as it moves the file: `shrink/arbiter`.\n" in report.PAGE.read_text()
     assert "| grow | refused |" in report.PAGE.read_text()
     assert "| grow | refused |" in guarantees.read_text().partition("## What is not covered")[0]
 
