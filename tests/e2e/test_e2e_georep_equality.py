@@ -73,15 +73,23 @@ class Pair(NamedTuple):
         return self.primary.gd2("health", check=False).stdout
 
 
-def connect(primary: Site, secondary: Site, *options: str, before: str = "") -> Pair:
+def connect(
+    primary: Site, secondary: Site, *options: str, before: str = "", as_root: bool = False
+) -> Pair:
     for site, name in ((primary, "v"), (secondary, "w")):
         site.volume(name)
         if options:
             site.gluster("volume", "set", name, *options)
     pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
     pair.shell(before)
-    token = secondary.gd2("georep", "invite", "w").stdout.strip()
-    assert "arrived intact" in primary.gd2("georep", "create", "v", token).stdout
+    if as_root:
+        machine.allow_login(primary.hosts[0], secondary.hosts[0])
+        session = sessions.StockSession(primary, secondary, "v", "w")
+        session.create()
+        session.gluster("start")
+    else:
+        token = secondary.gd2("georep", "invite", "w").stdout.strip()
+        assert "arrived intact" in primary.gd2("georep", "create", "v", token).stdout
     return pair
 
 
@@ -279,6 +287,27 @@ def test_renames_and_deletions_arrive_although_a_rebalance_moves_the_files_betwe
         primary.gd2(*leaving, "start", "--wait")
         primary.gd2("georep", "resume", "v")
         primary.gd2(*leaving, "commit")
+        assert pair.differences() == []
+
+
+@pytest.mark.parametrize("as_root", [False, pytest.param(True, marks=long)])
+def test_a_file_is_sent_again_if_its_only_write_fails(as_root: bool) -> None:
+    with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
+        disk = f"{machine.BRICKS}/w"
+        secondary.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1p", "tmpfs", disk)
+        # With a reserve, the brick would soon refuse to open the file, which rsync does notice.
+        pair = connect(primary, secondary, "storage.reserve", "0", as_root=as_root)
+        pair.catch_up()
+        secondary.run("mount", "-o", "remount,size=6m", disk)  # `create` refuses a small secondary.
+        filler, copy = f"{disk}/.glusterfs/filler", secondary.hosts[0].path(f"{disk}/f")
+        secondary.run("cp", "--sparse=never", "/dev/zero", filler, check=False)
+        (pair.here / "f").write_bytes(os.urandom(40_000))
+
+        def has_tried() -> bool:
+            return (copy.exists() and copy.stat().st_size > 0) or "No space left" in pair.health()
+
+        wait_for("the worker has tried to send the file", has_tried, 90, every=1.0)
+        secondary.run("rm", filler)
         assert pair.differences() == []
 
 
@@ -514,14 +543,7 @@ def test_a_sharded_session_of_an_earlier_release_repairs_itself_after_the_upgrad
 @long
 def test_a_root_session_loses_no_shard() -> None:
     with sites(GD2RAFT, GD2RAFT) as (primary, secondary):
-        for site, name in ((primary, "v"), (secondary, "w")):
-            site.volume(name)
-            site.gluster("volume", "set", name, *SHARDED)
-        machine.allow_login(primary.hosts[0], secondary.hosts[0])
-        session = sessions.StockSession(primary, secondary, "v", "w")
-        session.create()
-        session.gluster("start")
-        pair = Pair(primary, secondary, primary.mount("v"), secondary.mount("w"))
+        pair = connect(primary, secondary, *SHARDED, as_root=True)
         pair.catch_up()
         pair.shell("for i in $(seq 40); do dd if=/dev/urandom of=$i bs=1M count=14; done")
         assert pair.differences() == []

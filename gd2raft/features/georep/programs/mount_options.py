@@ -5,11 +5,13 @@ FRESH = (
     "xlator-option=*-md-cache.pass-through=true",
     "xlator-option=*-nl-cache.pass-through=true",
     "xlator-option=*-quick-read.max-file-size=0",
-    "xlator-option=*-write-behind.flush-behind=off",
+    "xlator-option=*-write-behind.pass-through=true",
 )
 """Disables the caches that can outlive a change which keeps a file's size and time. The kernel still
 keeps names and attributes for a second, which is the shortest pause between two batches of changes.
-A write that fails is reported when the file is closed.
+
+Write-behind would report a failed write to the next `close` of any descriptor of that file. rsync
+first closes the one through which it read the old contents, ignores that result, and exits with 0.
 """
 GSYNCD_PID, CLIENT_PID = -1, -4
 """Clients with these pids may write to a read-only volume. The first sees each shard as a file of its

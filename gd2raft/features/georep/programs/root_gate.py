@@ -14,8 +14,21 @@ import shlex
 import sys
 from glob import glob
 from importlib import import_module
+from typing import Any
 
 PLACES = ("/usr/lib/*", "/usr/libexec", "/usr/lib", "/usr/local/libexec")
+UNBUFFERED = "xlator-option=*-write-behind.pass-through=true"
+"""Lets rsync see a failed write, as mount_options.py explains."""
+
+
+def mount_unbuffered(settings: Any) -> None:
+    get = settings.get
+
+    def with_option(name: str, *more: object, **named: object) -> Any:
+        value = get(name, *more, **named)
+        return f"{value} {UNBUFFERED}" if name == "gluster-params" else value
+
+    settings.get = with_option
 
 
 def run_gsyncd(words: list[str]) -> None:
@@ -25,6 +38,7 @@ def run_gsyncd(words: list[str]) -> None:
     sys.dont_write_bytecode = True
     sys.path[0], sys.argv = found[0], words
     setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
+    mount_unbuffered(import_module("gsyncdconfig"))
     import_module("gsyncd").main()
 
 
