@@ -14,7 +14,6 @@ from bench.integrity.tree import Tree
 from bench.rig.sides import NotDone, wait_for
 
 FILLER = f"{disks.BRICKS}/filler"
-"""Health asks for a repair with this reason if the active brick changes while the secondary is full."""
 ROOM_BYTES = 256 << 10
 """What a full secondary has left, so that files are created and then cannot be written whole."""
 

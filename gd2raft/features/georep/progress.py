@@ -53,6 +53,7 @@ class WorkerNotes(msgspec.Struct):
     attempts: int = 0
     error: str = ""
     cause: str = ""
+    cause_is_older: bool = False
     unlogged: int = 0
     unsearched: int = 0
     failed_ns: int = 0
@@ -60,6 +61,12 @@ class WorkerNotes(msgspec.Struct):
     rewrite: tuple[str, ...] = ()
     removed: tuple[str, ...] = ()
     finished: tuple[int, ...] = ()
+
+    def why_exited(self) -> str:
+        """Return the latest failure. The cause that an earlier worker found must not hide it."""
+        if self.cause and self.cause_is_older:
+            return f"{self.error}; before that: {self.cause}"
+        return self.cause or self.error or "without an error message"
 
 
 class Journal(msgspec.Struct, frozen=True):

@@ -213,7 +213,7 @@ class Workers:
 
     def _worker_fault(self, monitor: Monitor, seen: Observation) -> Fault:
         return self._diagnoses.get(monitor.session.id, (0, None))[1] or Fault(
-            f"the worker has exited ({seen.notes.cause or seen.notes.error or 'without an error message'})",
+            f"the worker has exited ({seen.notes.why_exited()})",
             f"it restarts after 10 s. If it fails again, see {monitor.logs}/gsyncd.log, and check "
             "the bricks and the free space of the secondary",
         )

@@ -78,7 +78,7 @@ class Notes(logging.Handler):
 
     def __init__(self, brick: Brick) -> None:
         super().__init__()
-        self.brick = brick
+        self.brick, self._has_explained = brick, False
         self.path = session_file("worker", brick.path, ".json")
         self.notes = read_json(self.path)
         host = option("--resource-remote").rpartition("@")[2]
@@ -95,6 +95,11 @@ class Notes(logging.Handler):
         if new := set(gfids) - known:
             mark = read_mark(self.brick.path, launch()["xattr_prefix"])
             self.update(**{note: sorted(known | new)}, failed_ns=time.time_ns(), failed_mark=mark)
+
+    def explain(self, cause: str) -> None:
+        """Record why this worker is about to exit, which gsyncd's own error would not say."""
+        self._has_explained = True
+        self.update(cause=cause, cause_is_older=False)
 
     def progressed(self) -> None:
         """Record that the worker has done its work, which alone ends an earlier fault."""
@@ -120,7 +125,8 @@ class Notes(logging.Handler):
             text = f"{program} exited with code {code.rstrip('}]')}"
         error = record.exc_info[1] if record.exc_info else None
         text = f"{type(error).__name__}: {error}" if error else text
-        self.update(error=printable(self.brick.with_paths(text)))
+        text = printable(self.brick.with_paths(text))
+        self.update(error=text, cause_is_older=not self._has_explained)
 
 
 def printable(text: str) -> str:

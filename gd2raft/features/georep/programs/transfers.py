@@ -27,6 +27,9 @@ GONE = (errno.ENOENT, errno.ESTALE)
 RSYNC_COST_BYTES, FILE_COST_BYTES = 4 << 20, 128 << 10
 RSYNC_FATAL, RSYNC_PARTIAL = 11, 23
 RSYNC_ERROR = re.compile(r'"(.+)".*: (.+) \((\d+)\)$', re.MULTILINE)
+RSYNC_WRITE = re.compile(r"(?:write|close) failed on .*")
+NO_QUORUM = ", which means that bricks of the secondary are offline or have no room"
+"""Replicas that store different parts of a write lose their quorum, and the client gets ENOTCONN."""
 OTHERS_S = 10.0
 """How long a worker that must exit waits for its other transfers to report their failed writes."""
 
@@ -142,8 +145,9 @@ class Transfers:
         """Return the finished rsync, and the files that had no error of their own."""
         self._rsync.options, self._rsync.errors = option.split(), ""
         run = rsync(list(gfids), log_err=last_try)
-        errors = _errors(self._rsync.errors or "") if run.returncode else []
-        torn = {gfids.get(name) for name, _, number in errors if number in FAILED_WRITE}
+        output = (self._rsync.errors or "") if run.returncode else ""
+        errors, writes = _errors(output), _errors("\n".join(RSYNC_WRITE.findall(output)))
+        torn = {gfids.get(each[0]) for each in errors if each[2] in FAILED_WRITE or each in writes}
         if any(number in NO_ROOM for _, _, number in errors):
             files = (gfid for gfid in gfids.values() if not self._brick.directory(gfid))
             torn.update(self.written, files)
@@ -151,7 +155,8 @@ class Transfers:
             self._notes.add_unfinished("rewrite", filter(None, torn))
             for name, reason, _ in (each for each in errors if each[2] in OF_VOLUME):
                 run.returncode, path = RSYNC_FATAL, printable(self._brick.with_paths(name))
-                self._notes.update(cause=f"cannot copy {path}: {reason}")
+                hint = NO_QUORUM if (name, reason, errno.ENOTCONN) in writes else ""
+                self._notes.explain(f"cannot copy {path}: {reason}{hint}")
                 return run, gfids
         others = dict(gfids)
         for name, reason, number in errors:

@@ -81,8 +81,8 @@ class Unwritable:
     def _wait_for_room(self, gfid: str) -> NoReturn:
         """Exit, so that the batch is repeated later. If a new copy fails too, the volume is at fault."""
         path = printable(self._brick.path_of(gfid))
-        self._notes.update(
-            cause=f"cannot copy {path}: even a new copy fails with an I/O error, which on a "
+        self._notes.explain(
+            f"cannot copy {path}: even a new copy fails with an I/O error, which on a "
             "dispersed secondary usually means: No space left on device"
         )
         raise OSError(errno.EIO, os.strerror(errno.EIO), path)
