@@ -162,6 +162,8 @@ class Cell:
         """Compare a fresh mount with the model, and return what it shows."""
         path = (pool or self.pool).fresh_mount(volume or self.volume, *options)
         try:
+            if options:  # They choose the bricks to read, so the mount has no redundancy.
+                self.pool.clients.until_connected(path)
             found, faults = self.workload.inspect(path, recording)
         finally:
             self.pool.clients.unmount(path)

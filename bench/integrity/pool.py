@@ -78,6 +78,20 @@ class Client:
         self.host.run(["glusterfs", *options, *more, target])
         return str(target)
 
+    def until_connected(self, path: str) -> None:
+        """Wait until a mount has reached all its bricks.
+
+        When two handshakes end at once, a client of a snapshot can reject one with "volume-id
+        changed", although the ids are equal. It then mounts without that brick, and tries again.
+        """
+        script = 'grep -h "^connected" "$0"/.meta/graphs/active/*-client-*/private'
+
+        def is_connected() -> bool:
+            lines = self.host.run(["sh", "-c", script, path]).stdout.splitlines()
+            return all(line.endswith("1") for line in lines)
+
+        wait_for(f"{path} has reached all its bricks", is_connected, every=POLL_S)
+
     def unmount(self, path: str) -> None:
         self.host.run(["umount", "--lazy", "--no-canonicalize", path], check=False)
 
