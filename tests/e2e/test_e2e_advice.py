@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
-import signal
 
 import pytest
+from kit.backups import copy_state
 from kit.machine import tmpfs
 from kit.network import health_says, healthy, reaches_all, warnings_of
 from kit.peer import Peer
@@ -100,9 +99,7 @@ def test_a_cloned_peer_joins_as_advised_and_a_detach_keeps_the_quorum(
 
     copy.kill()
     shutil.rmtree(copy.state)
-    os.kill(second.pid, signal.SIGSTOP)
-    shutil.copytree(second.state, copy.state)
-    os.kill(second.pid, signal.SIGCONT)
+    copy_state(second, copy.state)
     copy.start().ready()
     assert "as a new peer" in first.gd2("peer", "probe", copy.address).err
     copy.kill()

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from kit.backups import back_up
 from kit.machine import run_well
 from kit.network import defaults, knows
 from kit.peer import BIN, PEER_PORT, Peer
@@ -124,11 +125,7 @@ def test_a_detached_machines_credentials_become_invalid_without_failing_any_requ
     first, second, gone = pool.peers
     ca = Path("tls/services/ca.pem")
     until(lambda: (gone.state / ca).read_text() == (first.state / ca).read_text(), "one authority")
-    files = shutil.copytree(
-        gone.state,
-        tmp_path / "kept",
-        ignore=shutil.ignore_patterns("raft", "own.*", "made.*", ".*"),
-    )
+    files = back_up(gone)
     kept = (files / "auth").read_text().strip()
     token = invited(first)
     (tmp_path / "ann").write_text(

@@ -7,11 +7,11 @@ mounted clients keep running.
 from __future__ import annotations
 
 import itertools
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.backups import copy_state
 from kit.moves import known_at, move, other_address, place_of, settle_at
 from kit.peer import PEER_PORT, REST_PORT, Peer
 from kit.pool import NO_SPINNING, MakePool, Pool, open_pool
@@ -302,7 +302,7 @@ def test_a_copied_state_directory_at_another_address_does_not_replace_the_peer(
     pool.online("v")
     place = place_of(original.id, pool[0])
     bricks = original.brick_pids()
-    shutil.copytree(original.state, copy.state, ignore=shutil.ignore_patterns("lock"))
+    copy_state(original, copy.state)
     pool.peers.append(copy)
     try:
         copy.start()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from kit.backups import back_up
 from kit.pool import MakePool
 from kit.waiting import until
 
@@ -33,6 +34,6 @@ def test_a_user_created_on_one_peer_is_known_on_all_and_limited_by_the_role(
     pool[0].gd2_done("user", "remove", "ann")
     assert pool[0].gd2(*ann, "volume", "list").code != 0
     for peer in pool:
-        state = peer.machine.seen(peer.state)
+        state = back_up(peer)
         for file in (f for f in state.rglob("*") if f.is_file()):
             assert secret.read_bytes() not in file.read_bytes(), f"{file} has the secret"

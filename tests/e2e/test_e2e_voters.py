@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.backups import copy_state
 from kit.peer import Peer
 from kit.pool import MakePool, Pool, open_pool
 from kit.waiting import pause, until
@@ -24,16 +25,6 @@ def five(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
 def voters(peer: Peer) -> list[str]:
     found: list[str] = peer.get("/v1/cluster/voters")["voters"]
     return found
-
-
-def copy_state(original: Peer, copy: Peer) -> None:
-    """Copy a running daemon's state, and retry if it renames a file meanwhile."""
-
-    def copied() -> Path:
-        shutil.rmtree(copy.state, ignore_errors=True)
-        return shutil.copytree(original.state, copy.state)
-
-    until(copied, f"the state of {original} is copied")
 
 
 @pytest.mark.timeout(300)
@@ -192,7 +183,7 @@ def test_a_copy_of_the_leader_exits_with_a_message_and_the_original_continues(
         peer.ready()
     pool.form(3)
     original = pool.leader(members)
-    copy_state(original, copy)
+    copy_state(original, copy.state)
     copy.altered(
         "import gd2raft.peers.history.duplicate_identity as d; d.PATIENCE_S = 5.0",
         after_imports=True,
@@ -221,7 +212,7 @@ def test_a_copy_of_a_voter_has_no_vote_also_when_another_voter_meets_it_first(
     pool.form(3)
     original = pool.leader(members)
     second, third = (peer for peer in members if peer is not original)
-    copy_state(original, copy)
+    copy_state(original, copy.state)
     copy.start()
     pause(2.0)  # It dials the others. The result must not depend on the timing.
     third.kill()

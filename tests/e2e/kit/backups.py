@@ -22,15 +22,26 @@ def power_off(*peers: Peer) -> None:
         until(lambda peer=peer: not peer.machine.gluster_processes(), f"{peer} is off")
 
 
-def back_up(peer: Peer, name: str = "backup") -> Path:
+def is_stopped(pid: int) -> bool:
+    """Check every thread, because each finishes its current file operation after SIGSTOP."""
+    threads = Path(f"/proc/{pid}/task").iterdir()
+    return all("State:\tT" in (thread / "status").read_text() for thread in threads)
+
+
+def copy_state(peer: Peer, target: Path) -> Path:
     """Copy the state directory at one instant, as a snapshot of a virtual machine does."""
     assert peer.process is not None
     peer.process.send_signal(signal.SIGSTOP)
     try:
-        return Path(shutil.copytree(peer.state, peer.directory / name, symlinks=True))
+        until(lambda: is_stopped(peer.pid), f"the daemon of {peer} has stopped")
+        return Path(shutil.copytree(peer.state, target, symlinks=True))
     finally:
         with contextlib.suppress(ProcessLookupError):
             peer.process.send_signal(signal.SIGCONT)
+
+
+def back_up(peer: Peer, name: str = "backup") -> Path:
+    return copy_state(peer, peer.directory / name)
 
 
 def restore(peer: Peer, backup: Path) -> Peer:
