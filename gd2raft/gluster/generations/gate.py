@@ -34,8 +34,9 @@ STALE = "it holds a stale copy"
 
 
 class Hearing(NamedTuple):
-    """The reports of a brick's witnesses by brick id, and the witnesses whose peer is silent."""
+    """A brick's stamp, its witnesses' reports by brick id, and those whose peer is silent."""
 
+    stamp: Stamp
     reports: Mapping[str, Report]
     silent: list[model.Brick]
 
@@ -63,10 +64,9 @@ class Gate:
             return 0
         async with local.lock:
             known, local.stamp = local.stamp, None
-            if (stamp := await local.read()) is None:
-                return 0  # The process reports what is wrong with the directory.
             # A brick that only crashed while this daemon watched need not wait for anyone.
-            stamp = await self._examine(local, stamp, patient=known is None)
+            if (stamp := await self._examine(local, patient=known is None)) is None:
+                return 0  # The process reports what is wrong with the directory.
             await local.note_interrupted_writes()
             local.begin(stamp)
             if enabled(self._context.view(), "brick-generations"):
@@ -83,22 +83,18 @@ class Gate:
             return local.held
         with contextlib.suppress(OSError):
             async with local.lock:
-                if (stamp := await local.read()) is not None:
-                    online = self._context.online()
-                    peers = {witness.peer_id for witness in local.witnesses}
-                    hearing = await self._hear(local, stamp, peers & online)
-                    local.judge(stamp, heard=not hearing.silent)
+                peers = {witness.peer_id for witness in local.witnesses}
+                await self._judge(local, peers & self._context.online())
         return local.held
 
-    async def _examine(self, local: LocalBrick, stamp: Stamp, *, patient: bool) -> Stamp:
+    async def _examine(self, local: LocalBrick, *, patient: bool) -> Stamp | None:
         patient &= local.redundant and enabled(self._context.view(), "brick-generations")
         deadline = loop_time() + STOP_S
-        while True:
-            hearing = await self._hear(local, stamp, {b.peer_id for b in local.witnesses})
-            local.judge(stamp, heard=not hearing.silent)
+        while hearing := await self._judge(local, {b.peer_id for b in local.witnesses}):
+            stamp = hearing.stamp
             if local.held:
                 raise Refusal(STALE, "run `gd2 health` for the command that refills it")
-            if stale := self._stale_and_running(local, stamp, hearing):
+            if stale := self._stale_and_running(local, hearing):
                 if loop_time() > deadline:
                     raise Refusal(
                         f"brick {stale} was rolled back and has not stopped yet",
@@ -110,6 +106,23 @@ class Gate:
                 await self._check_not_served(local, stamp, hearing.silent)
                 return stamp
             await asyncio.sleep(AGAIN_S)
+        return None
+
+    async def _judge(self, local: LocalBrick, peers: set[str]) -> Hearing | None:
+        """Ask the witnesses on these peers and judge the brick. Return None if it is missing.
+
+        A command may trust, refill or restore the brick meanwhile. The stamp that was read then no
+        longer applies, so the hearing is repeated.
+        """
+        while True:
+            epoch = local.brick.epoch
+            if (stamp := await local.read()) is None:
+                return None
+            hearing = await self._hear(local, stamp, peers)
+            self.bricks.at(local.brick.path)  # This updates the brick's record.
+            if local.brick.epoch == epoch:
+                local.judge(stamp, heard=not hearing.silent)
+                return hearing
 
     async def _hear(self, local: LocalBrick, stamp: Stamp, peers: set[str]) -> Hearing:
         answers = await asyncio.gather(
@@ -117,14 +130,14 @@ class Gate:
         )
         answered = {peer for peer, answer in zip(peers, answers, strict=True) if answer is not None}
         reports = {report.stamp.brick: report for answer in answers for report in answer or ()}
-        return Hearing(reports, [b for b in local.witnesses if b.peer_id not in answered])
+        return Hearing(stamp, reports, [b for b in local.witnesses if b.peer_id not in answered])
 
-    def _stale_and_running(self, local: LocalBrick, stamp: Stamp, hearing: Hearing) -> str:
+    def _stale_and_running(self, local: LocalBrick, hearing: Hearing) -> str:
         """Return the name of a running witness that this brick knows to be stale, or ""."""
         for witness in local.witnesses if local.redundant else ():
             if (report := hearing.reports.get(witness.id)) is None or not report.running:
                 continue
-            rolled_back = not report.stamp.includes(stamp.seen.get(witness.id))
+            rolled_back = not report.stamp.includes(hearing.stamp.seen.get(witness.id))
             if rolled_back or generations.is_left_behind(witness):
                 return brick_name(self._context.view(), witness)
         return ""

@@ -96,7 +96,7 @@ class LocalBrick:
         """Note what a witness remembers, and stop the brick if that proves a rollback."""
         if stamp.includes(remembered) or not stamp.includes(self.memory.witnessed):
             return
-        if generations.is_left_behind(self.brick):
+        if generations.is_left_behind(self.brick) or generations.is_void(self.brick, stamp):
             return
         self._remember(replace(self.memory, witnessed=remembered, witness=witness))
         self.judge(stamp, heard=True)
