@@ -34,6 +34,8 @@ rm -rf var/lib/gd2raft var/log/gd2raft etc/gd2raft opt/gd2raft opt/gd2raft.tar e
 rm -f root/.bashrc  # of whoever works here: bash reads it for each command that comes by ssh
 rm -f etc/fstab
 [ "$base" != / ] || rm -f var/lib/apt/lists/*_*  # no way to Debian anyway, and apt reads them all again each time
+# Ansible marks the packages that it needs as manual. Which of them are automatic differs between machines.
+[ "$base" != / ] || : > var/lib/apt/extended_states
 touch etc/fstab
 cp "$directory/hosts" etc/hosts
 uname -n > etc/hostname
