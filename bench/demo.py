@@ -204,11 +204,12 @@ def undo_killed() -> list[Path]:
 def clean() -> int:
     """Clean up after every demo and `bench peers` whose own process has exited.
 
-    A run that is still active is only reported.
+    A run that is still active is only reported. A directory without a pid file is not ours,
+    whatever its name.
     """
     place = Path(tempfile.gettempdir())
-    found = {known.parent for known in place.glob(f"{BENCH_PREFIX}*/bench.pid")}
-    directories = [*sorted(place.glob(f"{PREFIX}*")), *sorted(found.union(undo_killed()))]
+    pid_files = (*place.glob(f"{PREFIX}*/demo.pid"), *place.glob(f"{BENCH_PREFIX}*/bench.pid"))
+    directories = sorted({file.parent for file in pid_files}.union(undo_killed()))
     for directory in directories:
         if pid := owner_alive(directory):
             say(

@@ -74,6 +74,7 @@ def test_the_leftovers_of_a_killed_demo_or_benchmark_are_stopped_and_removed(
 def test_other_programs_and_other_directories_are_left_alone(tmp_path, start):
     directory = tmp_path / "gd2raft-demo-old"
     directory.mkdir()
+    (directory / "demo.pid").write_text("4194999\n")
     reader = start(tmp_path / "bin" / "tail", directory / "daemon.log")
     brick = start(tmp_path / "bin" / "glusterfsd", f"{directory}er/brick")
     assert clean(tmp_path).returncode == 0
@@ -96,6 +97,18 @@ def test_a_run_that_is_still_active_is_named_and_left_alone(tmp_path, start, nam
     assert f"still runs as pid {owner.pid}" in result.stdout
     assert directory.exists()
     assert (owner.poll(), brick.poll()) == (None, None)
+
+
+@pytest.mark.parametrize(
+    "name", ["gd2raft-demo-notes/todo", "gd2raft-demo-output.txt", "gd2-peers-results/1000.json"]
+)
+def test_a_users_file_with_a_similar_name_is_kept(tmp_path, name):
+    file = tmp_path / name
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("mine")
+    result = clean(tmp_path)
+    assert result.returncode == 0, result.stderr
+    assert file.read_text() == "mine"
 
 
 def test_clean_reports_when_there_are_no_leftovers(tmp_path):
