@@ -8,6 +8,8 @@ import signal
 from pathlib import Path
 from typing import Any
 
+from gd2raft.devices.pause import is_stopped
+
 from .peer import Peer
 from .waiting import until
 
@@ -22,17 +24,12 @@ def power_off(*peers: Peer) -> None:
         until(lambda peer=peer: not peer.machine.gluster_processes(), f"{peer} is off")
 
 
-def is_stopped(pid: int) -> bool:
-    """Check every thread, because each finishes its current file operation after SIGSTOP."""
-    threads = Path(f"/proc/{pid}/task").iterdir()
-    return all("State:\tT" in (thread / "status").read_text() for thread in threads)
-
-
 def copy_state(peer: Peer, target: Path) -> Path:
     """Copy the state directory at one instant, as a snapshot of a virtual machine does."""
     assert peer.process is not None
     peer.process.send_signal(signal.SIGSTOP)
     try:
+        # Each thread finishes its current file operation after SIGSTOP.
         until(lambda: is_stopped(peer.pid), f"the daemon of {peer} has stopped")
         return Path(shutil.copytree(peer.state, target, symlinks=True))
     finally:
