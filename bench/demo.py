@@ -156,7 +156,7 @@ def end_all(directory: Path) -> None:
     end_processes(directory, GLUSTER)
     left = [*map(str, processes_of(directory)), *mounts_of(directory)]
     if left:
-        raise Failed(f"could not end {', '.join(left)} of {directory}")
+        raise Failed(f"these processes and mounts of {directory} remain: {', '.join(left)}")
 
 
 def owner_alive(directory: Path) -> int:
@@ -196,7 +196,7 @@ def undo_killed() -> list[Path]:
                 say(f"{file} can't be set back to {text}: {error.strerror}")
         for name in left["remove"]:
             Path(name).unlink(missing_ok=True)
-        say(f"{note}: undone what a killed benchmark had set")
+        say(f"{note}: the changes of a killed benchmark were undone")
         directories.append(Path(left["folder"]))
     return [directory for directory in directories if directory.exists()]
 
@@ -213,7 +213,7 @@ def clean() -> int:
     for directory in directories:
         if pid := owner_alive(directory):
             say(
-                f"{directory}: whose it is still runs as pid {pid}; end that with Ctrl-C or kill {pid}"
+                f"{directory}: its demo or benchmark still runs as pid {pid}. Stop it with Ctrl-C or kill {pid}."
             )
             continue
         count = len(processes_of(directory))
@@ -222,7 +222,7 @@ def clean() -> int:
             # Its owner may be exiting and removing it too.
             with contextlib.suppress(FileNotFoundError):
                 shutil.rmtree(directory)
-        say(f"{directory}: removed, {count} processes ended")
+        say(f"{directory}: removed, {count} processes stopped")
     if not directories:
         say("no demo or benchmark left anything behind")
     return 0
@@ -268,7 +268,7 @@ class Peer:
         if self.process is None or self.process.poll() is not None:
             lines = self.log.read_text(errors="replace").strip().splitlines()
             raise Failed(
-                f"the daemon on {self.address} ended: {lines[-1] if lines else 'without a word'}"
+                f"the daemon on {self.address} exited: {lines[-1] if lines else 'its log is empty'}"
             )
         with HTTP.open(f"{self.url}/ping", timeout=2) as reply:
             return bool(reply.status == 200)
@@ -384,7 +384,7 @@ class Demo:
     def lose_a_daemon(self) -> None:
         victim, before = self.peers[0], self.all_bricks()
         say(
-            "\nThe daemon that served this mount is killed. Bricks and mount keep running, and the other two take changes."
+            "\nThe daemon that served this mount is killed. Bricks and mount keep running, and the other two daemons accept changes."
         )
         victim.kill()
         (self.mount_point / "while-it-is-away").write_text("written without it\n")
@@ -395,10 +395,10 @@ class Demo:
         say("\nAfter a restart, it adopts its running brick and receives the change.")
         victim.start()
         victim.wait_until_up()
-        wait_for("it knows the change", self.change_known, START_WAIT_S)
+        wait_for("the restarted daemon has the change", self.change_known, START_WAIT_S)
         after = wait_for("the bricks are adopted", self.all_bricks, START_WAIT_S)
         if after != before:
-            raise Failed(f"the bricks should have gone on as {before}, and are {after}")
+            raise Failed(f"the pids of the bricks changed from {before} to {after}")
         self.gd2("volume", "info", "demo")
         say(
             f"    the same brick processes as before: {', '.join(map(str, sorted(after.values())))}"
@@ -412,14 +412,14 @@ class Demo:
     def what_next(self) -> None:
         first, second, third = self.peers
         say(
-            f"\nIt is yours now. In another terminal, in {Path.cwd()}:\n"
+            f"\nThe pool is ready for you. Try these commands as root in another terminal, in {Path.cwd()}:\n"
             f'    export GD2_ENDPOINTS={first.url},{second.url},{third.url} GD2_AUTH_SECRET="$(cat {first.secret})"\n'
             f"    .venv/bin/gd2 cluster status\n"
             f"    .venv/bin/gd2 volume status demo        # then kill -9 a brick by its pid, and look again\n"
             f"    .venv/bin/gd2 volume get demo all\n"
             f"    kill -9 $(cat {self.directory}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
-            f"    .venv/bin/gd2raft --config {first.config}    # and back\n"
-            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here ends everything and removes the directory."
+            f"    for p in {self.directory}/peer*; do .venv/bin/gd2raft --config $p/gd2raft.toml 2>> $p/daemon.log & echo $! > $p/daemon.pid; done    # start the daemons again\n"
+            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here stops everything and removes the directory."
         )
 
 
@@ -465,11 +465,11 @@ def finish(directory: Path, code: int) -> int:
     try:
         end_all(directory)
     except Failed as error:
-        say(f"{error}; ./dev clean tries again")
+        say(f"{error}. Run ./dev clean to try again.")
         return 1
     if code != 1:
         shutil.rmtree(directory)
-    say("\nEverything that the demo started has ended.")
+    say("\nEverything that the demo started has stopped.")
     return code
 
 

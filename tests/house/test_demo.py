@@ -66,7 +66,7 @@ def test_the_leftovers_of_a_killed_demo_or_benchmark_are_stopped_and_removed(
     ]
     result = clean(tmp_path)
     assert result.returncode == 0, result.stderr
-    assert result.stdout == f"{directory}: removed, 3 processes ended\n"
+    assert result.stdout == f"{directory}: removed, 3 processes stopped\n"
     assert all(process.wait(20) != 0 for process in left)
     assert not directory.exists()
 

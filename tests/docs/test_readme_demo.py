@@ -1,0 +1,103 @@
+"""Runs the README's demo at a terminal, follows its suggestions, and stops it in several ways."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+from docs_console import ROOT
+from docs_shell import Shell
+from kit.waiting import until
+
+from bench import demo
+
+pytestmark = pytest.mark.real
+
+CTRL_C = b"\x03"
+STOP_S = 90
+PROGRAM = (sys.executable, demo.__file__)
+
+
+class Terminal:
+    """A pseudo-terminal in which the demo runs, with a private temporary directory."""
+
+    def __init__(self, place):
+        self.place = place
+        self.environment = {**os.environ, "TMPDIR": str(place)}
+        ours, theirs = os.openpty()
+        self.device = os.fdopen(ours, "r+b", buffering=0)
+        self.process = subprocess.Popen(
+            ["setsid", "--ctty", *PROGRAM],
+            cwd=ROOT,
+            env=self.environment,
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+        )
+        os.close(theirs)
+
+    def lines_before(self, text):
+        lines = []
+        with contextlib.suppress(OSError):  # Reading fails with EIO once the demo has exited.
+            for line in map(bytes.decode, self.device):
+                if text in line:
+                    return lines
+                lines.append(line.strip())
+        pytest.fail("\n".join([f"The demo exited before it printed {text!r}:", *lines]))
+
+    def leftovers(self):
+        return [*demo.processes_of(self.place), *demo.mounts_of(self.place), *self.place.iterdir()]
+
+
+@pytest.fixture
+def terminal():
+    # The path is short because it contains sockets.
+    opened = Terminal(Path(tempfile.mkdtemp(prefix="gd2-")))
+    yield opened
+    opened.process.kill()
+    opened.process.wait(STOP_S)
+    opened.device.close()
+    demo.end_all(opened.place)
+    shutil.rmtree(opened.place)
+
+
+def test_the_suggested_commands_work_and_ctrl_c_leaves_nothing(terminal):
+    terminal.lines_before("Try these commands")
+    commands = terminal.lines_before("Ctrl-C here")
+    (file,) = terminal.place.glob("*/mnt/hello")
+    written = file.read_bytes()
+    with contextlib.closing(Shell(ROOT)) as shell:
+        for command in commands:
+            output = shell.run(command)
+            assert output.code == 0, f"$ {command}\n{output.lines}"
+            if command.startswith("kill"):
+                until(lambda: not demo.processes_of(terminal.place, (demo.DAEMON,)), "they exit")
+        change = ".venv/bin/gd2 volume set demo performance.io-cache off"
+        until(lambda: shell.run(change).code == 0, "the restarted daemons accept a change")
+        assert file.read_bytes() == written
+        terminal.device.write(CTRL_C)
+        assert terminal.process.wait(STOP_S) == 0
+        assert not terminal.leftovers()
+
+
+def test_closing_the_terminal_while_the_volume_starts_leaves_nothing(terminal):
+    terminal.lines_before("volume start demo")
+    until(lambda: demo.processes_of(terminal.place, demo.GLUSTER), "a brick has started")
+    terminal.device.close()
+    terminal.process.wait(STOP_S)
+    assert not terminal.leftovers()
+
+
+def test_clean_removes_what_a_killed_demo_left(terminal):
+    terminal.lines_before("Ctrl-C here")
+    terminal.process.kill()
+    terminal.process.wait(STOP_S)
+    assert demo.mounts_of(terminal.place)
+    subprocess.run([*PROGRAM, "--clean"], env=terminal.environment, check=True, timeout=STOP_S)
+    assert not terminal.leftovers()
