@@ -246,6 +246,8 @@ class Peer:
         self.config.write_text(
             f'localstatedir = "{directory}/state"\nrundir = "{directory}/run"\nlogdir = "{directory}/log"\nlogfile = "-"\n'
             f'peeraddress = "{address}:{PORTS[1]}"\nclientaddress = "{address}:{PORTS[0]}"\n'
+            # The defaults would run this machine's hook scripts and answer its `gluster` command.
+            f'hooksdir = "{directory}/hooks"\nglusterdsocket = ""\n'
         )
 
     def start(self) -> None:

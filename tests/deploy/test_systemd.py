@@ -66,7 +66,7 @@ def daemon(directory: Path, address: str) -> subprocess.Popen[bytes]:
     }
     with (directory / "out").open("wb") as out:
         return subprocess.Popen(
-            [DAEMON, *dirs, *addresses],
+            [DAEMON, *dirs, *addresses, "--glusterdsocket="],
             env={**os.environ, **variables},
             stdin=subprocess.DEVNULL,
             stdout=out,

@@ -10,6 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+import psutil
 import pytest
 from docs_console import ROOT
 from docs_shell import Shell
@@ -84,6 +85,16 @@ def test_the_suggested_commands_work_and_ctrl_c_leaves_nothing(terminal):
         terminal.device.write(CTRL_C)
         assert terminal.process.wait(STOP_S) == 0
         assert not terminal.leftovers()
+
+
+def test_the_demo_uses_neither_the_machines_hooks_nor_glusterds_socket(terminal):
+    terminal.lines_before("Ctrl-C here")
+    peers = list(terminal.place.glob("*/peer?"))
+    assert len(peers) == 3
+    for peer in peers:
+        assert "/var/lib/glusterd" not in (peer / "daemon.log").read_text()
+        daemon = psutil.Process(int((peer / "daemon.pid").read_text()))
+        assert not [s for s in daemon.net_connections("unix") if s.laddr.startswith("/run/")]
 
 
 def test_closing_the_terminal_while_the_volume_starts_leaves_nothing(terminal):

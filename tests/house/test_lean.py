@@ -91,6 +91,7 @@ def test_a_running_daemon_collects_garbage_but_skips_objects_from_startup(
         "-",
     ]
     words += ["--peeraddress", f"{OWN_ADDRESS}:24008", "--clientaddress", f"{OWN_ADDRESS}:24007"]
+    words += ["--hooksdir", tmp_path / "hooks", "--glusterdsocket="]
     done = subprocess.run(
         [sys.executable, "-c", UP, *words], capture_output=True, text=True, timeout=90
     )
