@@ -421,7 +421,8 @@ class Demo:
             f"    .venv/bin/gd2 volume get demo all\n"
             f"    kill -9 $(cat {self.directory}/peer*/daemon.pid); ls -l {self.mount_point}    # no daemon at all: the volume keeps working\n"
             f"    for p in {self.directory}/peer*; do .venv/bin/gd2raft --config $p/gd2raft.toml 2>> $p/daemon.log & echo $! > $p/daemon.pid; done    # start the daemons again\n"
-            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here stops everything and removes the directory."
+            f"The logs are in {self.directory}/peer*/daemon.log. Ctrl-C here stops everything and removes the directory.\n"
+            "If this demo is killed instead, run ./dev clean."
         )
 
 
@@ -464,6 +465,8 @@ def finish(directory: Path, code: int) -> int:
     """Stop everything, whatever the outcome. A second Ctrl-C does not interrupt this."""
     for number in ENDING:
         signal.signal(number, signal.SIG_IGN)
+    with contextlib.suppress(OSError):  # The terminal may have been closed.
+        say("\nStopping the demo. This can take a few seconds.")
     try:
         end_all(directory)
     except Failed as error:
@@ -471,7 +474,7 @@ def finish(directory: Path, code: int) -> int:
         return 1
     if code != 1:
         shutil.rmtree(directory)
-    say("\nEverything that the demo started has stopped.")
+    say("Everything that the demo started has stopped.")
     return code
 
 
@@ -480,9 +483,7 @@ def main() -> int:
         prog="./dev demo", description=__doc__.splitlines()[0] if __doc__ else None
     )
     parser.add_argument("--once", action="store_true", help="stop and clean up after the last step")
-    parser.add_argument(
-        "--clean", action="store_true", help="only stop what earlier demos left behind"
-    )
+    parser.add_argument("--clean", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     if arguments.clean:
