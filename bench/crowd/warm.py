@@ -50,7 +50,7 @@ def live_once(directory: Path, addresses: tuple[str, str]) -> None:
 def _configured(place: Path, address: str) -> Path:
     place.mkdir(parents=True)
     path = place / "gd2raft.toml"
-    path.write_text(settings(place, address, "WARNING"))
+    path.write_text(settings(place, address, "WARNING") + 'glusterdsocket = ""\n')
     return path
 
 
