@@ -57,6 +57,28 @@ def test_the_daemon_on_the_machines_socket_keeps_glusterds_files(make_pool: Make
     assert shell(first, f"ls -A {VOLS}") == ""
 
 
+@pytest.mark.parametrize("is_large", [False, True])
+def test_a_running_bricks_pid_file_does_not_wait_for_a_pause(
+    make_pool: MakePool, is_large: bool
+) -> None:
+    """Only a large peer pauses between updates, and a `gluster` query does not wait for that."""
+    pool = defaults(make_pool(1, "namespaces"), glusterdsocket="/run/glusterd.socket")
+    pool[0].altered(
+        "import gd2raft.gluster.glusterd_files.keeper as k; k.PAUSE_FACTOR = k.PAUSE_MAX_S = 1e7"
+        + ("; k.FEW_PROCESSES = -1" if is_large else ""),
+        after_imports=True,
+    )
+    pool.start().create("v")
+    pool[0].gd2_done("volume", "start", "v")
+    (pid,) = pool.online("v").values()
+    machine, read = pool[0].machine, "cat /run/gluster/vols/v/*.pid"
+    if is_large:
+        assert " Y " in shell(machine, "gluster volume status v")
+    else:
+        until(lambda: shell(machine, read), "the pid file exists")
+    assert shell(machine, read) == str(pid)
+
+
 def test_the_entry_point_starts_the_daemon_as_init_scripts_expect(make_pool: MakePool) -> None:
     peer = make_pool(1, "namespaces")[0]
     machine, work = peer.machine, peer.directory / "work"

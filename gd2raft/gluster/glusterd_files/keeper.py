@@ -32,6 +32,8 @@ PAUSE_FACTOR, PAUSE_MAX_S = 20, 5.0
 """An update of the pid files visits every process. While hundreds of bricks start, each update is
 followed by a pause of this multiple of its processor time, so that it does not delay them.
 """
+FEW_PROCESSES = 32
+"""A peer with at most this many processes never pauses."""
 
 log = structlog.get_logger("glusterd-files")
 
@@ -53,6 +55,7 @@ class GlusterdFiles:
         self._features = features
         self._wake = wake
         self._updating = asyncio.Lock()
+        self._linking = asyncio.Lock()
         self._is_small_pool = True
         self._has_hook_directories = False
         self._processes_changed = True
@@ -122,10 +125,13 @@ class GlusterdFiles:
         return self._context.view().bricks_of(self._context.peer_id).volumes
 
     async def command_answered(self, command: str, failure: str | None, changes: bool) -> None:
-        """Record a `gluster` command, and let a script find the files that the command changed."""
-        if changes:
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.shield(self._update(at_once=True)), SETTLE_S)
+        """Record a `gluster` command, and let a script find the files that match its answer.
+
+        A query can report a process that has just started, so it waits for the pid files too.
+        """
+        update = self._update if changes else self._update_processes
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.shield(update(at_once=True)), SETTLE_S)
         if command and (directory := self._logdir()) is not None:
             line = logs.history_line(datetime.datetime.now(datetime.UTC), command, failure)
             with contextlib.suppress(TimeoutError):
@@ -144,9 +150,7 @@ class GlusterdFiles:
 
     async def _update(self, *, at_once: bool = False) -> None:
         async with self._updating:
-            if at_once:
-                self._paused_until = 0.0
-            await self._update_processes()
+            await self._update_processes(at_once=at_once)
             if (workdir := self.workdir()) is None:
                 self._all_changed = False
                 return
@@ -161,10 +165,13 @@ class GlusterdFiles:
                 await self._update_processes()  # Pid files must not wait for many volumes.
             await self._attempt("service volfiles", self._update_services(workdir))
 
-    async def _update_processes(self) -> None:
-        self._is_paused = time.monotonic() < self._paused_until
-        if not self._processes_changed or self._is_paused:
-            return
+    async def _update_processes(self, *, at_once: bool = False) -> None:
+        async with self._linking:
+            self._is_paused = not at_once and time.monotonic() < self._paused_until
+            if self._processes_changed and not self._is_paused:
+                await self._link_processes()
+
+    async def _link_processes(self) -> None:
         began = time.process_time()
         self._processes_changed, config, done = False, self._config, True
         if (run := self._rundir()) is not None:
@@ -174,8 +181,9 @@ class GlusterdFiles:
             linking = asyncio.to_thread(logs.link, Path(config.logdir), config.logfile, logdir)
             done &= await self._attempt("log links", linking)
         self._processes_changed |= not done
-        pause_s = min(PAUSE_MAX_S, PAUSE_FACTOR * (time.process_time() - began))
-        self._paused_until = time.monotonic() + pause_s
+        if len(self._context.processes.keys()) > FEW_PROCESSES:
+            pause_s = min(PAUSE_MAX_S, PAUSE_FACTOR * (time.process_time() - began))
+            self._paused_until = time.monotonic() + pause_s
 
     async def _update_all(self, workdir: Path) -> None:
         view = self._context.view()
