@@ -32,7 +32,15 @@ from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.wording import counted
 
-LEVELS: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.6.0", 5: "0.7.0", 6: "0.9.0"}
+LEVELS: Mapping[int, str] = {
+    1: "0.1.0",
+    2: "0.2.0",
+    3: "0.3.0",
+    4: "0.6.0",
+    5: "0.7.0",
+    6: "0.9.0",
+    7: "1.0.0",
+}
 """The first release of each level."""
 
 FEATURE_LEVEL = max(LEVELS)
@@ -65,6 +73,7 @@ Feature = Literal[
     "site-check",
     "directory-claims",
     "refusal-kinds",
+    "repair-plans",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -121,6 +130,8 @@ FEATURES: Mapping[Feature, int] = {
     "directory-claims": 6,
     # A probe carries a symbol for the refusal. An older leader would reject the unknown field.
     "refusal-kinds": 6,
+    # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
+    "repair-plans": 7,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 
@@ -151,8 +162,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
-    >>> marks("0.9.0")
-    ('feature-level=6', 'version=0.9.0')
+    >>> marks("1.0.0")
+    ('feature-level=7', 'version=1.0.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
