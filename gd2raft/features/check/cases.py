@@ -65,11 +65,15 @@ class Case(msgspec.Struct, kw_only=True):
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """A line of a run's list. `place` is the path on the bricks, or <gfid:GFID>."""
+    """A line of a run's list. `place` is the path on the bricks, or <gfid:GFID>.
+
+    `damaged` has the ids of the bricks that may lack the file or its right data.
+    """
 
     place: str
     problem: CheckProblem
     stamp: str = ""
+    damaged: tuple[str, ...] = ()
 
 
 def findings(bricks: Bricks, case: Case, path: str, prefix: str = "") -> Iterator[Finding]:
@@ -87,7 +91,16 @@ def findings(bricks: Bricks, case: Case, path: str, prefix: str = "") -> Iterato
             else _advice(bricks, case, verdict, path),
             copies=() if repairable else tuple(_copies(bricks, case)),
         )
-        yield Finding(case.place, problem, case.stamp)
+        yield Finding(case.place, problem, case.stamp, _damaged(case, verdict))
+
+
+def _damaged(case: Case, verdict: Verdict) -> tuple[str, ...]:
+    if case.subvol is None or verdict.kind in ("metadata", "orphan", "gfid-link", "immutable"):
+        return ()
+    is_foreign = verdict.kind == "foreign"
+    return tuple(
+        b.id for at, b in enumerate(case.subvol.bricks) if (at in verdict.bad) != is_foreign
+    )
 
 
 def _names(bricks: Bricks, case: Case, numbers: Iterable[int]) -> tuple[str, ...]:
