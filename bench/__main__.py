@@ -59,6 +59,10 @@ BENCHMARKS = {
         "bench.check.run",
         "Compare volume checks with xxhsum and getfattr, and measure their cost to clients.",
     ),
+    "repair": (
+        "bench.repair.run",
+        "Check that a repair never makes randomly damaged bricks worse, and does what it shows.",
+    ),
     "georep": (
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import json
 import os
 import random
@@ -22,7 +21,7 @@ from bench.integrity import results
 from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, REFUSED, Result, Run
 from bench.integrity.volume_types import TYPES
-from bench.peers.against import unpack
+from bench.peers.against import environment_of
 from bench.rig import namespaces
 from bench.rig.sides import NotDone
 
@@ -138,27 +137,12 @@ class Runner:
             yield Result(operation, kind, FAILED, f"the cell did not finish. {last_words}".strip())
 
 
-@contextlib.contextmanager
-def _environment(against: str | None) -> Iterator[dict[str, str]]:
-    """Yield the environment in which `gd2raft` and `gd2` are those of the version to judge."""
-    if against in (None, GLUSTERD):
-        yield dict(os.environ)
-        return
-    recorded = report.ROOT / "tests/released" / str(against) / "commit"
-    with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
-        source = Path(directory)
-        unpack(recorded.read_text().strip() if recorded.exists() else str(against), source)
-        shutil.rmtree(source / "bench")
-        path = os.pathsep.join(map(str, (source, source / "cli", source / "volgen")))
-        yield os.environ | {"PYTHONPATH": path}
-
-
 def _run(options: argparse.Namespace) -> Run:
     if reason := namespaces.why_not():
         raise NotDone(reason)
     cells, began = choose(options), time.monotonic()
     print(f"Running {len(cells)} cells with seed {options.seed}.", flush=True)
-    with _environment(options.against) as environment:
+    with environment_of(None if options.against == GLUSTERD else options.against) as environment:
         found = Runner(options, environment).run(cells)
     return Run(
         options.seed,

@@ -7,12 +7,16 @@ daemons from itself. The sides run one after the other, since each needs the who
 from __future__ import annotations
 
 import argparse
+import contextlib
 import io
 import json
+import os
+import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -93,6 +97,20 @@ def unpack(commit: str, directory: Path) -> None:
         )
     with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
         archive.extractall(directory)
+
+
+@contextlib.contextmanager
+def environment_of(commit: str | None) -> Iterator[dict[str, str]]:
+    """Yield the environment in which `gd2raft` and `gd2` are those of a commit or a release."""
+    if commit is None:
+        yield dict(os.environ)
+        return
+    with tempfile.TemporaryDirectory(prefix="gd2-against-") as directory:
+        source = Path(directory)
+        unpack(commit, source)
+        shutil.rmtree(source / "bench")
+        path = os.pathsep.join(map(str, (source, source / "cli", source / "volgen")))
+        yield os.environ | {"PYTHONPATH": path}
 
 
 def _measure(root: Path, side: str, options: argparse.Namespace) -> dict[str, Any]:

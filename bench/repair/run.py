@@ -1,0 +1,141 @@
+"""`./dev bench repair`: run rounds side by side on one pool, and report."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import itertools
+import json
+import os
+import shutil
+import threading
+import time
+import traceback
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from unittest import mock
+
+from bench.common import arguments, report
+from bench.peers.against import environment_of
+from bench.repair import faults, results
+from bench.repair.layouts import LAYOUTS
+from bench.repair.results import Result
+from bench.repair.round import Round
+from bench.repair.volume import Volume
+from bench.rig import namespaces, ours
+from bench.rig.sides import NotDone
+
+MEMORY = Path("/dev/shm")
+MEMORY_NEEDED_BYTES = 2 << 30
+
+
+def parse(words: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="bench repair",
+        description="Damage bricks at random, repair them, and compare with the known history.",
+        epilog=f"Layouts: {', '.join(LAYOUTS)}. Faults: {', '.join(faults.NAMES)}.",
+    )
+    add = parser.add_argument
+    add("--rounds", type=arguments.count, default=100, metavar="N", help="default: 100")
+    add("--round", type=int, nargs="+", metavar="N", help="repeat only these rounds of the seed")
+    arguments.seed(parser, "decides the trees and the faults")
+    add("--layouts", type=arguments.some_of(LAYOUTS), help="use only these, with commas")
+    add("--faults", type=arguments.some_of(faults.NAMES), help="use only these, with commas")
+    add("--jobs", type=arguments.count, default=8, help="rounds at once (default: 8)")
+    add("--peers", type=arguments.count, default=3, help="size of the pool (default: 3)")
+    add("--against", metavar="VERSION", help="judge a release or a commit instead")
+    add("--keep", action="store_true", help="keep the logs, and the bricks of bad or named rounds")
+    add("--verbose", action="store_true", help="also show the faults and plans of good rounds")
+    arguments.output(parser, docs="")
+    return parser.parse_args(words)
+
+
+class Runner:
+    """Gives each round an idle volume of its layout, or a new one."""
+
+    def __init__(self, pool: ours.Gd2raft, options: argparse.Namespace) -> None:
+        self._pool, self._options = pool, options
+        self._layouts = arguments.chosen(LAYOUTS, options.layouts or None, None)
+        self._faults = arguments.chosen(faults.NAMES, options.faults or None, None)
+        self._idle: dict[str, list[Volume]] = defaultdict(list)
+        self._numbers = itertools.count(1)
+        self._lock = threading.Lock()
+
+    def play(self, number: int) -> Result:
+        options = self._options
+        result = Result(number, self._layouts[(number - 1) % len(self._layouts)])
+        with self._lock:
+            idle, layout = self._idle[result.layout], LAYOUTS[result.layout]
+            volume = idle.pop() if idle else Volume(self._pool, layout, next(self._numbers))
+        try:
+            if not volume.directory.exists():
+                volume.create()
+            clean = Round(volume, options.seed, result, self._faults).play(reuse=not options.round)
+        except Exception as error:  # The other rounds are still worth their time.
+            known = isinstance(error, NotDone | ours.RestFailed)
+            result.complain(results.NOT_JUDGED, [str(error) if known else traceback.format_exc()])
+            clean = False
+        if keep := options.keep and bool(result.complaints or options.round):
+            result.story.append(f"bricks: {volume.directory}")
+        with self._lock:
+            print(
+                result.text(options.seed, verbose=options.verbose or bool(options.round)),
+                flush=True,
+            )
+            idle += [volume] * clean
+        if not clean:
+            with contextlib.suppress(OSError):
+                volume.retire(keep=keep)
+        return result
+
+
+@contextlib.contextmanager
+def _pool(options: argparse.Namespace) -> Iterator[ours.Gd2raft]:
+    if reason := namespaces.why_not() or ours.why_not():
+        raise NotDone(reason)
+    roomy = MEMORY.is_dir() and shutil.disk_usage(MEMORY).free > MEMORY_NEEDED_BYTES
+    with (
+        environment_of(options.against) as environment,
+        mock.patch.dict(os.environ, environment),
+        ours.Gd2raft(options.peers, MEMORY if roomy else None, keep=options.keep) as pool,
+    ):
+        if options.keep:
+            print(f"The logs stay in {pool.hosts[0].directory.parent}.", flush=True)
+        yield pool
+
+
+def _cpu_s(pool: ours.Gd2raft) -> float:
+    """Return the CPU time of this process and the pool's, including children that have exited."""
+    ticks = 0
+    for host in pool.hosts:
+        for file in host.path("/proc").glob("[0-9]*/stat"):
+            with contextlib.suppress(OSError):
+                ticks += sum(map(int, file.read_text().rpartition(")")[2].split()[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK") + sum(os.times()[:4])
+
+
+def main(words: list[str]) -> int:
+    options = parse(words)
+    numbers = options.round or range(1, options.rounds + 1)
+    print(f"Running {len(numbers)} rounds with seed {options.seed}.", flush=True)
+    threads = ThreadPoolExecutor(options.jobs)
+    with _pool(options) as pool:
+        began, cpu_before_s = time.monotonic(), _cpu_s(pool)
+        try:
+            found = list(threads.map(Runner(pool, options).play, numbers))
+        finally:
+            threads.shutdown(wait=False, cancel_futures=True)
+        seconds, cpu_s = time.monotonic() - began, (_cpu_s(pool) - cpu_before_s) / len(found)
+    print()
+    report.show(results.table(found))
+    print(f"\nThe rounds took {seconds:.0f} s, and {cpu_s:.2f} s of CPU time each.")
+    if bad := [result.number for result in found if result.complaints]:
+        given = {name: getattr(options, name) for name in ("seed", "layouts", "faults", "against")}
+        same = " ".join(f"--{name} {value}" for name, value in given.items() if value is not None)
+        print(f"Repeat: ./dev bench repair {same} --keep --round {' '.join(map(str, bad))}")
+    if options.json:
+        measured = {"seconds": round(seconds), "cpu_s_per_round": round(cpu_s, 2)}
+        print(json.dumps(results.totals(found) | measured | {"seed": options.seed, "bad": bad}))
+    return int(bool(bad))

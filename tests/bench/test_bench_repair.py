@@ -1,0 +1,37 @@
+"""`bench repair` on real bricks."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from bench.repair import run
+
+
+def summary_of(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]:
+    code = run.main([*arguments, "--seed", "1", "--peers", "1", "--json"])
+    output = capsys.readouterr().out
+    print(output)
+    summary: dict[str, Any] = json.loads(output.splitlines()[-1])
+    assert code == bool(summary["bad"])
+    return summary
+
+
+@pytest.mark.real
+def test_wrong_bytes_and_modes_are_repaired(capsys: pytest.CaptureFixture[str]) -> None:
+    choice = ("--layouts", "replica3,replica2", "--faults", "flip,chmod")
+    summary = summary_of(capsys, *choice, "--rounds", "4", "--jobs", "2")
+    assert (summary["rounds"], summary["bad"]) == (4, [])
+    assert summary["repaired"] and summary["with_choice"]
+
+
+@pytest.mark.real
+@pytest.mark.long
+def test_0_9_0_loses_files_that_were_written_into_a_brick(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    choice = ("--layouts", "replica3", "--faults", "write-tree")
+    summary = summary_of(capsys, *choice, "--rounds", "1", "--against", "0.9.0")
+    assert (summary["worse"], summary["misled"], summary["repaired"]) == (1, 1, 0)
