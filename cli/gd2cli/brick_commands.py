@@ -114,6 +114,8 @@ def remove_brick(session: Session, words: Parsed) -> None:
         if words.count("replica"):
             confirm_outage(session, name, bricks, words.count("replica"))
         body |= {"force": True, **words.given("accept-loss")}
+    elif action == "start":
+        body |= words.given("accept-loss")
     elif action == "commit":
         session.confirm(f"The bricks will be removed from volume {name}.")
     answer = session.write(
@@ -312,7 +314,7 @@ COMMANDS = {
                 *flags(REMOVE_ACTIONS),
                 Word(
                     "accept-loss",
-                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                    help="Proceed even if the brick may have the only good copy of some data.",
                 ),
                 WAIT,
             ),

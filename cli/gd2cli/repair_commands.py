@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 ACCEPT_LOSS = (
     "With accept-loss, the command proceeds even if the brick has data that self-heal has not "
-    "copied yet."
+    "copied yet, or if a check has found the other copies damaged."
 )
 RESET = (
     "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "
@@ -135,7 +135,7 @@ COMMANDS = {
                 Word("force", help="Skip the checks of the new brick's location."),
                 Word(
                     "accept-loss",
-                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                    help="Proceed even if the brick may have the only good copy of some data.",
                 ),
             ),
         ),
@@ -157,7 +157,7 @@ COMMANDS = {
                 Word("force", help="With commit, accept a brick that still has its data."),
                 Word(
                     "accept-loss",
-                    help="Proceed even if the brick has data that self-heal has not copied yet.",
+                    help="Proceed even if the brick may have the only good copy of some data.",
                 ),
             ),
         ),

@@ -22,7 +22,8 @@ from gd2raft.commands.step_kinds import (
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Refused, View
-from gd2raft.core.volumes import generations, jobs, suspect_copies
+from gd2raft.core.pool.feature_levels import level_of
+from gd2raft.core.volumes import generations, jobs, known_damage, suspect_copies
 from gd2raft.core.wording import counted
 
 
@@ -114,18 +115,23 @@ def reset_commit(view: model.View, volume: model.Volume, brick: model.Brick) -> 
 def nothing_lost(
     view: View, volume: model.Volume, leaving: list[model.Brick]
 ) -> tuple[plan.Barrier, ...]:
-    """Return steps that fail if a leaving brick is the only heal source for a file in its set.
+    """Return steps that fail if a leaving brick may have the only good copy of a file in its set.
 
     No steps are returned while any daemon in the pool lacks the step, because that daemon might
     have to answer a query or become the leader.
     """
     if any(p.steps and BRICK_REDUNDANT.name not in p.steps for p in view.glance.peers()):
         return ()
-    steps = []
+    steps, levels = [], {peer.id: level_of(peer.steps) for peer in view.glance.peers()}
+    damage = known_damage.of_volume(view.glance, volume)
+    with_data = {b.id for b in volume.bricks() if b.type is model.BrickType.BRICK}
+    with_data.update(holder for each in damage.values() for holder in each.holders)
     for number, subvol in enumerate(volume.subvols):
-        ids = [b.id for b in subvol.bricks if b in leaving and b.type is model.BrickType.BRICK]
+        ids = [b.id for b in subvol.bricks if b in leaving and b.id in with_data]
         # Prefer a remaining brick's peer, because the peer of a leaving brick may have just died.
         bricks = sorted(subvol.bricks, key=lambda b: b in leaving)
+        if any(b.id in damage for b in bricks):  # A daemon up to 0.9.0 would ignore the damage.
+            bricks.sort(key=lambda b: -levels.get(b.peer_id, 0))
         online = [b.peer_id for b in bricks if b.peer_id in view.online]
         if ids and online:
             check = BrickRedundant(volume=volume.name, subvolume=number, leaving=ids)

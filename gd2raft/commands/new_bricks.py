@@ -301,14 +301,17 @@ def claims_with_facts(
     `first_step` is the index of the step that prepares the first brick.
     """
     return tuple(
-        plan.put(
-            view,
-            model.brick_key(b.peer_id, b.path),
-            model.BrickClaim(volume=volume.name, brick=b.id),
-            facts_from=i,
-        )
+        plan.put(view, model.brick_key(b.peer_id, b.path), _claim_of(view, volume, b), facts_from=i)
         for i, b in enumerate(bricks, first_step)
     )
+
+
+def _claim_of(view: View, volume: model.Volume, brick: model.Brick) -> model.BrickClaim:
+    """Return a claim without facts, except that a brick which keeps its files keeps their age."""
+    key = model.brick_key(brick.peer_id, brick.path)
+    old = model.read(view.glance.reader, key, model.BrickClaim)
+    emptied_at = old.emptied_at if old and old.brick == brick.id else 0.0
+    return model.BrickClaim(volume=volume.name, brick=brick.id, emptied_at=emptied_at)
 
 
 def prepare_step(

@@ -30,7 +30,8 @@ from gd2raft.core.wording import counted
 class RemoveBrickCommit(Request, frozen=True, kw_only=True):
     """`bricks` holds PEER:/path entries. `replica` is a reduced replica count and requires force.
 
-    `accept_loss` proceeds even if self-heal still has to copy data from the removed bricks.
+    `accept_loss` proceeds even if self-heal still has to copy data from the removed bricks, or if
+    the other copies are damaged.
     """
 
     volume: str

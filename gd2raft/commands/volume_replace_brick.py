@@ -45,7 +45,7 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
 
     `force` allows the new directory to be created, to be on the root partition, to be a mount
     point, and to share a peer with another copy. `accept_loss` proceeds even if self-heal still has
-    to copy data from the old brick.
+    to copy data from the old brick, or if the other copies are damaged.
     """
 
     volume: str

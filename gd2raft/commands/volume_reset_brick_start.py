@@ -20,7 +20,8 @@ from gd2raft.core.transactions.requests import ADDED
 class VolumeResetBrickStart(Request, frozen=True, kw_only=True):
     """`peerid` is the id, name or address of the brick's peer.
 
-    `accept_loss` proceeds even if self-heal still has to copy data from the brick.
+    `accept_loss` proceeds even if self-heal still has to copy data from the brick, or if the other
+    copies are damaged.
     """
 
     volume: str

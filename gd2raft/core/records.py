@@ -312,6 +312,7 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     removed from its volume, but its process keeps running until the clients have disconnected.
 
     `btrfs` is the UUID of the file system if it is btrfs, where each subvolume has its own `fsid`.
+    `emptied_at` is when the brick last entered an existing volume without any files, or 0.
     """
 
     volume: str
@@ -320,6 +321,7 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     inode: int = 0
     leaving: bool = False
     btrfs: str = ""
+    emptied_at: float = 0.0
 
     @property
     def file_system(self) -> int | str:

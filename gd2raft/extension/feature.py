@@ -13,6 +13,7 @@ from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
 from gd2raft.core.pool_file import Section
+from gd2raft.core.volumes.known_damage import DamageSource
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -41,6 +42,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     follow_ups: Mapping[str, FollowUps] = {}
     """Further commands that run in the transaction of another command, by its name."""
     health: Sequence[HealthCheck] = ()
+    damage: Sequence[DamageSource] = ()
+    """The damage that it knows of. A damaged brick does not count as a complete copy."""
     pool_file: Sequence[Section] = ()
     """The keys that it adds to the file of `gd2 apply`."""
 

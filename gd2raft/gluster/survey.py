@@ -15,8 +15,9 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.core.volumes import brick_survey, suspect_copies
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport, Fault, Survey
+from gd2raft.core.volumes.brick_survey import BrickReport, Survey
 from gd2raft.core.volumes.heal_sources import Found, Marks
+from gd2raft.core.volumes.rating import Fault
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.brick_reports import BRICK_COPIES, Subvolumes
 from gd2raft.queries.built_in import HEAL_MARKS

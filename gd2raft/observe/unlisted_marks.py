@@ -14,9 +14,10 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from gd2raft.core.volumes.brick_layout import UNLISTED_MARKS
 from gd2raft.process import heal_index
 
-POSITION = ".glusterfs/gd2-unlisted-marks"
+POSITION = UNLISTED_MARKS
 PART_S = 0.5
 _LEVEL = re.compile("[0-9a-f]{2}")
 

@@ -74,6 +74,12 @@ def user_entry(path: str) -> str:
     return next((name for name in _names(path) if not is_internal(name)), "")
 
 
+def is_blank(path: str) -> bool:
+    """Return whether a directory has no files of clients, not even through links in .glusterfs."""
+    with explained(path):
+        return not (user_entry(path) or _leftover(path))
+
+
 def _leftover(path: str) -> str:
     """Return ".glusterfs" if it still links to deleted files, which self-heal would link back."""
     for handle in Path(path).glob(".glusterfs/[0-9a-f][0-9a-f]/*/*"):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import time
 import uuid
 
 import msgspec
@@ -83,6 +84,8 @@ async def do(context: StepContext, arguments: PrepareBrick) -> Facts:
     facts = await in_thread(_prepare, context, arguments, known)
     if arguments.empty and known.joining and _heals_copies(volume):
         await in_thread(_mark_new_copy, arguments.path)
+    if not fresh and known.heals and await in_thread(brick_contents.is_blank, arguments.path):
+        return {**facts, "emptied_at": time.time()}
     return facts
 
 

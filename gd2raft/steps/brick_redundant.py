@@ -18,9 +18,10 @@ from gd2raft.commands.step_kinds import (
 )
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.monitoring.conditions import stored
-from gd2raft.core.volumes import heal_sources, suspect_copies
+from gd2raft.core.volumes import removal, suspect_copies
 from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
+from gd2raft.core.volumes.rating import Unconfirmed
+from gd2raft.core.volumes.removal import Need
 from gd2raft.gluster.survey import Surveyor
 from gd2raft.queries.built_in import HEAL_LAUNCH, HEAL_MARKS, HealWanted, MarksWanted
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
@@ -40,11 +41,13 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
     deadline = time.monotonic() + HEAL_S
     while True:
         last = volume.state is not model.VolumeState.STARTED or time.monotonic() > deadline
-        behind, found = await _behind(context, volume, number, arguments.leaving, confirm=last)
-        if not behind:
+        need, found = await _need(context, volume, number, arguments.leaving, confirm=last)
+        if not need.behind:
             return {}
-        if last or any(marks.stale for marks in _of(behind, found)):
-            raise _refusal(context.view(), volume, arguments, behind, found)
+        if need.lasting:
+            raise _refusal_for_damage(context.view(), volume, arguments, need)
+        if last or any(marks.stale for marks in _of(need.behind, found)):
+            raise _refusal(context.view(), volume, arguments, need, found)
         sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
         wanted = HealWanted(type="index", sets=sets)
         await HEAL_LAUNCH.send(context.features, volume, wanted, peers=list(sets))
@@ -65,55 +68,46 @@ async def _successor_has_them(
     return there.keys() == set(arguments.leaving) and not any(m.lost for m in there.values())
 
 
-async def _behind(
+async def _need(
     context: StepContext, volume: model.Volume, number: int, leaving: list[str], *, confirm: bool
-) -> tuple[list[model.Brick], Found]:
-    """Return the bricks of set `number` that still need the `leaving` ones, and the marks found.
+) -> tuple[Need, Found]:
+    """Return why set `number` still needs the `leaving` bricks, and the marks found.
 
     With `confirm`, wait for in-flight writes to fragments. This is not done on
     every poll, because self-heal could finish the sampled files meanwhile and still have others
     left.
     """
+    marks = await Surveyor.of_daemon(context.features).marks(volume, number, wait=confirm)
     subvol = volume.subvols[number]
-    found, now = await Surveyor.of_daemon(context.features).marks(volume, number, wait=confirm)
-    if subvol.type is model.SubvolumeType.REPLICATE:
-        doubted = _doubts(context.view(), subvol)
-        return heal_sources.replicas_behind(subvol, leaving, found, doubted), found
-    return heal_sources.fragments_behind(subvol, leaving, found, now), now
+    return removal.need_for(context.view(), volume, subvol, leaving, marks), marks[1]
 
 
-def _doubts(view: model.View, subvol: model.Subvolume) -> dict[str, str]:
-    """Return by brick id why the pool's state suggests that a replica has missed writes."""
-    if subvol.type is not model.SubvolumeType.REPLICATE:
-        return {}
-    sources = {
-        condition.brick
-        for peer_id in {brick.peer_id for brick in subvol.bricks}
-        for condition in stored(view, peer_id).found
-        if condition.code == "HEAL_PENDING"
-    } & {brick.id for brick in subvol.bricks}
-    for brick in subvol.bricks:  # The heal index of a rolled-back brick describes the past.
-        if (suspect := suspect_copies.find(view, brick)) and suspect.rollback:
-            sources = sources - {brick.id} | ({brick.id} if suspect.rollback.source else set())
-    doubts = {}
-    for brick in subvol.bricks:
-        peer = view.peer(brick.peer_id)
-        # The record of a maintenance stays until the peer's bricks have been seen healed.
-        if peer and peer.maintenance and not peer.maintenance.keep_bricks:
-            doubts[brick.id] = "was stopped for maintenance and has not been seen healed since"
-        elif sources and brick.id not in sources:
-            doubts[brick.id] = "was still waiting for self-heal at the last report"
-    return doubts
+def _refusal_for_damage(
+    view: model.View, volume: model.Volume, arguments: BrickRedundant, need: Need
+) -> StepFailed:
+    names = {brick.id: brick_name(view, brick) for brick in volume.bricks()}
+    causes = "; ".join(f"{names[brick]} {damage.why}" for brick, damage in need.damage.items())
+    risk = "lose the only good copy of those files"
+    if need.spreads:
+        risk = "leave too few good copies to outvote the wrong data, which self-heal can copy"
+    repairs = ", ".join(dict.fromkeys(damage.do for damage in need.damage.values()))
+    accept = _accept(volume.name, with_peer=isinstance(arguments, BrickRecoverable))
+    return StepFailed(
+        f"volume {volume.name} still needs {', '.join(names[b] for b in arguments.leaving)}, "
+        f"because {causes}",
+        hint=f"with all bricks online, {repairs}, and then repeat this command. Going ahead now "
+        f"could {risk}. To accept that, {accept}",
+    )
 
 
 def _refusal(
     view: model.View,
     volume: model.Volume,
     arguments: BrickRedundant,
-    behind: list[model.Brick],
+    need: Need,
     found: Found,
 ) -> StepFailed:
-    named = partial(brick_name, view)
+    named, behind = partial(brick_name, view), need.behind
     name, subvol = volume.name, volume.subvols[arguments.subvolume]
     leaving = [b for b in subvol.bricks if b.id in arguments.leaving]
     with_peer = isinstance(arguments, BrickRecoverable)
@@ -138,21 +132,29 @@ def _refusal(
             first.append(reset_commit(view, volume, brick))
         elif is_lost(brick, found):
             first.append(f"mount the disk of {where}, or replace that brick first")
+    first += dict.fromkeys(damage.do for damage in need.damage.values())
     first.append(
         "then repeat this command"
         if with_peer
         else f"with all bricks online, run `gd2 volume heal {name}` and repeat this command when "
         f"`gd2 volume heal {name} info` lists nothing"
     )
-    doubts = _doubts(view, subvol)
-    unconfirmed = heal_sources.unconfirmed(subvol, found, doubts)
-    reasons = "".join(f"; {named(b)} {doubts[b.id]}" for b in behind if b.id in unconfirmed)
+    reasons = "".join(f"; {named(b)} {why}" for b in behind if (why := _reason(need, b, found)))
     return StepFailed(
         f"volume {name} still needs {', '.join(map(named, leaving))}, because some of that data "
         f"may be missing on {', '.join(map(named, behind))}{reasons}",
         hint=f"{'; '.join(first)}. If the disk has failed permanently, the data that only it had "
         "is lost. To accept that, " + _without_it(name, subvol, with_peer=with_peer),
     )
+
+
+def _reason(need: Need, brick: model.Brick, found: Found) -> str:
+    """Return what is wrong with a brick, unless the advice or `heal info` already shows that."""
+    fault = need.faults[brick.id]
+    if brick.id in need.damage:
+        return need.damage[brick.id].why
+    is_listed = any(marks.pending for marks in found.values())
+    return fault.why if isinstance(fault, Unconfirmed) or (fault.serving and not is_listed) else ""
 
 
 def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str:
@@ -162,15 +164,19 @@ def _without_it(volume: str, subvol: model.Subvolume, *, with_peer: bool) -> str
             "that brick and its arbiter (and, for each other set, the arbiter and one copy), "
             "then add bricks again"
         )
-    accept = "repeat the command using `gd2` and add accept-loss"
-    if with_peer:
-        accept = (
-            f"first run `gd2 volume reset-brick {volume} PEER:/path start accept-loss`, and "
-            "commit the reset once the peer is replaced"
-        )
+    accept = _accept(volume, with_peer=with_peer)
     if subvol.type is model.SubvolumeType.DISPERSE:
         return f"{accept}; if the volume can no longer be mounted, recreate it from a backup"
     return accept
+
+
+def _accept(volume: str, *, with_peer: bool) -> str:
+    if with_peer:
+        return (
+            f"first run `gd2 volume reset-brick {volume} PEER:/path start accept-loss`, and "
+            "commit the reset once the peer is replaced"
+        )
+    return "repeat the command using `gd2` and add accept-loss"
 
 
 STEPS = (

@@ -26,8 +26,9 @@ from gd2raft.core.plan import Refused, delete, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import BrickReport, Fault
+from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.volumes.rating import Fault
 from gd2raft.daemon.controllers import device_evacuation
 from gd2raft.daemon.controllers.device_evacuation import Evacuation, is_whole
 from gd2raft.daemon.controllers.runner import ControllerRunner

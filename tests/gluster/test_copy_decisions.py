@@ -10,13 +10,21 @@ import pytest
 from memory_store import MemoryStore
 
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Put
+from gd2raft.core.monitoring import causes, conditions, feature_checks
+from gd2raft.core.monitoring.checks import volumes
+from gd2raft.core.monitoring.observations import PoolObservation, facts_of
 from gd2raft.core.volumes import availability, suspect_copies
-from gd2raft.core.volumes.brick_survey import BrickReport, copies_of
+from gd2raft.core.volumes.brick_survey import BrickReport
+from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
 from gd2raft.core.volumes.generations import Generation, Rollback
 from gd2raft.core.volumes.heal_sources import Marks
+from gd2raft.core.volumes.rating import copies_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.daemon.controllers import device_evacuation
+from gd2raft.daemon.registry import registry
+from gd2raft.features.check import records as checks
 from gd2raft.features.snapshot import admission
 from gd2raft.features.snapshot.commands import create
 from gd2raft.gluster.survey import Surveyor
@@ -26,10 +34,20 @@ from gd2raft.steps import brick_redundant
 pytestmark = pytest.mark.fast
 
 SIZES = {"replica2": 2, "replica3": 3, "arbiter": 3, "disperse": 3}
+CONDITIONS = {
+    "offline": ("b", "BRICK_OFFLINE"),
+    "behind": ("a", "HEAL_PENDING"),
+    "interrupted": ("b", conditions.WRITES_INTERRUPTED),
+    "index-incomplete": ("a", "HEAL_PENDING"),
+}
+"""The peer that stores a condition in each state of brick b, and its code."""
 
 
 class Pool:
-    """A volume of one set with one brick on each peer. Brick b is in `state`."""
+    """A volume of one set with one brick on each peer. Brick b is in `state`.
+
+    In the state index-incomplete, brick a has yet to list what the others have missed.
+    """
 
     def __init__(self, kind: str, state: str) -> None:
         self.state, self.store, self.peer_id = state, MemoryStore(), "a"
@@ -42,8 +60,20 @@ class Pool:
             rollback = Rollback(lacks=Generation(), held=True)
             suspects = {"b": suspect_copies.Suspect(volume="v", rollback=rollback)}
             records[suspect_copies.key_of("b")] = suspect_copies.Suspects(bricks=suspects)
+        if self.state == "damaged":
+            problem = CheckProblem(kind="missing", path="/f", bricks=(self._name_of_b(),))
+            progress = CheckProgress(started=1, ended=2).with_problems([problem])
+            run = checks.Run(volume="v", id="run", peer_id="a", layout="", progress=progress)
+            records[checks.RUNS + "v"] = run
+        if reported := CONDITIONS.get(self.state):
+            peer, code = reported
+            condition = conditions.Condition(code=code, name="/v", volume="v", brick=peer)
+            records[conditions.key_of(peer)] = conditions.Conditions(found=(condition,))
         puts = tuple(Put(key, model.dump(record)) for key, record in records.items())
         await self.store.commit(Commit(put=puts), timeout_s=1)
+
+    def _name_of_b(self) -> str:
+        return brick_name(self.view(), self.volume.subvols[0].bricks[1])
 
     def view(self) -> model.View:
         return model.View(self.store)
@@ -58,11 +88,16 @@ class Pool:
         state = self.state if peer == "b" else "complete"
         if state == "silent":
             return Answered(error="the peer is down")
-        online = state in ("complete", "behind", "hung")
+        online = state not in ("offline", "rolled-back", "reset")
         is_source = self.state == "behind" and peer != "b"
         marks = Marks(pending=["b"] if is_source else [])
         if self.volume.kind == "disperse":
             marks = Marks(versions={ROOT_GFID: (1 + is_source, 1)})
+        marks = msgspec.structs.replace(
+            marks,
+            interrupted=state == "interrupted",
+            index_incomplete=(self.state, peer) == ("index-incomplete", "a"),
+        )
         if state == "rolled-back":
             marks = Marks(lost=True, stale=True)
         marks, mounts = (None, None) if state == "hung" else (marks, 1 if online else None)
@@ -99,61 +134,80 @@ def volume_of(kind: str, state: str) -> model.Volume:
     )
 
 
-async def decisions(kind: str, state: str) -> str:
-    """Return which of these things are allowed or true.
+def health_of(pool: Pool) -> str:
+    view = pool.view()
+    seen = PoolObservation(quorum=True, leader="a", voters=3, online=pool.online())
+    found = [*volumes.find(view, facts_of(view, seen)), *feature_checks.findings(view)]
+    return causes.volume_states(found).get("v", causes.VolumeHealth()).state.value
+
+
+async def decisions(kind: str, state: str) -> tuple[str, str]:
+    """Return the volume's state in health, and which of these things are allowed or true.
 
     stop: Brick a may be stopped. remove: Brick a may be removed or emptied. filled: Brick b counts
     as filled. snapshot: A snapshot needs no force. forced: It needs force.
     """
+    registry()
     pool = Pool(kind, state)
     await pool.fill()
     view, volume = pool.view(), pool.volume
     faults = await Surveyor.of_daemon(pool).faults(volume, {"a"})
-    behind, _ = await brick_redundant._behind(pool, volume, 0, ["a"], confirm=True)
+    need, _ = await brick_redundant._need(pool, volume, 0, ["a"], confirm=True)
     planning = SimpleNamespace(glance=view, online=pool.online())
     down, stale = create._incomplete(planning, volume, await admission._survey(pool, volume))
     found = {
         "stop": not any(availability.shortages(volume, copies_of(faults), {"a"})),
-        "remove": not behind,
+        "remove": not need.behind,
         "filled": device_evacuation.is_whole(volume.subvols[0], "b", faults),
         "snapshot": not down,
         "forced": down and create.is_complete(volume, down, stale),
     }
-    return " ".join(name for name, holds in found.items() if holds)
+    return health_of(pool), " ".join(name for name, holds in found.items() if holds)
 
 
 TABLE = (
-    ("replica2", "complete", "stop remove filled snapshot"),
-    ("replica2", "offline", "remove forced"),
-    ("replica2", "behind", "snapshot"),
-    ("replica2", "rolled-back", "forced"),
-    ("replica2", "silent", "forced"),
-    ("replica2", "hung", "forced"),
-    ("replica2", "reset", "forced"),
-    ("replica3", "complete", "stop remove filled snapshot"),
-    ("replica3", "offline", "remove forced"),
-    ("replica3", "behind", "remove snapshot"),
-    ("replica3", "rolled-back", "remove forced"),
-    ("replica3", "silent", "remove forced"),
-    ("replica3", "hung", "remove forced"),
-    ("replica3", "reset", "remove forced"),
-    ("arbiter", "complete", "stop remove filled snapshot"),
-    ("arbiter", "offline", "remove forced"),
-    ("arbiter", "behind", "snapshot"),
-    ("arbiter", "rolled-back", "forced"),
-    ("arbiter", "silent", "forced"),
-    ("arbiter", "hung", "forced"),
-    ("arbiter", "reset", "forced"),
-    ("disperse", "complete", "stop remove filled snapshot"),
-    ("disperse", "offline", "remove forced"),
-    ("disperse", "behind", "snapshot"),
-    ("disperse", "rolled-back", "forced"),
-    ("disperse", "silent", "forced"),
-    ("disperse", "hung", "forced"),
-    ("disperse", "reset", "forced"),
+    ("replica2", "complete", "serving", "stop remove filled snapshot"),
+    ("replica2", "offline", "degraded", "remove forced"),
+    ("replica2", "behind", "degraded", "snapshot"),
+    ("replica2", "rolled-back", "degraded", "forced"),
+    ("replica2", "silent", "degraded", "forced"),
+    ("replica2", "hung", "serving", "forced"),
+    ("replica2", "reset", "degraded", "forced"),
+    ("replica2", "damaged", "damaged", "filled snapshot"),
+    ("replica2", "interrupted", "degraded", "snapshot"),
+    ("replica2", "index-incomplete", "degraded", "snapshot"),
+    ("replica3", "complete", "serving", "stop remove filled snapshot"),
+    ("replica3", "offline", "degraded", "remove forced"),
+    ("replica3", "behind", "degraded", "remove snapshot"),
+    ("replica3", "rolled-back", "degraded", "remove forced"),
+    ("replica3", "silent", "degraded", "remove forced"),
+    ("replica3", "hung", "serving", "remove forced"),
+    ("replica3", "reset", "degraded", "remove forced"),
+    ("replica3", "damaged", "damaged", "remove filled snapshot"),
+    ("replica3", "interrupted", "degraded", "snapshot"),
+    ("replica3", "index-incomplete", "degraded", "snapshot"),
+    ("arbiter", "complete", "serving", "stop remove filled snapshot"),
+    ("arbiter", "offline", "degraded", "remove forced"),
+    ("arbiter", "behind", "degraded", "snapshot"),
+    ("arbiter", "rolled-back", "degraded", "forced"),
+    ("arbiter", "silent", "degraded", "forced"),
+    ("arbiter", "hung", "serving", "forced"),
+    ("arbiter", "reset", "degraded", "forced"),
+    ("arbiter", "damaged", "damaged", "filled snapshot"),
+    ("arbiter", "interrupted", "degraded", "snapshot"),
+    ("arbiter", "index-incomplete", "degraded", "snapshot"),
+    ("disperse", "complete", "serving", "stop remove filled snapshot"),
+    ("disperse", "offline", "degraded", "remove forced"),
+    ("disperse", "behind", "degraded", "snapshot"),
+    ("disperse", "rolled-back", "degraded", "forced"),
+    ("disperse", "silent", "degraded", "forced"),
+    ("disperse", "hung", "serving", "forced"),
+    ("disperse", "reset", "degraded", "forced"),
+    ("disperse", "damaged", "damaged", "filled snapshot"),
+    ("disperse", "index-incomplete", "degraded", "snapshot"),
 )
 
 
-@pytest.mark.parametrize(("kind", "state", "allowed"), TABLE)
-def test_every_decision_judges_a_brick_by_the_same_survey(kind, state, allowed) -> None:
-    assert asyncio.run(decisions(kind, state)) == allowed
+@pytest.mark.parametrize(("kind", "state", "health", "allowed"), TABLE)
+def test_every_decision_judges_a_brick_by_the_same_survey(kind, state, health, allowed) -> None:
+    assert asyncio.run(decisions(kind, state)) == (health, allowed)

@@ -6,6 +6,8 @@ import shlex
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.findings import (
     About,
@@ -18,9 +20,10 @@ from gd2raft.core.findings import (
 )
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.storage import devices
-from gd2raft.core.volumes import availability, generations, suspect_copies
+from gd2raft.core.volumes import availability, generations, rating, suspect_copies
 from gd2raft.core.volumes.availability import Copies, Copy, Level
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.rating import NO_EVIDENCE, Evidence, Fault
 from gd2raft.core.wording import counted
 
 BRICK_STALE = Code(
@@ -67,6 +70,37 @@ _STATES = {
 }
 
 
+def evidence_of(
+    volume: model.Volume,
+    down: AbstractSet[str],
+    online: AbstractSet[str],
+    sources: AbstractSet[str],
+    interrupted: AbstractSet[str],
+    known: Mapping[str, Evidence],
+) -> dict[str, Evidence]:
+    """Add to `known` what health has observed without querying the bricks' disks.
+
+    `down` and `sources` hold the ids of the bricks that are offline and that list pending heals.
+    A brick lists what other bricks lack, so the stale ones are those that list nothing. If all
+    bricks of a set list something, none of them is known to be complete.
+    """
+    found = {}
+    for subvol in volume.subvols:
+        absent = {b.id: Copy.UNKNOWN for b in subvol.bricks if b.peer_id not in online}
+        absent |= {b.id: Copy.OFFLINE for b in subvol.bricks if b.id in down}
+        ids = {brick.id for brick in subvol.bricks}
+        accused = (ids - sources or ids) if ids & sources and not absent else set()
+        for brick in ids:
+            copy = absent.get(brick)
+            found[brick] = replace(
+                known.get(brick, NO_EVIDENCE),
+                seen=Fault(copy, _STATES[copy], passing=False) if copy else None,
+                accused=brick in accused,
+                interrupted=brick in interrupted,
+            )
+    return found
+
+
 def copies_of(
     volume: model.Volume,
     down: AbstractSet[str],
@@ -74,28 +108,25 @@ def copies_of(
     sources: AbstractSet[str],
     interrupted: AbstractSet[str] = frozenset(),
 ) -> Copies:
-    """Rate the bricks from the stored conditions.
-
-    `down` and `sources` hold the ids of the bricks that are offline and that list pending heals.
-    A brick lists what other bricks lack, so the stale ones are those that list nothing. If all
-    bricks of a set list something, none of them is known to be complete. The same holds if none
-    does, but one has `interrupted` writes.
-    """
-    copies = {b.id: Copy.UNKNOWN for b in volume.bricks() if b.peer_id not in online}
-    copies |= {b.id: Copy.OFFLINE for b in volume.bricks() if b.id in down}
-    for subvol in volume.subvols:
-        ids = {brick.id for brick in subvol.bricks}
-        if (ids & sources or ids & interrupted) and not ids & copies.keys():
-            copies |= dict.fromkeys(ids - sources or ids, Copy.STALE)
-    return copies
+    """Rate the bricks from these observations alone. `evidence_of` describes them."""
+    evidence = evidence_of(volume, down, online, sources, interrupted, {})
+    return rating.copies_of(rating.rate_volume(volume, evidence))
 
 
 def degraded(
-    view: model.View, volume: model.Volume, copies: Copies, pending: Mapping[str, int]
+    view: model.View,
+    volume: model.Volume,
+    copies: Copies,
+    pending: Mapping[str, int],
+    faults: Mapping[str, Fault] | None = None,
 ) -> Iterator[Finding]:
-    """Report a usable volume that lacks a copy. `pending` counts heal entries by brick id."""
+    """Report a usable volume that lacks a copy. `pending` counts heal entries by brick id.
+
+    `faults` explains the stale copies that self-heal will not repair.
+    """
+    lasting = {b: f.why for b, f in (faults or {}).items() if f.serving and not f.passing}
     suspects = {b.id: "holds a stale copy" for b, _ in suspect_copies.of_volume(view, volume)}
-    copies = {**dict.fromkeys(suspects, Copy.STALE), **copies}
+    copies, suspects = {**dict.fromkeys(suspects, Copy.STALE), **copies}, lasting | suspects
     lacking = availability.incomplete(volume, copies)
     lost = {b.id for b in lacking if availability.copy_of(b, copies) is not Copy.STALE}
     # Without enough bricks, VOLUME_OFFLINE or VOLUME_UNKNOWN applies instead.

@@ -1,15 +1,17 @@
-"""The observations on which every decision about copies rests, and the rules that derive them from peers' answers."""
+"""Turns the answers of peers into evidence for the rating of copies (rating.py)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
 import msgspec
+from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.volumes import availability, heal_sources, suspect_copies
+from gd2raft.core.volumes import availability, heal_sources, rating, stored_evidence
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.heal_sources import Found, Marks
+from gd2raft.core.volumes.rating import Evidence, Fault, Unconfirmed
 
 RECONNECT_S = 30.0
 """How long after a brick's start its missing clients are expected. A client retries every 3 s."""
@@ -37,28 +39,6 @@ class BrickReport(msgspec.Struct, frozen=True, kw_only=True):
     marks: Marks | None = None
 
 
-class Fault(msgspec.Struct, frozen=True):
-    """Why a brick is not complete. `why` follows the brick's name in a sentence.
-
-    `passing` means that the fault is expected to end without further action. `entries` is the
-    number of entries that are waiting to be healed in the subvolume of a stale brick.
-    """
-
-    copy: Copy
-    why: str
-    passing: bool
-    entries: int = 0
-
-    @property
-    def serving(self) -> bool:
-        """Whether the brick runs and responds."""
-        return self.copy in (Copy.STALE, Copy.JOINING) or isinstance(self, Unconfirmed)
-
-
-class Unconfirmed(Fault, frozen=True):
-    """The fault of a working brick for which no other brick can vouch."""
-
-
 class Survey(msgspec.Struct, frozen=True, kw_only=True):
     """The state of a pool at one moment, beyond what is stored.
 
@@ -75,18 +55,11 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         """Return a volume's faults as of `view`, which may be newer than the survey."""
         unknown = Fault(Copy.UNKNOWN, "could not be examined in time", passing=True)
         examined = self.volumes.get(volume.name) == revision_of(view, volume)
-        found = {}
+        evidence = stored_evidence.of_volume(view, volume)
         for brick in volume.bricks():
-            seen = self.faults.get(brick.id) if examined else unknown
-            if fault := _stored_fault(view, brick) or seen:
-                found[brick.id] = fault
-        for brick, suspect in suspect_copies.of_volume(view, volume):
-            held, fault = suspect_copies.is_held(view, volume, suspect), found.get(brick.id)
-            serving = not held and (fault is None or fault.serving)
-            why = suspect_copies.describe(view, volume, suspect)
-            copy = Copy.STALE if serving else Copy.OFFLINE
-            found[brick.id] = Fault(copy, why, passing=False)
-        return found
+            seen = _suspended(view, brick) or (self.faults.get(brick.id) if examined else unknown)
+            evidence[brick.id] = replace(evidence[brick.id], seen=seen)
+        return rating.rate_volume(volume, evidence)
 
 
 def started_volumes(view: model.View, peer_ids: Iterable[str]) -> list[model.Volume]:
@@ -99,10 +72,6 @@ def started_volumes(view: model.View, peer_ids: Iterable[str]) -> list[model.Vol
 def revision_of(view: model.View, volume: model.Volume) -> int:
     item = view.reader.get(model.volume_key(volume.name))
     return item.modified if item else 0
-
-
-def copies_of(faults: Mapping[str, Fault]) -> availability.Copies:
-    return {brick: fault.copy for brick, fault in faults.items()}
 
 
 def marks_of(reports: Mapping[str, BrickReport]) -> Found:
@@ -125,25 +94,26 @@ def subvolume_faults(
     stale = heal_sources.stale_bricks(subvol, marks, later)
     entries = max((report.entries for report in reports.values()), default=0)
     unheard = [brick for brick in subvol.bricks if brick.id not in marks.keys() & later.keys()]
-    found = {}
-    for brick in subvol.bricks:
-        report = reports.get(brick.id)
-        if report is None:
-            found[brick.id] = silent[brick.peer_id]
-        elif fault := _process_fault(report):
-            found[brick.id] = fault
-        elif brick.id in stale:
-            found[brick.id] = Fault(Copy.STALE, "is waiting for self-heal", True, entries)
-        elif brick in unheard:
-            found[brick.id] = Fault(Copy.UNKNOWN, "does not respond", passing=True)
-        elif _could_have_written_alone(volume, subvol, unheard):
-            why = "may be stale; this cannot be checked while the other bricks do not answer"
-            passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
-            found[brick.id] = Unconfirmed(Copy.UNKNOWN, why, passing)
-        elif any(_lacks_clients(report, other) for other in reports.values()):
-            why = "has just started, and not all clients have reconnected to it"
-            found[brick.id] = Fault(Copy.JOINING, why, passing=True)
-    return found
+    doubt = None
+    if _could_have_written_alone(volume, subvol, unheard):
+        why = "may be stale; this cannot be checked while the other bricks do not answer"
+        passing = all(silent[b.peer_id].passing for b in unheard if b.peer_id in silent)
+        doubt = Unconfirmed(Copy.UNKNOWN, why, passing)
+
+    def evidence(brick: model.Brick) -> Evidence:
+        if (report := reports.get(brick.id)) is None:
+            return Evidence(seen=silent[brick.peer_id])
+        known = Evidence(
+            seen=_process_fault(report),
+            accused=brick.id in stale,
+            entries=entries,
+            unread=brick in unheard,
+            unconfirmed=doubt,
+            joining=any(_lacks_clients(report, other) for other in reports.values()),
+        )
+        return heal_sources.with_marks(known, report.marks)
+
+    return rating.rate(subvol, {brick.id: evidence(brick) for brick in subvol.bricks})
 
 
 def _lacks_clients(report: BrickReport, other: BrickReport) -> bool:
@@ -176,14 +146,12 @@ def _could_have_written_alone(
     """Return whether these bricks can have accepted writes of which no other brick knows."""
     if not bricks or subvol.type is model.SubvolumeType.DISTRIBUTE:
         return False
-    alone = msgspec.structs.replace(volume, subvols=(subvol,))
+    alone = replace(volume, subvols=(subvol,))
     return availability.usable(alone, {b.id for b in subvol.bricks if b not in bricks})
 
 
-def _stored_fault(view: model.View, brick: model.Brick) -> Fault | None:
+def _suspended(view: model.View, brick: model.Brick) -> Fault | None:
     peer = view.peer(brick.peer_id)
-    if brick.reset:
-        return Fault(Copy.OFFLINE, "is stopped until `reset-brick ... commit`", passing=False)
     if peer is not None and peer.bricks_suspended:
         return Fault(Copy.OFFLINE, f"is stopped while {peer.name} is in maintenance", passing=True)
     return None

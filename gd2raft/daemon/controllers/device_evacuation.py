@@ -21,7 +21,7 @@ from gd2raft.core.plan import CommandError, make_commit, put
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.devices import Device, Space, State
 from gd2raft.core.volumes.availability import Copy, shortages
-from gd2raft.core.volumes.brick_survey import Fault
+from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import Surveyor
@@ -168,5 +168,5 @@ async def _update(context: FeatureContext, key: str, revision: int, record: mode
 
 def is_whole(subvol: model.Subvolume, brick_id: str, faults: Mapping[str, Fault]) -> bool:
     """Return whether the brick is complete, and enough complete bricks can vouch for that."""
-    complete = {b.id for b in subvol.bricks if b.id not in faults}
+    complete = {b.id for b in subvol.bricks} - without_damage(faults).keys()
     return brick_id in complete and len(complete) > subvol.data_count

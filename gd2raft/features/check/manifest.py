@@ -6,6 +6,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.features.check import (
     after_crash,
     commands,
+    damaged_bricks,
     local_bricks,
     lookups,
     monitoring,
@@ -24,6 +25,7 @@ FEATURE = Feature(
     commands=commands.COMMANDS,
     amend={"volume-delete": commands.delete_volume},
     health=monitoring.CHECKS,
+    damage=(damaged_bricks.SOURCE,),
     pool_file=(pool_file.SECTION,),
     routes=rest.ROUTES,
     replies=rest.REPLIES,

@@ -10,7 +10,7 @@ from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import counted, listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import records
+from gd2raft.features.check import damaged_bricks, records
 from gd2raft.features.check.commands import STOPPED
 
 DAMAGED = Code(
@@ -40,7 +40,8 @@ HELP = {
 
 def _damaged(view: model.View) -> Iterator[Finding]:
     for run in records.all_runs(view):
-        if count := (progress := run.standing).problem_count:
+        if count := damaged_bricks.problem_count(view, run):
+            progress = run.standing
             examples = [f"{each.path[:100]} ({each.kind})" for each in progress.problems[:3]]
             what = f"volume {run.volume} has {counted(count, 'problem')}: {listed(examples, 3)}"
             what += " and more" if count > len(examples) else ""
@@ -71,7 +72,9 @@ async def collect(context: FeatureContext) -> Iterable[str]:
     found = Families("gd2raft_check_", HELP)
     for run in records.all_runs(context.view()):
         if run.peer_id == context.peer_id:
-            found.add("problems", run.standing.problem_count, volume=run.volume)
+            found.add(
+                "problems", damaged_bricks.problem_count(context.view(), run), volume=run.volume
+            )
             found.add("running", int(run.is_running), volume=run.volume)
             for depth, at in (("quick", run.checked), ("deep", run.deep_checked)):
                 found.add("last_complete_timestamp_seconds", at, volume=run.volume, depth=depth)

@@ -11,10 +11,13 @@ import hashlib
 from collections.abc import Collection
 from typing import Literal
 
+from msgspec.structs import replace
+
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.features.check.damage_records import DamageSummary
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
@@ -34,6 +37,7 @@ class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     progress: CheckProgress
     whole: bool = False
     heal_gap: str = ""
+    damage: DamageSummary | None = None
 
 
 class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -75,6 +79,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     earlier: Earlier | None = None
     checked: float = 0.0
     deep_checked: float = 0.0
+    damage: DamageSummary | None = None
 
     @property
     def is_running(self) -> bool:
@@ -90,7 +95,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     def as_earlier(self) -> Earlier:
         """Describe this run for its successor. One that was cut off passes on its predecessor."""
         if self.earlier and self.standing is not self.progress:
-            return self.earlier
+            return replace(self.earlier, damage=_with_damage_of(self.earlier, self))
         whole = not self.paths and not self.progress.incomplete
         return Earlier(
             id=self.id,
@@ -98,7 +103,19 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
             progress=self.progress,
             whole=whole,
             heal_gap=self.heal_gap,
+            damage=_with_damage_of(self, self.earlier),
         )
+
+
+def summary_of(run: Run | Earlier) -> DamageSummary:
+    """Return the summary of a run's damage, which is empty if it describes another run."""
+    return run.damage if run.damage and run.damage.run == run.id else DamageSummary(run=run.id)
+
+
+def _with_damage_of(run: Run | Earlier, other: Run | Earlier | None) -> DamageSummary | None:
+    own = summary_of(run)
+    sets = tuple(dict.fromkeys((*own.sets, *(summary_of(other).sets if other else ()))))
+    return replace(own, sets=sets) if own.problems or sets else None
 
 
 class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True):

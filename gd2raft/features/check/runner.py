@@ -20,6 +20,7 @@ from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, problem_lists, records
 from gd2raft.features.check.bricks import Bricks, Unavailable
+from gd2raft.features.check.damaged_bricks import Tally
 from gd2raft.features.check.records import Run
 from gd2raft.features.check.stages import Stages
 from gd2raft.gluster.scan.requests import Impossible
@@ -65,11 +66,15 @@ async def _carry_out(context: FeatureContext, name: str, run_id: str) -> None:
         run, findings = replace(run, progress=blank, stage=stage, item=0, after=""), []
     if (old := run.earlier) is not None:
         earlier = await problem_lists.fetch(context, volume, old.peer_id, old.id, old.progress)
-    await Execution(context, volume, Stages(run, findings, earlier)).run()
+    tally = Tally(context.view(), volume, run, earlier)
+    await Execution(context, volume, Stages(run, findings, earlier), tally).run()
 
 
 class Execution:
-    def __init__(self, context: FeatureContext, volume: model.Volume, stages: Stages) -> None:
+    def __init__(
+        self, context: FeatureContext, volume: model.Volume, stages: Stages, tally: Tally
+    ) -> None:
+        self._tally = tally
         self._context, self._volume, self._stages = context, volume, stages
         self._bricks = Bricks(context, volume, stages.run)
         self._written = self._written_bytes = 0
@@ -142,7 +147,8 @@ class Execution:
 
     def _snapshot(self) -> Run:
         latest = list(self._stages.offsets.items())[-OFFSETS_MAX:]
-        return replace(self._stages.run, offsets={p: at for p, at in latest if len(p) < 1000})
+        run = self._tally.summarized(self._stages.run, self._stages.findings)
+        return replace(run, offsets={p: at for p, at in latest if len(p) < 1000})
 
     async def _save(self, run: Run, successor: Run | None = None) -> bool:
         """Store the run or its successor after its list, and return False if that must be retried."""
@@ -177,6 +183,7 @@ class Execution:
         blockers = heal_blockers.of_volume(self._context.view(), self._volume)
         stalled = any(blocker.cause == heal_blockers.STALLED for blocker in blockers)
         run = _ended(self._stages.run, time.time(), stalled=stalled)
+        run = self._tally.summarized(run, self._stages.findings)
         successor = None
         if run.then_repair and run.progress.counts and (run.progress.repairable or run.source):
             successor = _repair_after(run)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import msgspec
@@ -16,8 +16,10 @@ from gd2raft.commands.volume_reset_brick_refill import VolumeResetBrickRefill
 from gd2raft.commands.volume_reset_brick_start import VolumeResetBrickStart
 from gd2raft.commands.volume_start import VolumeStart
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import redundancy
 from gd2raft.core.plan import Refused, Request
+from gd2raft.core.volumes import known_damage
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.maintenance.commands import PeerMaintenanceEnter
@@ -53,9 +55,25 @@ def _guard(requests: tuple[type[Request], ...], taken: Taken) -> Admission:
             verdict = await judge_bricks(Surveyor.of_daemon(context), volume, bricks, replica)
         except Refused:
             return []  # The plan refuses the request with the proper message.
-        return [f"clients may lose access: {obstacle.what}" for obstacle in verdict.obstacles]
+        warnings = [f"clients may lose access: {obstacle.what}" for obstacle in verdict.obstacles]
+        return warnings if replica else [*warnings, *_spreading_damage(view, volume, bricks)]
 
     return Admission(requests=requests, wait=warn)
+
+
+def _spreading_damage(
+    view: model.View, volume: model.Volume, filled: Sequence[model.Brick]
+) -> Iterator[str]:
+    """Warn of the wrong data that self-heal may copy to the bricks that are about to be filled."""
+    damage = known_damage.of_volume(view, volume)
+    sets = (subvol for subvol in volume.subvols if any(b in filled for b in subvol.bricks))
+    for brick in (b for subvol in sets for b in subvol.bricks if b not in filled):
+        if (found := damage.get(brick.id)) and found.spreads:
+            yield (
+                f"brick {brick_name(view, brick)} {found.why}. Self-heal may copy its wrong data, "
+                "which would then be in the majority. Save the good copies of those files from "
+                "the other bricks before the next repair"
+            )
 
 
 def _reset(view: model.View, volume: model.Volume, request: Any) -> tuple[list[model.Brick], int]:

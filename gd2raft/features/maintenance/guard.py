@@ -12,7 +12,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import availability
 from gd2raft.core.volumes.availability import Copy, Reason
-from gd2raft.core.volumes.brick_survey import Fault
+from gd2raft.core.volumes.rating import Fault
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.obstacles import Obstacle
 from gd2raft.features.maintenance.verdict import Verdict, verdict_of
@@ -38,7 +38,8 @@ async def judge_bricks(
     if replica:
         smaller = msgspec.structs.replace(volume, subvols=remaining)
         return verdict_of(list(_of_smaller_sets(view, smaller, faults)))
-    return verdict_of(list(obstacles.of_bricks(view, volume, faults, leaving)))
+    found = list(obstacles.of_bricks(view, volume, faults, leaving))
+    return verdict_of(found, list(obstacles.damage_warnings(view, volume, leaving, found)))
 
 
 def _of_smaller_sets(

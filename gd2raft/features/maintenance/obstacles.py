@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.volumes import availability, heal_blockers, suspect_copies
+from gd2raft.core.volumes import availability, heal_blockers, known_damage, suspect_copies
 from gd2raft.core.volumes.availability import Copy, Reason, Shortage
-from gd2raft.core.volumes.brick_survey import Fault, copies_of
+from gd2raft.core.volumes.rating import Damaged, Fault, copies_of, without_damage
 from gd2raft.core.wording import counted
 
+DAMAGED = "damaged"
 CONSEQUENCES: Mapping[Reason, str] = {
     Reason.CLIENT_QUORUM: "is needed for client quorum",
     Reason.DISPERSE_REDUNDANCY: "is needed, because its disperse set cannot lose another brick",
@@ -28,11 +29,13 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     """One reason for a "no".
 
     `reason` is no-redundancy, client-quorum, disperse-redundancy, heal-source, heal-pending,
-    clients-reconnecting, server-quorum, voters, job or unknown. `volume` and `brick` (PEER:/path)
-    are empty if the reason concerns the whole pool. `do` describes what an administrator can do.
+    clients-reconnecting, server-quorum, voters, job, damaged or unknown. `volume` and `brick`
+    (PEER:/path) are empty if the reason concerns the whole pool.
+    `do` describes what an administrator can do.
 
     If `waiting-helps` is true, the obstacle is expected to go away without further action. If
-    `acceptable` is true, it follows from the volume's layout, and `accept` can waive it.
+    `acceptable` is true, it follows from the volume's layout or from known damage, and `accept` can
+    waive it.
     """
 
     reason: str
@@ -48,6 +51,50 @@ def of_bricks(
     view: model.View, volume: model.Volume, faults: Mapping[str, Fault], leaving: AbstractSet[str]
 ) -> Iterator[Obstacle]:
     """Yield an obstacle for each of the `leaving` bricks that the volume cannot spare."""
+    undamaged = without_damage(faults)
+    yield from _of_shortages(view, volume, undamaged, leaving)
+    short = [each.subvol for each in availability.shortages(volume, copies_of(undamaged), leaving)]
+    for shortage in availability.shortages(volume, copies_of(faults), leaving):
+        if shortage.subvol not in short:
+            yield from _of_damage(view, volume, shortage, faults)
+
+
+def _of_damage(
+    view: model.View, volume: model.Volume, shortage: Shortage, faults: Mapping[str, Fault]
+) -> Iterator[Obstacle]:
+    """Yield the obstacles of a set that could spare the bricks if no other one were damaged."""
+    damaged = [brick for brick in shortage.lacking if isinstance(faults[brick.id], Damaged)]
+    causes = "; ".join(described(view, brick, faults[brick.id]) for brick in shortage.lacking)
+    damage = known_damage.of_volume(view, volume).get(damaged[0].id)
+    for name in (brick_name(view, brick) for brick in shortage.leaving):
+        yield Obstacle(
+            reason=DAMAGED,
+            what=f"volume {volume.name}: brick {name} is needed for its good copies: {causes}",
+            do=f"First {damage.do}." if damage else "Try again.",
+            volume=volume.name,
+            brick=name,
+            acceptable=True,
+        )
+
+
+def damage_warnings(
+    view: model.View, volume: model.Volume, leaving: AbstractSet[str], given: Iterable[Obstacle]
+) -> Iterator[Obstacle]:
+    """Name the damage in the sets of the `leaving` bricks, unless a `given` obstacle does."""
+    if any((each.reason, each.volume) == (DAMAGED, volume.name) for each in given):
+        return
+    found = known_damage.of_volume(view, volume)
+    for subvol in (s for s in volume.subvols if any(b.id in leaving for b in s.bricks)):
+        for brick in (brick for brick in subvol.bricks if brick.id in found):
+            name, damage = brick_name(view, brick), found[brick.id]
+            what = f"volume {volume.name}: brick {name} {damage.why}"
+            do = f"When all bricks are online, {damage.do}."
+            yield Obstacle(reason=DAMAGED, what=what, do=do, volume=volume.name, brick=name)
+
+
+def _of_shortages(
+    view: model.View, volume: model.Volume, faults: Mapping[str, Fault], leaving: AbstractSet[str]
+) -> Iterator[Obstacle]:
     for shortage in availability.shortages(volume, copies_of(faults), leaving):
         structural = shortage.reason is Reason.NO_REDUNDANCY
         helps, do = (

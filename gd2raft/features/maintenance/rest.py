@@ -13,7 +13,8 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.availability import Copy
-from gd2raft.core.volumes.brick_survey import Fault, started_volumes
+from gd2raft.core.volumes.brick_survey import started_volumes
+from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.guard import judge_bricks
 from gd2raft.features.maintenance.verdict import (
@@ -201,7 +202,7 @@ async def _heals(call: Call, peer: model.Peer) -> list[Pending]:
     survey = await Surveyor.of_call(call).around_peers({peer.id})
     view, found = call.view(), []
     for volume in started_volumes(view, [peer.id]):
-        faults = _in_health(view, volume) | survey.faults_of(view, volume)
+        faults = _in_health(view, volume) | without_damage(survey.faults_of(view, volume))
         own = [b for b in volume.bricks() if b.peer_id == peer.id and b.id in faults]
         found += [_pending(view, volume, brick, faults[brick.id]) for brick in own]
     return found

@@ -69,7 +69,8 @@ def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
     ]
     waived = [o for o in found if o.acceptable and o.volume in accepted]
     found = [_with_accept(obstacle) for obstacle in found if obstacle not in waived]
-    return verdict_of(found, [*waived, *_sole_voter(view, survey.voters, stop, staying)])
+    damage = () if stop.keep_bricks else _of_damage(view, stop, [*found, *waived])
+    return verdict_of(found, [*waived, *damage, *_sole_voter(view, survey.voters, stop, staying)])
 
 
 def has_one_voter(view: model.View) -> bool:
@@ -100,6 +101,12 @@ def _of_volumes(
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             yield from _of_thin_arbiters(view, volume, stop, staying)
+
+
+def _of_damage(view: model.View, stop: Stop, given: Sequence[Obstacle]) -> Iterator[Obstacle]:
+    for volume in started_volumes(view, stop.peers):
+        own = {brick.id for brick in volume.bricks() if brick.peer_id in stop.peers}
+        yield from obstacles.damage_warnings(view, volume, own, given)
 
 
 def _of_work(view: model.View, volume: model.Volume, brick: str) -> Iterator[Obstacle]:

@@ -16,11 +16,12 @@ import uuid
 from collections.abc import Iterable, Iterator, Mapping
 
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, UNLISTED_MARKS, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.gate import Gate
+from gd2raft.process import interrupted_writes
 from gd2raft.process.heal_index import file_of
 from gd2raft.queries.built_in import MarksWanted
 
@@ -42,7 +43,8 @@ async def read(
     async def one(brick: model.Brick) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(DISK_S):
-                marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids)
+                running = bool(context.processes.status(brick.path).pid)
+                marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids, running)
                 own = brick.peer_id == context.peer_id
                 if own and not marks.lost and await context.instance(Gate).is_stale(volume, brick):
                     marks = Marks(lost=True, stale=True)
@@ -55,16 +57,21 @@ async def read(
     return found
 
 
-def _marks(volume: model.Volume, subvol: model.Subvolume, path: str, gfids: list[str]) -> Marks:
+def _marks(
+    volume: model.Volume, subvol: model.Subvolume, path: str, gfids: list[str], running: bool
+) -> Marks:
     try:
         if os.getxattr(path, "trusted.glusterfs.volume-id") != uuid.UUID(volume.id).bytes:
             return Marks(lost=True)
+        searching = os.path.lexists(f"{path}/{UNLISTED_MARKS}")  # This must precede the index.
         if subvol.type is model.SubvolumeType.REPLICATE:
-            names = {b.id: f"trusted.afr.{volume.pending_name(b)}" for b in subvol.bricks}
-            return Marks(pending=_pending(path, names))
-        return Marks(
-            versions=_versions(path, gfids or itertools.islice(_indexed(path), FRAGMENTS_MAX))
-        )
+            members = {brick.id: volume.pending_name(brick) for brick in subvol.bricks}
+            pending = _pending(path, {b: f"trusted.afr.{name}" for b, name in members.items()})
+            files = interrupted_writes.find(path, frozenset(members.values()), running=running)
+            interrupted = not pending and any(files)
+            return Marks(pending=pending, interrupted=interrupted, index_incomplete=searching)
+        versions = _versions(path, gfids or itertools.islice(_indexed(path), FRAGMENTS_MAX))
+        return Marks(versions=versions, index_incomplete=searching)
     except OSError:
         return Marks(lost=True)
 

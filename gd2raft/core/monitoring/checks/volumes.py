@@ -15,7 +15,7 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes import heal_blockers, rating, stored_evidence
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
 from gd2raft.core.wording import counted
@@ -84,10 +84,14 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             yield _unavailable(volume, facts)
         else:
             yield from _of_unknown_bricks(volume, facts)
-        copies = redundancy.copies_of(
-            volume, facts.down.keys(), facts.seen.online, sources, interrupted
+        known = stored_evidence.of_volume(view, volume)
+        evidence = redundancy.evidence_of(
+            volume, facts.down.keys(), facts.seen.online, sources, interrupted, known
         )
-        yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals)
+        # The feature that knows of damage reports it under its own code.
+        faults = rating.without_damage(rating.rate_volume(volume, evidence))
+        copies = rating.copies_of(faults)
+        yield from redundancy.degraded(view, volume, copies, facts.seen.pending_heals, faults)
         if any(brick.id in sources or brick.id in interrupted for brick in volume.bricks()):
             yield from _of_stuck_heals(view, volume)
         if has_unordered_shards(volume.options):

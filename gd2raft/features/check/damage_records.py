@@ -1,0 +1,43 @@
+"""The part of a stored run that says which bricks are damaged. damaged_bricks.py explains it."""
+
+from __future__ import annotations
+
+from gd2raft.core import model
+
+
+class Contents(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Identifies what a brick holds. A brick keeps its id when it is emptied, and passes its index
+    on when it is replaced.
+    """
+
+    id: str
+    index: int
+    emptied_at: float = 0.0
+
+
+class SetDamage(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The problems that concern the data or the existence of files in one set.
+
+    members: The bricks of the set when the problems were found.
+    damaged: The ids of those that may lack a file or its right data.
+    spreading, holders: The ids of the bricks that core/volumes/known_damage.py describes.
+    path: The first of the files.
+    """
+
+    members: tuple[Contents, ...]
+    damaged: tuple[str, ...]
+    spreading: tuple[str, ...] = ()
+    holders: tuple[str, ...] = ()
+    problems: int = 0
+    path: str = ""
+
+
+class DamageSummary(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """Covers the first `problems` problems of the run with the id `run`.
+
+    An older daemon preserves the summary without updating it, even when it stores another run.
+    """
+
+    run: str = ""
+    problems: int = 0
+    sets: tuple[SetDamage, ...] = ()
