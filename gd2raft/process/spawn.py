@@ -32,6 +32,8 @@ from gd2raft.process.pidfd import pidfd_open
 from gd2raft.process.ports import PortRange
 from gd2raft.process.specs import Refusal
 
+KEEPS_PID_FILE = "gluster/quotad"
+"""The service whose pid file must exist even while it is not running."""
 _SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
 # Signals to reset in the child. Python ignores the first two.
 _SIGNALS = (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
@@ -111,7 +113,7 @@ def forget_files(line: CommandLine) -> None:
     quotad's pid file is only emptied, because `gluster` must find it before a quotad is started for
     it (features/quota/gluster_list.py).
     """
-    if line.volfile_id == "gluster/quotad":
+    if line.volfile_id == KEEPS_PID_FILE:
         with contextlib.suppress(FileNotFoundError):
             os.truncate(line.pid_file, 0)
     elif line.pid_file:

@@ -12,14 +12,16 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.glusterd_files import service_files
 from gd2raft.process import procfs
 from gd2raft.process.command_line import GLUSTER_RUN
+from gd2raft.process.spawn import KEEPS_PID_FILE
 
 RUN = Path(GLUSTER_RUN)
 _NAME_BYTES_MAX = 255
-_SERVICES = ("bitd", "glustershd", "nfs", "quotad", "scrub")
+_SERVICES = ("glustershd", "nfs", *(key.partition("/")[2] for key in service_files.FILES))
 """These have NAME/NAME.pid. Other directories are not listed, as they may be mounted volumes."""
-_ALWAYS_PRESENT = "quotad.pid"
+_ALWAYS_PRESENT = f"{KEEPS_PID_FILE.partition('/')[2]}.pid"
 """`gluster` needs this file to exist even while its process is not running."""
 
 
