@@ -46,6 +46,11 @@ async def connected(
 async def login_of(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> Login:
     """Return the login that the volume's trusted clients on this peer use."""
     options = _client_options(context.volfile(volume), brick)
+    names = (
+        f"{volume.name}-{volume.kind}-{number}"
+        for number, subvol in enumerate(volume.subvols)
+        if brick in subvol.bricks and volume.kind != "distribute"
+    )
     return Login(
         host=context.bind_address or options["remote-host"],
         port=context.processes.status(brick.path).port,
@@ -55,6 +60,9 @@ async def login_of(context: FeatureContext, volume: model.Volume, brick: model.B
         op_version=_op_version(context),
         privileged=not truth(volume.options.get("server.allow-insecure", "on")),
         tls=await asyncio.to_thread(_tls_files, options),
+        marker=f"{volume.name}-marker",
+        subvolume=next(names, ""),
+        dispersed=volume.kind == "disperse",
     )
 
 

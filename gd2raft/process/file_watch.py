@@ -119,6 +119,36 @@ class NewDirectories:
             self._fd = -1
 
 
+class Removals:
+    """Tells whether a directory has lost a name, also by a rename. It needs no event loop.
+
+    Without inotify, it takes every change of the directory's names for a removal.
+    """
+
+    def __init__(self, directory: int) -> None:
+        self._directory, self._changed_ns = directory, os.fstat(directory).st_mtime_ns
+        self._fd = _libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
+        path = f"/proc/self/fd/{directory}".encode()
+        if self._fd >= 0 and _libc.inotify_add_watch(self._fd, path, _DELETE | _MOVED) < 0:
+            self.close()
+
+    def seen(self) -> bool:
+        """Return whether a name has been removed since the last call."""
+        if self._fd < 0:
+            before_ns, self._changed_ns = self._changed_ns, os.fstat(self._directory).st_mtime_ns
+            return before_ns != self._changed_ns
+        found = False
+        with contextlib.suppress(BlockingIOError):
+            while os.read(self._fd, _READ_BYTES):
+                found = True
+        return found
+
+    def close(self) -> None:
+        if self._fd >= 0:
+            os.close(self._fd)
+            self._fd = -1
+
+
 class WriteWatch(_Watch):
     """Reports a write or deletion anywhere on a file system.
 

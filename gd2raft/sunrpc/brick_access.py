@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import msgspec
 
+ALL_NAMES = b"/"
+"""As the name of a Lock, it stands for every name in the directory."""
+
 
 class Login(msgspec.Struct, frozen=True, kw_only=True):
     """How to reach a brick. `tls` is empty, or names the certificate, key and authority files.
 
-    `privileged` means that the brick accepts only source ports below 1024.
+    `privileged` means that the brick accepts only source ports below 1024. `marker` is the
+    name of the brick's marker xlator, and `subvolume` that of the clients' replicate or disperse
+    xlator, if they have one. Both are domains of locks.
     """
 
     host: str
@@ -19,6 +24,14 @@ class Login(msgspec.Struct, frozen=True, kw_only=True):
     op_version: int
     privileged: bool = False
     tls: tuple[str, ...] = ()
+    marker: str = ""
+    subvolume: str = ""
+    dispersed: bool = False
+
+    def names_lock(self, gfid: str) -> Lock | None:
+        """Return the lock that keeps clients from changing a directory's names, if there is one."""
+        name = b"" if self.dispersed else ALL_NAMES
+        return Lock(self.subvolume, gfid, name) if self.subvolume else None
 
 
 class Lock(msgspec.Struct, frozen=True):

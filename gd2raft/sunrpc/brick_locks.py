@@ -18,13 +18,13 @@ import uuid
 from collections.abc import Mapping, Sequence
 
 from gd2raft.sunrpc import oncrpc
-from gd2raft.sunrpc.brick_access import Lock, Login
+from gd2raft.sunrpc.brick_access import ALL_NAMES, Lock, Login
 from gd2raft.sunrpc.dict_codec import decode_text_dict, encode_dict
 from gd2raft.sunrpc.records import REQUEST_BYTES_MAX, RecordAssembler, RecordError, frame
 from gd2raft.sunrpc.xdr import Reader, Writer, XdrError
 
 HANDSHAKE, SETVOLUME = (14398633, 2), 1
-FOPS, INODELK, ENTRYLK, XATTROP = (1298437, 400), 29, 31, 33
+FOPS, LOOKUP, INODELK, ENTRYLK, XATTROP = (1298437, 400), 27, 29, 31, 33
 SETLK, SETLKW, WRITE_LOCK, UNLOCK = 1, 2, 1, 2
 BYTES_VALUE = 6
 OWNER = b"gd2raft\0"
@@ -40,9 +40,14 @@ class BrickLocks:
     """A connection to a brick. Calls can overlap, and raise ConnectionError once it is closed."""
 
     def __init__(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, delay_removal: bool
+        self,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        login: Login,
+        *,
+        delay_removal: bool,
     ) -> None:
-        self._writer = writer
+        self._writer, self.login = writer, login
         # A brick delays the removal of a locked file, unless the lock's holder has a negative pid.
         self._caller = bytes(Writer().i32(0 if delay_removal else -1).raw(bytes(28)).opaque(OWNER))
         self._xids = itertools.count(1)
@@ -59,7 +64,7 @@ class BrickLocks:
             sock=connection.dup(), ssl=tls, server_hostname="" if tls else None
         )
         async with contextlib.AsyncExitStack() as unless_accepted:
-            locks = cls(*streams, delay_removal=delay_removal)
+            locks = cls(*streams, login, delay_removal=delay_removal)
             unless_accepted.push_async_callback(locks.close)
             await locks._greet(login)
             unless_accepted.pop_all()
@@ -75,6 +80,11 @@ class BrickLocks:
 
     async def unlock(self, lock: Lock) -> None:
         await self._change(lock, release=True)
+
+    async def look_up(self, parent_gfid: str, name: bytes) -> None:
+        """Make the brick's xlators read a file again, and update what they have cached of it."""
+        request = Writer().raw(bytes(16)).raw(uuid.UUID(parent_gfid).bytes).u32(0).opaque(name)
+        await self._operate(LOOKUP, request)
 
     async def add_to_counters(
         self, gfid: str, deltas: Mapping[str, Sequence[int]], *, wide: bool
@@ -111,7 +121,8 @@ class BrickLocks:
     async def _change(self, lock: Lock, *, release: bool) -> None:
         request = Writer().raw(uuid.UUID(lock.gfid).bytes)
         if lock.name:
-            request.u32(int(release)).u32(WRITE_LOCK).u64(1).opaque(lock.name)
+            request.u32(int(release)).u32(WRITE_LOCK).u64(int(lock.name != ALL_NAMES))
+            request.opaque(lock.name)
         else:
             kind = UNLOCK if release else WRITE_LOCK
             request.u32(SETLK if release else SETLKW).u32(kind)

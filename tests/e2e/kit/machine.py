@@ -196,6 +196,10 @@ class Namespaced:
     def connect(self, port: int, timeout_s: float = 20.0) -> socket.socket:
         return self._host.connect(port, timeout_s=timeout_s)
 
+    def network(self) -> contextlib.AbstractContextManager[None]:
+        """Move this thread into the machine's network."""
+        return self._host.network()
+
     def listen(self, port: int) -> socket.socket:
         with self._host.network():
             return socket.create_server((self.address, port))
