@@ -21,11 +21,23 @@ def choices(truth: Truth, state: State, problems: Sequence[Problem]) -> list[Cho
         # A choice for a directory also applies to the open problems below it.
         affected = [other for other in asked if is_within(other, path)]
         good = [b for b in candidates if all(_is_true(truth, state, b, p) for p in affected)]
-        found += [Choice(path, b.name) for b in sorted(good, key=lambda b: b.arbiter)[:1]]
+        if not good and truth.path_of(path) in truth.tree and _is_duplicate(truth, state, path):
+            good = [brick for brick in state if _is_true(truth, state, brick, path)]
+        good.sort(key=lambda brick: (not _has_true_gfid(truth, state, brick, path), brick.arbiter))
+        found += [Choice(path, brick.name) for brick in good[:1]]
         if not good and truth.path_of(path) not in truth.tree:
             lacking = [brick for brick in state if _is_true(truth, state, brick, path)]
             found.append(Choice(path, lacking[0].name if lacking else ""))
     return found
+
+
+def _has_true_gfid(truth: Truth, state: State, brick: Brick, shown: str) -> bool:
+    node, true = state[brick].entry(shown), truth.original(truth.path_of(shown))
+    return node is not None and true is not None and node.gfid == true.gfid
+
+
+def _is_duplicate(truth: Truth, state: State, path: str) -> bool:
+    return bool(truth.duplicates(truth.without_aliases(state), truth.path_of(path)))
 
 
 def _is_true(truth: Truth, state: State, brick: Brick, shown: str) -> bool:

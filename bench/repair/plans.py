@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from bench.repair.bricks import is_within
 from bench.rig.ours import Json, RestFailed
 
-POLL_S, RUN_DEADLINE_S = 0.5, 180.0
+POLL_S, RUN_DEADLINE_S = 0.7, 300.0
 
 
 class Stuck(RuntimeError):
@@ -113,9 +113,9 @@ class Repairs:
 
     def _run(self, what: str, body: Json) -> None:
         self._call("POST", f"{self._url}/{what}", body)
-        deadline = time.monotonic() + RUN_DEADLINE_S
-        while time.monotonic() < deadline:
-            time.sleep(POLL_S)
+        began = time.monotonic()
+        while (elapsed_s := time.monotonic() - began) < RUN_DEADLINE_S:
+            time.sleep(max(POLL_S, elapsed_s / 8))
             self.report = self._call("GET", f"{self._url}/check")
             if self.report["result"] != "running":
                 return

@@ -144,6 +144,8 @@ def reason_for_choice(truth: Truth, damaged: State, prospects: Prospects, shown:
     paths = [each for each in truth.tree if is_within(each, path)]
     if any(each in prospects.undecidable for each in paths):
         return "most copies are wrong"
+    if any(0 < 2 * len(truth.duplicates(state, each)) <= truth.layout.width for each in paths):
+        return "a duplicate exists only on a minority of its set"
     reasons = (_reason(truth, copies) for each in paths for copies in Copies.of(truth, state, each))
     return next(filter(None, reasons), "")
 

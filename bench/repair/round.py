@@ -18,7 +18,7 @@ from bench.repair.volume import Volume, read_mount
 from bench.rig.ours import RestFailed
 from bench.rig.sides import NotDone
 
-PLANS_PER_PHASE, CHOICES_MAX = 3, 12
+PLANS_PER_PHASE, CHOICES_MAX = 3, 20
 NEVER = (False, False, False)
 QUOTA = {NEVER: 18, (True, True, True): 1, (True, False, False): 1}
 BITROT = {NEVER: 17, (True, True, True): 1, (True, False, False): 1, (True, False, True): 1}
@@ -48,6 +48,8 @@ class Round:
             result.counts |= set() if prospects.undecidable else {results.LEFT_OPEN}
             self._require_repair(prospects, "the volume did not become consistent")
             return False
+        if _has_new_identities(truth, session.damaged, session.state):
+            volume.restart()
         with volume.mounted() as mount:
             self._judge_consistent(truth, prospects, session.state, mount)
             if not reuse or result.complaints:
@@ -116,6 +118,20 @@ class Round:
             self._result.complain(results.UNREPAIRED, [sentence])
 
 
+def _has_new_identities(truth: Truth, damaged: State, repaired: State) -> bool:
+    """Return whether the repair accepted a gfid that a fault had given to a name.
+
+    The running brick still remembers the former gfid. That is the judge's doing, not the repair's.
+    """
+    return any(
+        new.gfid != old.gfid
+        and (place not in damaged[brick].names or damaged[brick].names[place].gfid != old.gfid)
+        for brick, image in truth.sound.items()
+        for place, old in image.names.items()
+        if (new := repaired[brick].entry(place))
+    )
+
+
 class Session:
     """What an administrator does with the damaged volume, and what that does to the bricks."""
 
@@ -123,8 +139,8 @@ class Session:
         self._volume, self._truth, self._result = volume, truth, result
         self._repairs = Repairs(volume.call, volume.name)
         self._done: list[Plan] = []
-        self._damaged = self.state = volume.state()
-        self.prospects = assess(truth, self._damaged)
+        self.damaged = self.state = volume.state()
+        self.prospects = assess(truth, self.damaged)
 
     def run(self) -> bool:
         """Return whether the volume is called consistent in the end."""
@@ -182,7 +198,7 @@ class Session:
 
     def _judge_demand(self, problem: Problem) -> None:
         self._say_problem("open", problem)
-        if not reason_for_choice(self._truth, self._damaged, self.prospects, problem.path):
+        if not reason_for_choice(self._truth, self.damaged, self.prospects, problem.path):
             sentence = f"no rule requires a choice for {problem.path}"
             self._result.complain(results.NEEDLESS, [sentence])
 

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import shutil
+import tempfile
 import threading
 import time
 import traceback
@@ -18,6 +19,7 @@ from pathlib import Path
 from unittest import mock
 
 from bench.common import arguments, report
+from bench.common.ending import Ended, ended_by_signals
 from bench.peers.against import environment_of
 from bench.repair import faults, results
 from bench.repair.layouts import LAYOUTS
@@ -44,7 +46,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--layouts", type=arguments.some_of(LAYOUTS), help="use only these, with commas")
     add("--faults", type=arguments.some_of(faults.NAMES), help="use only these, with commas")
     add("--jobs", type=arguments.count, default=8, help="rounds at once (default: 8)")
-    add("--peers", type=arguments.count, default=3, help="size of the pool (default: 3)")
+    add("--peers", type=arguments.count, default=1, help="size of the pool (default: 1)")
     add("--against", metavar="VERSION", help="judge a release or a commit instead")
     add("--keep", action="store_true", help="keep the logs, and the bricks of bad or named rounds")
     add("--verbose", action="store_true", help="also show the faults and plans of good rounds")
@@ -62,8 +64,21 @@ class Runner:
         self._idle: dict[str, list[Volume]] = defaultdict(list)
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
+        self._results: list[Result] | None = []
 
-    def play(self, number: int) -> Result:
+    def run(self, numbers: Sequence[int]) -> list[Result]:
+        """Return the results of all rounds, or of those that ended before a signal."""
+        threads = ThreadPoolExecutor(self._options.jobs)
+        with contextlib.suppress(Ended):
+            list(threads.map(self._play, numbers))
+        threads.shutdown(wait=False, cancel_futures=True)
+        with self._lock:
+            found, self._results = self._results, None
+        if not found:
+            raise NotDone("no round has ended")
+        return sorted(found, key=lambda result: result.number)
+
+    def _play(self, number: int) -> None:
         options = self._options
         result = Result(number, self._layouts[(number - 1) % len(self._layouts)])
         with self._lock:
@@ -80,6 +95,9 @@ class Runner:
         if keep := options.keep and bool(result.complaints or options.round):
             result.story.append(f"bricks: {volume.directory}")
         with self._lock:
+            if self._results is None:
+                return
+            self._results.append(result)
             print(
                 result.text(options.seed, verbose=options.verbose or bool(options.round)),
                 flush=True,
@@ -88,7 +106,6 @@ class Runner:
         if not clean:
             with contextlib.suppress(OSError):
                 volume.retire(keep=keep)
-        return result
 
 
 @contextlib.contextmanager
@@ -98,7 +115,11 @@ def _pool(options: argparse.Namespace) -> Iterator[ours.Gd2raft]:
     roomy = MEMORY.is_dir() and shutil.disk_usage(MEMORY).free > MEMORY_NEEDED_BYTES
     with (
         environment_of(options.against) as environment,
-        mock.patch.dict(os.environ, environment),
+        tempfile.TemporaryDirectory(prefix="gd2-bytecode-") as cache,
+        # Each check starts a process for each brick, which must not compile its sources again.
+        mock.patch.dict(
+            os.environ, environment, PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=cache
+        ),
         ours.Gd2raft(options.peers, MEMORY if roomy else None, keep=options.keep) as pool,
     ):
         if options.keep:
@@ -120,13 +141,9 @@ def main(words: list[str]) -> int:
     options = parse(words)
     numbers = options.round or range(1, options.rounds + 1)
     print(f"Running {len(numbers)} rounds with seed {options.seed}.", flush=True)
-    threads = ThreadPoolExecutor(options.jobs)
-    with _pool(options) as pool:
+    with ended_by_signals(), _pool(options) as pool:
         began, cpu_before_s = time.monotonic(), _cpu_s(pool)
-        try:
-            found = list(threads.map(Runner(pool, options).play, numbers))
-        finally:
-            threads.shutdown(wait=False, cancel_futures=True)
+        found = Runner(pool, options).run(numbers)
         seconds, cpu_s = time.monotonic() - began, (_cpu_s(pool) - cpu_before_s) / len(found)
     print()
     report.show(results.table(found))
@@ -134,8 +151,9 @@ def main(words: list[str]) -> int:
     if bad := [result.number for result in found if result.complaints]:
         given = {name: getattr(options, name) for name in ("seed", "layouts", "faults", "against")}
         same = " ".join(f"--{name} {value}" for name, value in given.items() if value is not None)
+        same += f" --peers {options.peers}" if options.peers > 1 else ""
         print(f"Repeat: ./dev bench repair {same} --keep --round {' '.join(map(str, bad))}")
     if options.json:
         measured = {"seconds": round(seconds), "cpu_s_per_round": round(cpu_s, 2)}
         print(json.dumps(results.totals(found) | measured | {"seed": options.seed, "bad": bad}))
-    return int(bool(bad))
+    return int(bool(bad) or len(found) < len(numbers))

@@ -37,6 +37,11 @@ class Truth:
         """Return the sets that hold a place: all for a directory, and one for a file."""
         return [bricks for bricks in self.sets if self.sound[bricks[0]].entry(place)]
 
+    def duplicates(self, state: State, place: str) -> list[Brick]:
+        """Return the bricks that have a file although it belongs to another set."""
+        own = {brick for home in self.homes(place) for brick in home}
+        return [brick for brick in state if own and brick not in own and state[brick].entry(place)]
+
     def original(self, place: str) -> Node | None:
         return next(filter(None, (image.entry(place) for image in self.sound.values())), None)
 

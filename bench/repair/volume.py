@@ -66,6 +66,10 @@ class Volume:
             for brick, entry in zip(self.bricks, shown, strict=True)
         ]
 
+    def restart(self) -> None:
+        self._command("POST", f"{self._url}/stop")
+        self._command("POST", f"{self._url}/start")
+
     def retire(self, *, keep: bool) -> None:
         with contextlib.suppress(ours.RestFailed):
             self.call("POST", f"{self._url}/check/stop")

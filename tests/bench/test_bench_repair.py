@@ -11,7 +11,7 @@ from bench.repair import run
 
 
 def summary_of(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]:
-    code = run.main([*arguments, "--seed", "1", "--peers", "1", "--json"])
+    code = run.main([*arguments, "--seed", "1", "--json"])
     output = capsys.readouterr().out
     print(output)
     summary: dict[str, Any] = json.loads(output.splitlines()[-1])
