@@ -13,8 +13,10 @@ import pytest
 from kit import damage
 from kit.checks import make, run, settle, through_fresh_mount
 from kit.damage import Brick, Vandal
-from kit.pool import Pool
+from kit.old_releases import unpacked
+from kit.pool import MakePool, Pool
 from kit.waiting import until
+from releases import RELEASES
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -173,3 +175,62 @@ def test_self_heal_gets_no_chance_to_copy_wrong_data_to_a_new_brick(pool: Pool) 
     healed(pool, "spread")
     assert run(pool, "check", "spread", "--deep")["result"] == "consistent"
     assert through_fresh_mount(pool, "spread") == original
+
+
+def test_a_dead_brick_can_be_replaced_but_its_successor_does_not_count_yet(pool: Pool) -> None:
+    vandal, original = filled(pool, "replica3", "dead")
+    a, b, c = vandal.sets[0]
+    damage.flip(b / "f0", 100)
+    run(pool, "check", "dead", "--deep")
+    volume(pool, f"reset-brick dead {a.name} start accept-loss")
+    shutil.rmtree(a.root)
+
+    assert "may copy its wrong data" in volume(pool, replace("dead", a))
+    healed(pool, "dead")
+    refused(pool, f"remove-brick dead replica 1 {b.name} {c.name} force", a)
+    volume(pool, f"remove-brick dead replica 1 {a.name}-new {b.name} force")
+    assert through_fresh_mount(pool, "dead") == original
+
+
+def test_the_gluster_command_is_refused_too_and_only_gd2_can_accept_the_loss(pool: Pool) -> None:
+    vandal, original = filled(pool, "replica2", "stock")
+    a, b = vandal.sets[0]
+    vandal.remove(b, "f0")
+    run(pool, "check", "stock")
+
+    ran = pool[0].gluster("volume", *replace("stock", a).split())
+    assert ran.code == 1 and "damaged or missing" in ran.out + ran.err, ran
+    volume(pool, f"remove-brick stock replica 1 {a.name} force accept-loss")
+    del original["f0"]
+    assert through_fresh_mount(pool, "stock") == original
+
+
+def test_damage_that_an_older_daemon_has_found_counts_in_a_mixed_pool(
+    make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    mixed = make_pool(3)
+    (release,) = (each for each in RELEASES if str(each) == "0.9.0")
+    old, new = mixed[0], mixed[0].program
+    for peer in mixed.peers:
+        peer.program = [*unpacked(tmp_path_factory.getbasetemp(), release), *new]
+    mixed.start().form()
+    vandal, original = filled(mixed, "replica2", "mixed")
+    a, b = vandal.sets[0]
+    rot(a, "f0")
+    run(mixed, "check", "mixed", "--deep")
+
+    def upgraded_peer_leads() -> bool:
+        if mixed.leader() is old:
+            old.restart()
+        return mixed.leader() is not old
+
+    for peer in mixed.peers[1:]:
+        peer.program = new
+        peer.restart()
+    until(upgraded_peer_leads, "an upgraded peer leads")
+    mixed.whole()
+    refused(mixed, replace("mixed", b), a)
+    assert run(mixed, "repair", "mixed")["result"] == "consistent"
+    until(lambda: ok_to_stop(mixed, 1)["ok"], "the older daemon understands the newer ones")
+    volume(mixed, f"remove-brick mixed replica 1 {b.name} force")
+    assert through_fresh_mount(mixed, "mixed") == original

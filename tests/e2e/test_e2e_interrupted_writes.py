@@ -38,7 +38,12 @@ def test_a_write_that_a_power_cut_interrupts_degrades_the_volume(make_pool: Make
     until(lambda: set(findings(pool[1])) >= {"VOLUME_DEGRADED"}, "the finding is stored")
     advice = "gd2 volume heal v enable"
     until(lambda: findings(pool[1])["VOLUME_DEGRADED"]["command"] == advice, "the bricks are back")
+    stop = ("peer", "ok-to-stop", pool[0].address)
+    assert "interrupted writes" in pool[1].gd2(*stop).out
+    reset = pool[0].gd2("volume", "reset-brick", "v", pool[0].brick("v"), "start")
+    assert reset.code == 1 and "interrupted writes" in reset.err
 
     pool[1].gd2(*advice.split()[1:])
     until(lambda: "VOLUME_DEGRADED" not in findings(pool[1]), "self-heal has finished", 60.0)
     assert files[0].read_text() == files[1].read_text()
+    pool[1].gd2_done(*stop, "--wait")
