@@ -12,6 +12,7 @@ from gd2raft.core.volumes import availability, heal_sources, rating, stored_evid
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.core.volumes.rating import Evidence, Fault, Unconfirmed
+from gd2raft.core.volumes.stored_evidence import Codes
 
 RECONNECT_S = 30.0
 """How long after a brick's start its missing clients are expected. A client retries every 3 s."""
@@ -51,11 +52,16 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     faults: dict[str, Fault] = {}
     voters: tuple[str, ...] = ()
 
-    def faults_of(self, view: model.View, volume: model.Volume) -> dict[str, Fault]:
-        """Return a volume's faults as of `view`, which may be newer than the survey."""
+    def faults_of(
+        self, view: model.View, volume: model.Volume, codes: Codes | None = None
+    ) -> dict[str, Fault]:
+        """Return a volume's faults as of `view`, which may be newer than the survey.
+
+        A caller that rates many volumes passes `codes`, so that the conditions are read only once.
+        """
         unknown = Fault(Copy.UNKNOWN, "could not be examined in time", passing=True)
         examined = self.volumes.get(volume.name) == revision_of(view, volume)
-        evidence = stored_evidence.of_volume(view, volume)
+        evidence = stored_evidence.of_volume(view, volume, codes)
         for brick in volume.bricks():
             seen = _suspended(view, brick) or (self.faults.get(brick.id) if examined else unknown)
             evidence[brick.id] = replace(evidence[brick.id], seen=seen)

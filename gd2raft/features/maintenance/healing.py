@@ -16,6 +16,7 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
 from gd2raft.core.volumes.rating import Fault, without_damage
+from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import QUERY_S, Surveyor, sets_with
@@ -31,8 +32,9 @@ def unhealed(
     view: model.View, survey: Survey, peer_id: str
 ) -> Iterator[tuple[model.Volume, model.Brick, Fault]]:
     """Yield the peer's incomplete bricks, except those that reset-brick keeps stopped."""
-    for volume in started_volumes(view, [peer_id]):
-        faults = without_damage(survey.faults_of(view, volume))
+    codes = codes_around(view, volumes := started_volumes(view, [peer_id]))
+    for volume in volumes:
+        faults = without_damage(survey.faults_of(view, volume, codes))
         for brick in volume.bricks():
             if brick.peer_id == peer_id and brick.id in faults and not brick.reset:
                 yield volume, brick, faults[brick.id]

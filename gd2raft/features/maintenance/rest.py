@@ -15,6 +15,7 @@ from gd2raft.core.plan import CommandError, Refused
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.rating import Fault, without_damage
+from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.guard import judge_bricks
 from gd2raft.features.maintenance.verdict import (
@@ -201,8 +202,9 @@ async def _heals(call: Call, peer: model.Peer) -> list[Pending]:
         return [Pending(what=f"peer {peer.name} is offline", waiting_helps=False, do=do)]
     survey = await Surveyor.of_call(call).around_peers({peer.id})
     view, found = call.view(), []
-    for volume in started_volumes(view, [peer.id]):
-        faults = _in_health(view, volume) | without_damage(survey.faults_of(view, volume))
+    codes = codes_around(view, volumes := started_volumes(view, [peer.id]))
+    for volume in volumes:
+        faults = _in_health(view, volume) | without_damage(survey.faults_of(view, volume, codes))
         own = [b for b in volume.bricks() if b.peer_id == peer.id and b.id in faults]
         found += [_pending(view, volume, brick, faults[brick.id]) for brick in own]
     return found

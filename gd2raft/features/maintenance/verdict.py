@@ -15,6 +15,7 @@ from gd2raft.core.pool import server_quorum
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
+from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.core.wording import some
 from gd2raft.features.maintenance import obstacles
 from gd2raft.features.maintenance.obstacles import Obstacle
@@ -93,9 +94,10 @@ def accept_advice(volumes: Sequence[str]) -> str:
 def _of_volumes(
     view: model.View, survey: Survey, stop: Stop, staying: AbstractSet[str]
 ) -> Iterator[Obstacle]:
-    for volume in started_volumes(view, stop.peers):
+    codes = codes_around(view, volumes := started_volumes(view, stop.peers))
+    for volume in volumes:
         own = [brick for brick in volume.bricks() if brick.peer_id in stop.peers]
-        faults = survey.faults_of(view, volume)
+        faults = survey.faults_of(view, volume, codes)
         yield from obstacles.of_bricks(view, volume, faults, {brick.id for brick in own})
         yield from _of_work(view, volume, brick_name(view, own[0]) if own else "")
     for volume in view.volumes():

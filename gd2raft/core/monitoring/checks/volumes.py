@@ -79,12 +79,13 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     sources = {condition.brick for condition in facts.with_code("HEAL_PENDING")}
     sources |= facts.seen.new_sources
     interrupted = {c.brick for c in facts.with_code(WRITES_INTERRUPTED)} | facts.seen.interrupted
+    codes = stored_evidence.codes_of(facts.conditions.values())
     for volume in facts.started:
         if facts.down and not usable(volume, facts.down.keys()):
             yield _unavailable(volume, facts)
         else:
             yield from _of_unknown_bricks(volume, facts)
-        known = stored_evidence.of_volume(view, volume)
+        known = stored_evidence.of_volume(view, volume, codes)
         evidence = redundancy.evidence_of(
             volume, facts.down.keys(), facts.seen.online, sources, interrupted, known
         )
