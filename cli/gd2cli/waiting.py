@@ -33,6 +33,8 @@ UNFINISHED = ("waiting", "in progress", "unknown")
 EXACT_BELOW = 1000
 """With fewer entries than this, the exact but much slower heal info is used."""
 TRIGGER_EVERY_S = 30.0
+LASTING = ("stale-copy", "broken-links")
+"""The blockers of self-heal that leave a copy wrong even if no entries are pending."""
 STALLED_S = 10.0
 """After this long without progress, a heal is examined for a cause that waiting cannot remove."""
 
@@ -156,7 +158,7 @@ def until_healed(session: Session, volume: str) -> Response:
         for _ in poll.rounds():
             if (counts := poll.get("volumes", volume, "heal-count")) is None:
                 continue
-            _require_no_blocker(session, volume, ("stale-copy",))
+            _require_no_blocker(session, volume, LASTING)
             left = sum(brick["entries"] or 0 for brick in counts.data)
             down = [brick["info"]["host"] for brick in counts.data if brick["entries"] is None]
             if left < EXACT_BELOW and not down:
@@ -164,6 +166,7 @@ def until_healed(session: Session, volume: str) -> Response:
                     continue
                 down = [brick["name"] for brick in summary.data if not brick["connected"]]
                 if not down and not (left := _healable(volume, summary.data)):
+                    _require_no_blocker(session, volume, LASTING)  # A brick may have just started.
                     return summary
             if down:
                 poll.tolerate(_unreachable(down[0]))

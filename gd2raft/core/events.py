@@ -57,6 +57,12 @@ KINDS: Mapping[str, Kind] = {
     "BRICK_DISCONNECTED": Kind(_W, "brick {peer}:{brick} of volume {volume} is offline"),
     "BRICK_HANGS": Kind(_W, "brick {peer}:{brick} of volume {volume} hangs"),
     "BRICK_WORKS": Kind(_I, "brick {peer}:{brick} of volume {volume} works again"),
+    "BRICK_LINKS_BROKEN": Kind(
+        _E, "files on brick {peer}:{brick} of volume {volume} have lost their hard links"
+    ),
+    "BRICK_LINKS_RESTORED": Kind(
+        _I, "the files on brick {peer}:{brick} of volume {volume} are linked again"
+    ),
     "BRICK_NEARLY_FULL": Kind(
         _W, "the disk of brick {peer}:{brick} of volume {volume} is nearly full"
     ),

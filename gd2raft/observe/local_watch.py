@@ -14,7 +14,13 @@ from collections.abc import Iterator
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.monitoring.conditions import MACHINE, WRITES_INTERRUPTED, Condition, lost_bricks
+from gd2raft.core.monitoring.conditions import (
+    LINKS_BROKEN,
+    MACHINE,
+    WRITES_INTERRUPTED,
+    Condition,
+    lost_bricks,
+)
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
@@ -25,6 +31,7 @@ from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.heal_leftovers import HealLeftovers, directory_of
+from gd2raft.observe.link_watch import LinkWatch
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
 from gd2raft.observe.stalled_files import StalledFiles
@@ -55,6 +62,7 @@ class LocalWatch:
         self._files = DiskWatch(certificate_ends, notices, self.changed)
         self._search = SplitBrainSearch(context, self.changed)
         self._leftovers = HealLeftovers(context)
+        self._links = LinkWatch(self.changed)
         self._context = context
         self._membership = membership
         self._processes = processes
@@ -75,6 +83,7 @@ class LocalWatch:
             start_supervised("disk watch", self._files.run),
             start_supervised("split-brain search", lambda: self._search.run(self._pending)),
             start_supervised("removal of self-heal's leftovers", self._leftovers.run),
+            start_supervised("sampling of bricks' links", self._links.run),
         ]
 
     async def close(self) -> None:
@@ -116,6 +125,7 @@ class LocalWatch:
         self._search.watch(frozenset(brick.path for _, brick, _ in self._pending()))
         hiding = {path for path, disk in self._files.disks.items() if disk.hides_names}
         self._leftovers.watch([(v, brick) for v, brick in bricks if brick.path in hiding])
+        self._links.watch({b.path: self._processes.status(b.path).pid for _, b in bricks})
         self._files.watch(
             [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
         )
@@ -160,6 +170,8 @@ class LocalWatch:
                 disks[known.name] = disk._replace(heals=True)
             elif known.name in paths and known.code == "BRICK_HANGS":
                 self._files.pulses[known.name] = Pulse(hangs=True)
+            elif known.name in paths and known.code == LINKS_BROKEN:
+                self._links.broken[known.name] = known.why
             elif known.name in paths and known.code == "SPLIT_BRAIN":
                 disks[known.name] = disk._replace(split=True)
             elif known.name in paths and known.code == "BRICK_FULL":
@@ -188,6 +200,8 @@ class LocalWatch:
             plain = msgspec.structs.replace(down, why="", reason="")
             if status.online and (pulse := self._files.pulses.get(key)):
                 yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
+            if (example := self._links.broken.get(key)) is not None:
+                yield msgspec.structs.replace(plain, code=LINKS_BROKEN, why=example), bool(example)
             if (disk := self._files.disks.get(key)) is not None:
                 # The heal index of a rolled-back brick describes the past.
                 current = suspect_copies.find(self._membership.view(), brick) is None

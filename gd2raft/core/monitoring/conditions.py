@@ -28,6 +28,7 @@ FOUND = "health/found/"
 POOL = "pool"
 MACHINE = "machine"
 """The name of conditions that are notices about a peer's machine. They produce no events."""
+LINKS_BROKEN = "BRICK_LINKS_BROKEN"
 WRITES_INTERRUPTED = "WRITES_INTERRUPTED"
 """A condition without a finding of its own: it degrades a volume, but names no brick as the source."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from typing import Literal
+from typing import Final, Literal
 
 import msgspec
 
@@ -22,12 +22,16 @@ NO_ROOM_PERCENT = 99
 """By default, a brick refuses writes once only 1 % of its space is free (storage.reserve)."""
 STALLED = "stalled"
 """The reason of a HEAL_STUCK condition whose files have survived several passes of self-heal."""
+BROKEN_LINKS: Final = "broken-links"
+"""Self-heal still empties its index then, but cannot make the copies equal."""
 
 
 class HealBlocker(msgspec.Struct, frozen=True):
     """A reason why self-heal cannot finish. `do` says what an administrator must do."""
 
-    cause: Literal["disabled", "brick-full", "orphan", "split-brain", "stale-copy", "stalled"]
+    cause: Literal[
+        "disabled", "brick-full", "orphan", "split-brain", "stale-copy", "stalled", "broken-links"
+    ]
     what: str
     do: str
 
@@ -60,7 +64,7 @@ def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) ->
     if conditions.lost_bricks(view, subvol.bricks) or any(brick.reset for brick in subvol.bricks):
         return False
     alone = msgspec.structs.replace(volume, subvols=(subvol,))
-    return all(blocker.cause == STALLED for blocker in of_volume(view, alone))
+    return all(blocker.cause in (STALLED, BROKEN_LINKS) for blocker in of_volume(view, alone))
 
 
 def _last_resort(view: model.View, volume: model.Volume, behind: list[model.Brick]) -> str:
@@ -87,6 +91,9 @@ def _of_set(
         if (suspect := suspect_copies.find(view, brick)) and suspect.is_outdated:
             what = f"brick {name} {suspect_copies.describe(view, volume, suspect)}"
             yield HealBlocker("stale-copy", what, redundancy.repair(view, volume, brick))
+        if (conditions.LINKS_BROKEN, brick.id) in reported:
+            what = f"brick {name} has files that have lost their hard links in .glusterfs"
+            yield HealBlocker(BROKEN_LINKS, what, f"Run {repair}.")
         if sources - {brick.id} and full and full.percent >= NO_ROOM_PERCENT:
             lacking = full.reason or "space"
             do = "Delete files or enlarge the brick's file system, or move the brick with "

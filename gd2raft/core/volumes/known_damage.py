@@ -1,11 +1,15 @@
-"""Lets features tell the rating of copies (rating.py) about damage that self-heal has no record of."""
+"""Tells the rating of copies (rating.py) about damage that self-heal has no record of.
+
+Features can add sources of such damage.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
 
 
 class Damage(NamedTuple):
@@ -28,7 +32,16 @@ class DamageSource(NamedTuple):
     """Returns the damage of a volume's bricks. It is a pure function of the state."""
 
 
-_SOURCES: list[DamageSource] = []
+def _broken_links(view: model.View, volume: model.Volume) -> Iterator[Damage]:
+    why = "has damaged files, which have lost their hard links in .glusterfs"
+    do = f"run `gd2 volume repair {volume.name} --wait`"
+    stored = (each for peer in volume.peer_ids() for each in conditions.stored(view, peer).found)
+    broken = {each.brick for each in stored if each.code == conditions.LINKS_BROKEN}
+    for brick in (brick for brick in volume.bricks() if brick.id in broken):
+        yield Damage(brick.id, why, do, spreads=brick.type is not model.BrickType.ARBITER)
+
+
+_SOURCES = [DamageSource(_broken_links)]
 
 
 def register(sources: Iterable[DamageSource]) -> None:

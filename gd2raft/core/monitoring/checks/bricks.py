@@ -18,7 +18,7 @@ from gd2raft.core.findings import (
     brick_name,
 )
 from gd2raft.core.monitoring import redundancy
-from gd2raft.core.monitoring.conditions import Condition, Reason
+from gd2raft.core.monitoring.conditions import LINKS_BROKEN, Condition, Reason
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.monitoring.reachability import find_brick
 from gd2raft.core.pool import older_messages
@@ -67,6 +67,19 @@ BRICK_HANGS = Code(
     events=Events("BRICK_HANGS", "BRICK_WORKS"),
     state=Serving.DEGRADED,
 )
+BRICK_LINKS_BROKEN = Code(
+    LINKS_BROKEN,
+    Severity.ERROR,
+    "A brick has files whose hard links in `.glusterfs` are missing or are separate files. This "
+    "happens when a brick is copied without its hard links, as by `rsync` without `-H`. Clients "
+    "can read outdated or truncated files from it without an error. A sample of the files is "
+    "examined whenever a brick starts.",
+    "Run `gd2 volume repair VOLUME --wait`, which links the files again. Leave the brick running, "
+    "because the repair needs it. The finding clears a few seconds after the repair.",
+    "gd2 volume repair {volume} --wait",
+    events=Events("BRICK_LINKS_BROKEN", "BRICK_LINKS_RESTORED"),
+    state=Serving.DAMAGED,
+)
 BRICK_FULL = Code(
     "BRICK_FULL",
     Severity.WARNING,
@@ -109,6 +122,7 @@ HEAL_PENDING = Code(
 _PREDICATES = {
     BRICK_FULL.name: " is nearly full",
     BRICK_HANGS.name: " hangs",
+    BRICK_LINKS_BROKEN.name: " has files that have lost their hard links in .glusterfs",
     HEAL_PENDING.name: " has files that need healing",
 }
 """The conditions that concern one brick, each with the text that follows the brick's name."""
