@@ -56,6 +56,7 @@ def status_text(data: Json, paint: Paint) -> str:
         *_health(data["health"], paint),
         *_pool(data["cluster"], paint),
         *_space(capacity, paint),
+        *_kept(data["health"], paint),
         *_jobs(data["jobs"]),
     ]
     blocks = [
@@ -93,6 +94,20 @@ def _space(capacity: Json, paint: Paint) -> list[str]:
         + (f", without {counted(silent, 'peer')} that did not report" if silent else "")
     )
     return wrapped(text, "Space:   ", " " * 9, paint.prose_columns)
+
+
+def _kept(health: Json, paint: Paint) -> list[str]:
+    """Show the space of kept copies, which health reports as a notice for each volume."""
+    found = [f for f in (*health["findings"], *health["muted"]) if f["code"] == "KEPT_COPIES"]
+    if not found:
+        return []
+    texts = [finding["what"] for finding in found[:ENTRIES_MAX]]
+    texts += [f"... and {len(found) - len(texts)} more volumes"] * (len(found) > len(texts))
+    volume = found[0]["about"]["name"] if len(found) == 1 else "VOLUME"
+    texts.append(f"`gd2 volume kept {volume} purge --all` frees the space")
+    labels = ["Kept:    ", *[" " * 9] * len(texts)]
+    pairs = zip(texts, labels, strict=False)
+    return [line for pair in pairs for line in wrapped(*pair, " " * 9, paint.prose_columns)]
 
 
 def _jobs(jobs: list[Json] | None) -> list[str]:

@@ -103,6 +103,7 @@ TREE = {
             ),
             "check": Leaf("check_commands:check", "Compare the bricks, and list what is damaged."),
             "repair": Leaf("check_commands:repair", "Repair the problems that a check has found."),
+            "kept": Leaf("kept_commands:kept", "List, restore or purge what repairs have kept."),
             "profile": Leaf(
                 "inspect_commands:profile", "Record call counts and latencies on the bricks."
             ),

@@ -274,6 +274,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "volume-check": (Example(CHECKING[1], SNAPSHOT_READY),),
     "volume-repair": (Example({"volume": "v1", "paths": ["/file"]}, SNAPSHOT_READY),),
     "volume-check-stop": (Example({"volume": "v1"}, (*SNAPSHOT_READY, CHECKING)),),
+    "kept-restore": (Example({"volume": "v1", "id": "0123456789ab"}, SNAPSHOT_READY),),
     "check-schedule": (Example(CHECK_SCHEDULED[1], SNAPSHOT_READY),),
     "check-unschedule": (Example({"volume": "v1"}, (*SNAPSHOT_READY, CHECK_SCHEDULED)),),
     "quota-enable": (Example({"volume": "v1"}, (CREATED, STARTED)),),

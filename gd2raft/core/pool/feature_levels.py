@@ -74,6 +74,7 @@ Feature = Literal[
     "directory-claims",
     "refusal-kinds",
     "repair-plans",
+    "kept-copies",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -132,6 +133,8 @@ FEATURES: Mapping[Feature, int] = {
     "refusal-kinds": 6,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
+    # An older daemon would not carry out the restore of a kept copy.
+    "kept-copies": 7,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

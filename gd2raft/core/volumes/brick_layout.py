@@ -16,6 +16,8 @@ SET_ASIDE_DIRECTORY = ".glusterfs/stale"
 """Has a directory with the brick's former files for each time that the brick was refilled."""
 KEPT = ".glusterfs/gd2-kept"
 """Contains a directory for each repair, with whatever the repair removed or had overwritten."""
+KEPT_DAYS = 14
+"""How long it stays there, unless it may be the last copy of a file."""
 
 
 def is_entry(name: str) -> bool:

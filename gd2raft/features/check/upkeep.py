@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import os
-import shutil
 import time
 
 from gd2raft.core.volumes import heal_blockers
-from gd2raft.core.volumes.brick_layout import KEPT
 from gd2raft.extension.controller import Controller
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, problem_lists, records
-from gd2raft.features.check.records import KEPT_DAYS, Schedule
+from gd2raft.features.check.records import Schedule
 
 COMMAND_S, EXPIRE_EVERY_S = 60.0, 3600.0
 
@@ -37,23 +33,12 @@ CHECKS = ScheduledWork(name="check schedules", prefix=records.SCHEDULES, type=Sc
 
 
 async def _expire(context: FeatureContext) -> float:
-    paths = [brick.path for volume in context.started_volumes() for brick in context.bricks(volume)]
     runs = records.all_runs(context.view())
     lists = {run.id for run in runs} | {run.earlier.id for run in runs if run.earlier}
     await asyncio.to_thread(
         problem_lists.remove_others, context, lists, time.time() - EXPIRE_EVERY_S
     )
-    for path in paths if runs else ():
-        await asyncio.to_thread(expire_kept, path, time.time())
     return EXPIRE_EVERY_S
 
 
-def expire_kept(brick: str, now: float) -> None:
-    """Delete what repairs have kept on a brick for more than KEPT_DAYS."""
-    with contextlib.suppress(OSError):
-        for directory in list(os.scandir(f"{brick}/{KEPT}")):
-            if directory.stat(follow_symlinks=False).st_mtime < now - KEPT_DAYS * 86400:
-                shutil.rmtree(directory.path, ignore_errors=True)
-
-
-EXPIRY = Controller(name="expiry of kept copies", reconcile=_expire)
+EXPIRY = Controller(name="expiry of problem lists", reconcile=_expire)

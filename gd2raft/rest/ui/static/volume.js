@@ -10,6 +10,7 @@ import { findings } from "./health.js";
 import { job_table, runs } from "./jobs.js";
 import { live } from "./live.js";
 import * as check from "./check.js";
+import * as kept from "./kept.js";
 import { may } from "./me.js";
 import { act, action as button, dialog, events, events_of, field, figure, loading, space, status, table, wrapped } from "./parts.js";
 import * as quota from "./quota.js";
@@ -18,7 +19,7 @@ import { mounting, options } from "./volume_options.js";
 import { findings_of, shape, state_of } from "./volumes.js";
 
 // Each feature has `sources`, the routes that it needs by name, and `show`, which gets their answers.
-const FEATURES = [check, snapshots, georep, quota];
+const FEATURES = [check, kept, snapshots, georep, quota];
 let name = "";
 let now = {};
 
@@ -26,7 +27,7 @@ export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; 
 const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 
 const running = () => (now.jobs || []).filter(runs);
-export const every_ms = () => (running().length || now.check?.result === "running" ? 5000 : 15_000);
+export const every_ms = () => (running().length || now.check?.result === "running" || now.kept?.restore?.state === "running" ? 5000 : 15_000);
 
 // Show each part as soon as it arrives, so that a hung brick does not hide the others.
 export async function load(redraw) {

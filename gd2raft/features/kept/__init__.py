@@ -1,0 +1,1 @@
+"""Lists, restores, purges and expires what repairs have kept (docs/operate/kept.md)."""

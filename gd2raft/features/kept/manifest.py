@@ -1,0 +1,28 @@
+"""Lists what the handling of kept copies adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.kept import (
+    admission,
+    commands,
+    health,
+    queries,
+    records,
+    rest,
+    restorer,
+    upkeep,
+)
+
+FEATURE = Feature(
+    name="kept",
+    records=records.KEY_SPACES,
+    commands=(commands.RESTORE,),
+    amend={"volume-delete": commands.delete_volume},
+    health=health.CHECKS,
+    admission=admission.ENTRIES,
+    routes=rest.ROUTES,
+    replies=rest.REPLIES,
+    queries=queries.ALL,
+    controllers=(upkeep.CONTROLLER, restorer.CONTROLLER),
+)
