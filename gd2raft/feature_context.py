@@ -70,7 +70,11 @@ class FeatureContext(Membership, Protocol):
         ...
 
     async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
-        """Run a command on the daemon's own behalf, without admission. Raises CommandError."""
+        """Run a command on the daemon's own behalf, without admission. Raises CommandError.
+
+        It is refused if it would give mounts with open files a new graph, unless it replaces a
+        brick that is lost or on a failed device.
+        """
         ...
 
     async def query_peers(

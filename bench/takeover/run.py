@@ -167,6 +167,8 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
     for (name, key), theirs in files.items():
         peer = next(p for p in cluster.peers if p.name == name)
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
+        if "option lazy-open " not in theirs:  # gd2raft turns it off on purpose.
+            ours = ours.replace("    option lazy-open off\n", "")
         yield from (f"{name} {key}: {text}" for text in file_differences(theirs, ours))
 
 

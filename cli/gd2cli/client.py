@@ -83,6 +83,8 @@ class Client:
         self.request_id = str(uuid.uuid4())
         self.writing = self.has_written = False
         self.silent: set[Endpoint] = set()
+        self.open_files = ""
+        """What a write should do if it endangers open files: "ask", "accept" or the default."""
 
     def endpoints(self) -> list[Endpoint]:
         """Return the endpoints to try, with those that timed out earlier in this run last."""
@@ -257,6 +259,8 @@ class _Attempt:
             headers["If-Match"] = self.if_match
         if self.write:
             headers["Idempotency-Key"] = self.key
+        if self.write and self.client.open_files:
+            headers["X-Gluster-Open-Files"] = self.client.open_files
         return Request(self.method, self.path + self._query(), headers, self.body)
 
     def _query(self) -> str:

@@ -62,10 +62,28 @@ class Session:
         query: Mapping[str, str] | None = None,
         if_match: str = "",
     ) -> Response:
-        with progress(self.what):
-            return self._heard(
-                self.client.write(method, *path, body=body, query=query, if_match=if_match)
-            )
+        """Send a change. At a terminal, ask once if it would endanger files that are open."""
+
+        def send() -> Response:
+            with progress(self.what):
+                return self._heard(
+                    self.client.write(method, *path, body=body, query=query, if_match=if_match)
+                )
+
+        if not self.client.open_files and not self.settings.script and has_terminal():
+            self.client.open_files = "ask"
+        try:
+            return send()
+        except Problem as problem:
+            if problem.code != "open-files" or self.client.open_files != "ask":
+                raise
+            risk = clean(problem.message)
+        self.client.writing = False
+        self.confirm(
+            f"{risk[:1].upper()}{risk[1:]}.\nStop these programs first, or restart them right afterwards."
+        )
+        self.client.open_files = "accept"
+        return send()
 
     def inquire(self, *path: str, body: Any) -> Response:
         """Send a POST request that changes nothing."""
@@ -159,6 +177,14 @@ def make_output_private() -> None:
     with contextlib.suppress(OSError, ValueError, AttributeError):
         if stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode):
             os.fchmod(sys.stdout.fileno(), 0o600)
+
+
+def has_terminal() -> bool:
+    """Return whether a person can see a question and answer it."""
+    try:
+        return sys.stdin.isatty() and sys.stderr.isatty()
+    except (AttributeError, ValueError):  # A stream is missing or closed.
+        return False
 
 
 def read_answer() -> str:

@@ -289,7 +289,7 @@ def records(
 def claim(volume: str, brick: model.Brick) -> plan.Change:
     return plan.Change(
         model.brick_key(brick.peer_id, brick.path),
-        msgspec.to_builtins(model.BrickClaim(volume=volume, brick=brick.id)),
+        msgspec.to_builtins(model.BrickClaim(volume=volume, brick=brick.id, alias=brick.alias)),
     )
 
 
@@ -311,7 +311,9 @@ def _claim_of(view: View, volume: model.Volume, brick: model.Brick) -> model.Bri
     key = model.brick_key(brick.peer_id, brick.path)
     old = model.read(view.glance.reader, key, model.BrickClaim)
     emptied_at = old.emptied_at if old and old.brick == brick.id else 0.0
-    return model.BrickClaim(volume=volume.name, brick=brick.id, emptied_at=emptied_at)
+    return model.BrickClaim(
+        volume=volume.name, brick=brick.id, emptied_at=emptied_at, alias=brick.alias
+    )
 
 
 def prepare_step(

@@ -7,6 +7,7 @@ that use different devices therefore do not conflict. This module performs no I/
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import itertools
 from collections.abc import Callable, Iterable, Sequence
@@ -181,6 +182,7 @@ def replacement(
 ) -> Spot:
     """Place a replacement for `brick` on another device, taking the rest of its set into account.
 
+    The brick's own peer is preferred, because clients then keep their graph (brick_aliases.py).
     Raises NoSpace if no device is suitable.
     """
     sizing = volume.sizing or model.Sizing()
@@ -196,9 +198,10 @@ def replacement(
         for c in candidates(view, sizing, Where())
     ]
     places = [(b.peer_id, zone_of(view, b.peer_id)) for b in others]
-    return placement.place_one(
-        found, wanted, brick.size, places, brick.type is model.BrickType.ARBITER, ids.uuid
-    )
+    rest = (wanted, brick.size, places, brick.type is model.BrickType.ARBITER, ids.uuid)
+    with contextlib.suppress(placement.NoSpace):
+        return placement.place_one([c for c in found if c.device.peer_id == brick.peer_id], *rest)
+    return placement.place_one(found, *rest)
 
 
 def further(view: View, volume: model.Volume, size: int, sets: int, ids: Ids) -> tuple[Spot, ...]:

@@ -218,11 +218,11 @@ def clone_of(
     for number, old in enumerate(source.bricks(), 1):
         if (spot := spots.get(old.id)) is not None:
             path = devices.brick_path(spot.device, spot.brick)
-            fresh[old.id] = msgspec.structs.replace(old, id=spot.brick, path=path)
+            fresh[old.id] = msgspec.structs.replace(old, id=spot.brick, path=path, alias="")
         else:
             path = disk_copies.brick_path(identity, number, old)
             fresh[old.id] = msgspec.structs.replace(
-                old, id=ids.uuid(), path=path, device="", size=0
+                old, id=ids.uuid(), path=path, device="", size=0, alias=""
             )
     sized = len(spots) == len(fresh)
     return msgspec.structs.replace(

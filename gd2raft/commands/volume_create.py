@@ -9,7 +9,7 @@ import re
 
 import msgspec
 
-from gd2raft.commands import layout, option_checks, sizing, stale_copies
+from gd2raft.commands import brick_aliases, layout, option_checks, sizing, stale_copies
 from gd2raft.commands.create_request import BrickRequest as BrickRequest
 from gd2raft.commands.create_request import SubvolRequest as SubvolRequest
 from gd2raft.commands.create_request import VolumeCreate as VolumeCreate
@@ -165,7 +165,7 @@ def build_volume(
     spots: tuple[Spot, ...],
 ) -> model.Volume:
     """Build the volume's record. `spots` holds the placements of bricks placed by size."""
-    made = records(bricks, spots, ids)
+    made = [brick_aliases.for_new(view, brick) for brick in records(bricks, spots, ids)]
     if shape.thin_arbiter is not None:
         # As in glusterd, the thin arbiter takes the index after each pair of bricks.
         made = [msgspec.structs.replace(b, index=b.index + b.index // 2) for b in made]

@@ -12,6 +12,7 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.commands import (
+    brick_aliases,
     brick_change,
     layout,
     lookup,
@@ -85,7 +86,7 @@ def plan_expand(view: View, request: VolumeExpand, ids: Ids) -> Plan:
     new_bricks.check_flags(request.flags)
     new_bricks.check_bricks(view, volume.name, placed)
     sizing.relied_on(view, spots)
-    fresh = records_of(volume, shape, placed, ids, spots)
+    fresh = [brick_aliases.for_new(view, b) for b in records_of(volume, shape, placed, ids, spots)]
     grown = msgspec.structs.replace(
         grow(volume, shape, fresh), capacity=volume.capacity + request.size
     )

@@ -15,7 +15,7 @@ from typing import Annotated
 
 import msgspec
 
-from gd2raft.commands import brick_change, layout, lookup, refusals, shrink, sizing
+from gd2raft.commands import brick_aliases, brick_change, layout, lookup, refusals, shrink, sizing
 from gd2raft.commands.new_bricks import (
     Placed,
     check_claims,
@@ -34,7 +34,7 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.storage import devices
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.transactions.requests import ADDED
+from gd2raft.core.transactions.requests import ADDED, FOUND
 from gd2raft.core.wording import counted
 
 
@@ -46,6 +46,8 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
     `force` allows the new directory to be created, to be on the root partition, to be a mount
     point, and to share a peer with another copy. `accept_loss` proceeds even if self-heal still has
     to copy data from the old brick, or if the other copies are damaged.
+
+    The daemon sets `unmounted` if no FUSE client is connected, so that no alias is needed.
     """
 
     volume: str
@@ -56,6 +58,7 @@ class VolumeReplaceBrick(Request, frozen=True, kw_only=True):
     force: bool = False
     flags: dict[str, bool] = {}
     accept_loss: Annotated[bool, ADDED] = False
+    unmounted: Annotated[bool, ADDED, FOUND] = False
 
 
 def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
@@ -82,12 +85,15 @@ def plan_replace(view: View, request: VolumeReplaceBrick, ids: Ids) -> Plan:
         epoch=0,
         valid_from=0,
     )
+    new = brick_aliases.for_replacement(view, old, new, is_mounted=not request.unmounted)
+    # Until the commit, the name still belongs to the old brick.
+    reserved = claim(volume.name, msgspec.structs.replace(new, alias=""))
     checks = () if request.accept_loss else brick_change.nothing_lost(view, volume, [old])
     make = sizing.make(spots)
     changed = brick_change.with_brick(volume, old, new)
     made = Plan(
         locks=(f"volume/{volume.name}",),
-        claims=(claim(volume.name, new), *sizing.claims(volume.name, spots, filling=True)),
+        claims=(reserved, *sizing.claims(volume.name, spots, filling=True)),
         before=(
             *checks,
             *((make,) if make else ()),
@@ -197,7 +203,9 @@ COMMAND = Command(
     role="operator",
     scope="pool",
     plan=plan_replace,
-    route=Route("POST", "/v1/volumes/{volume}/replacebrick", 200, "volume"),
+    route=Route(
+        "POST", "/v1/volumes/{volume}/replacebrick", 200, "volume", internal=("unmounted",)
+    ),
     summary="Replace a brick with an empty one, which self-heal then fills.",
     event="BRICK_REPLACE",
 )

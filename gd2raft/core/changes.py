@@ -126,9 +126,8 @@ class OwnVolumes:
 
 def volumes_in(changes: Changes, view: Callable[[], model.View]) -> set[str] | None:
     """Return the names of the volumes that the changes affect, or None if any could be affected."""
-    if changes.under(
-        model.GLOBAL_OPTIONS, model.PEERS, secret_rotation.CHANGES, volume_authority.KEY
-    ):
+    pool_wide = (model.CLUSTER, model.GLOBAL_OPTIONS, model.PEERS)  # Volfiles follow the level.
+    if changes.under(*pool_wide, secret_rotation.CHANGES, volume_authority.KEY):
         return None
     names = {e.key[len(model.VOLUMES) :] for e in changes.under(model.VOLUMES)}
     if changed := changes.under(jobs.JOBS):

@@ -239,6 +239,11 @@ class View:
         self.here = here
         self.resolved = resolved or {}
 
+    @property
+    def cache(self) -> Cache:
+        """The decoded records, which another view of the same state can share."""
+        return self._cache
+
     def cluster(self) -> Cluster | None:
         return self._record(CLUSTER, Cluster)
 

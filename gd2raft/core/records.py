@@ -149,6 +149,7 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls: Overrides the volume's options while it switches TLS (core/security/volume_tls.py).
     epoch: Rises when a command replaces the brick's contents (core/volumes/generations.py).
     valid_from: Generations of earlier epochs are void, because the set was restored since.
+    alias: The name under which the brick is served if not its path (commands/brick_aliases.py).
     """
 
     id: str
@@ -164,6 +165,12 @@ class Brick(Record, frozen=True, kw_only=True, omit_defaults=True):
     tls: Literal["", "on", "off"] = ""
     epoch: int = 0
     valid_from: int = 0
+    alias: str = ""
+
+    @property
+    def served_as(self) -> str:
+        """Return the brick's name in volfiles, in the port map and in brick operations."""
+        return self.alias or self.path
 
 
 class Sizing(Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -313,6 +320,7 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
 
     `btrfs` is the UUID of the file system if it is btrfs, where each subvolume has its own `fsid`.
     `emptied_at` is when the brick last entered an existing volume without any files, or 0.
+    `alias` repeats that of the brick, so that a peer can look it up without reading its volumes.
     """
 
     volume: str
@@ -322,6 +330,7 @@ class BrickClaim(Record, frozen=True, kw_only=True, omit_defaults=True):
     leaving: bool = False
     btrfs: str = ""
     emptied_at: float = 0.0
+    alias: str = ""
 
     @property
     def file_system(self) -> int | str:

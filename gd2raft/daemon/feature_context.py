@@ -9,6 +9,7 @@ from typing import Any, TypeVar, cast
 from gd2raft.core import model
 from gd2raft.core.plan import Request
 from gd2raft.core.volumes.volume_services import VolumeService
+from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.feature_context import FeatureContext, Operation
 from gd2raft.gluster.diagnostics.query import QueryFailed
@@ -46,10 +47,11 @@ class DaemonFeatureContext:
         self._pool = pool
         self._instances: dict[object, object] = {}
 
-    def connect(self, gluster: Reconciler, queries: VolumeQueries) -> None:
+    def connect(self, gluster: Reconciler, queries: VolumeQueries, graph_check: GraphCheck) -> None:
         """Supply the parts that were themselves built with this context."""
         self._gluster = gluster
         self._queries = queries
+        self._graph_check = graph_check
 
     @property
     def peer_id(self) -> str:
@@ -105,6 +107,7 @@ class DaemonFeatureContext:
             raise QueryFailed(str(error)) from error
 
     async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
+        await self._graph_check.admit_own(command, request)
         await self._pool.run(command, request, timeout_s)
 
     async def query_peers(

@@ -30,6 +30,7 @@ from gd2raft.core.plan import (
 from gd2raft.core.security import export_secrets
 from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.volumes.options import OptionTable
+from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.daemon.admission.runner import AdmissionRunner, Resolved
 from gd2raft.daemon.monitoring.machine import Machine
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
@@ -74,6 +75,7 @@ class DaemonApi:
         gluster: Reconciler,
         queries: VolumeQueries,
         admission: AdmissionRunner,
+        graph_check: GraphCheck,
         machine: Machine,
         tokens: TokenJoin,
         network: NetworkChecks,
@@ -86,6 +88,7 @@ class DaemonApi:
         self._peers = peers
         self._gluster = gluster
         self._admission = admission
+        self._graph_check = graph_check
         self._machine = machine
         self._tokens = tokens
         self._registry = registry
@@ -243,8 +246,11 @@ class DaemonApi:
         self._pool.member.require_one_history()
 
         async def execute(prepared: Request, resolved: Resolved) -> Done:
+            warnings = await self._graph_check.admit(
+                command, prepared, resolved, context.open_files, context.timeout_s
+            )
             left_s = context.timeout_s - (loop_time() - context.received)
-            return await self._pool.member.initiator.run(
+            done = await self._pool.member.initiator.run(
                 command,
                 prepared,
                 request_id=context.request_id,
@@ -254,6 +260,7 @@ class DaemonApi:
                 expect=context.expect,
                 resolved=resolved,
             )
+            return msgspec.structs.replace(done, warnings=(*done.warnings, *warnings))
 
         return await self._admission.run(
             request, execute, timeout_s=context.timeout_s, shows_warnings=context.shows_warnings

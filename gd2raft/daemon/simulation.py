@@ -18,10 +18,13 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Step, View
 from gd2raft.core.transactions import effects
 from gd2raft.core.transactions.simulation import SimulatedState
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.options import OptionTable
+from gd2raft.daemon.admission.graph_switch import check_open_files
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.client_graph import switches
 from gd2raft.steps import previews
 from gd2raft.steps.step import Facts
 from gd2raft.transaction.plan_checks import broken_plans, checked_plan
@@ -62,8 +65,11 @@ class DaemonSimulation:
         preview = effects.preview(view, name, plan)
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
+        found = switches(self._context.view(), plan)
+        warnings = await check_open_files(self._admission.context, found, Consent.ACCEPT)
         self.state.carry_out(plan, facts)
-        cautions = [f"warning: {text}" for text in await self._admission.cautions(view, request)]
+        warnings += await self._admission.cautions(view, request)
+        cautions = [f"warning: {text}" for text in warnings]
         return msgspec.structs.replace(preview, effects=[*preview.effects, *cautions])
 
     async def _check_on_peers(self, plan: Plan) -> list[Facts]:

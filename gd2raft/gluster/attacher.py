@@ -11,6 +11,7 @@ import os
 from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 
+from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.process.command_line import CommandLine
 from gd2raft.sunrpc.backend import Backend, ConnectionInfo, GetspecReply, GetspecRequest
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, StatusOf
@@ -26,9 +27,14 @@ class Attacher:
     """Implements the process package's Attacher. `directory` holds volfiles while they are read."""
 
     def __init__(
-        self, volfiles: Backend, server: Callable[[], SunRpcServer | None], directory: Path
+        self,
+        volfiles: Backend,
+        names: BrickNames,
+        server: Callable[[], SunRpcServer | None],
+        directory: Path,
     ) -> None:
         self._server = server
+        self._names = names
         self._volfiles = volfiles
         self._directory = directory
 
@@ -63,13 +69,14 @@ class Attacher:
     async def detach(self, line: CommandLine) -> None:
         client = _client(line)
         await _succeeds(
-            client.terminate(line.brick_name)
+            client.terminate(self._names.name_of(line.brick_name))
             if line.brick_name
             else client.detach_service(line.volfile_id)
         )
 
     async def serves(self, line: CommandLine) -> bool:
-        return await _succeeds(_client(line).status("", line.brick_name, StatusOf.CALLPOOL))
+        name = self._names.name_of(line.brick_name)
+        return await _succeeds(_client(line).status("", name, StatusOf.CALLPOOL))
 
     def forget(self, volfile_id: str) -> None:
         if (server := self._server()) is not None:

@@ -89,7 +89,7 @@ async def without_port(view: model.View, bricks: Sequence[model.Brick]) -> list[
         if peer is None:
             return 0
         at = peer.client_addresses[0]
-        return await port_of_brick(host_of(at), brick.path, ASK_S, port_of(at))
+        return await port_of_brick(host_of(at), brick.served_as, ASK_S, port_of(at))
 
     ports = await asyncio.gather(*map(port, bricks))
     return [brick for brick, found in zip(bricks, ports, strict=True) if not found]

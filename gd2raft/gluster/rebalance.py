@@ -121,7 +121,7 @@ class Rebalances:
             self._follow_again(volume.name, left_s)
             return None
         places = [
-            (self._membership.view().brick_host(brick), brick.path)
+            (self._membership.view().brick_host(brick), brick.served_as)
             for brick in volume.bricks()
             if not brick.reset
         ]

@@ -122,7 +122,9 @@ class Reconciler(Worker):
             wake=self._wake,
         )
         volfiles = processes.shared_directory / "volfiles"
-        processes.attach_with(Attacher(self.volfiles, lambda: self.server, volfiles))
+        processes.attach_with(
+            Attacher(self.volfiles, self.volfiles.names, lambda: self.server, volfiles)
+        )
         self.started_volumes = self._desired.started
         self._starts: dict[str, int] = {}  # How often each started volume has been started.
         self._volume_of: dict[str, str] = {}  # The volume of each desired process, by key.
@@ -341,7 +343,11 @@ class Reconciler(Worker):
     async def mounted_from(self, volume: str, path: str) -> set[str]:
         """Return the addresses of the brick's clients. Raises BrickOpFailed."""
         return await volume_clients.mounted_from(
-            volume, path, self._processes, self._features.is_service
+            volume,
+            path,
+            self.volfiles.names.name_of(path),
+            self._processes,
+            self._features.is_service,
         )
 
     async def brick_online(self, path: str, timeout_s: float) -> bool:
@@ -365,7 +371,7 @@ class Reconciler(Worker):
             return 0
         try:
             reply = await BrickOpClient(self._processes.socket_of(path), timeout_s=2.0).status(
-                volume, path, StatusOf.CLIENTS
+                volume, self.volfiles.names.name_of(path), StatusOf.CLIENTS
             )
             return int(reply.output.get("clientcount", "0"))
         except (BrickOpFailed, ValueError):

@@ -24,10 +24,11 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, open_files
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, multiplexing
+from gd2raft.gluster.brick_names import BrickNames
 from gd2raft.gluster.changelog_links import ChangelogLinks
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
@@ -76,6 +77,7 @@ class VolfileServer:
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
         self._changelog_links = ChangelogLinks()
+        self.names = BrickNames(membership)
 
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         if is_of_mount(key) and connection.program not in ADMINISTRATION_TOOLS:
@@ -158,7 +160,10 @@ class VolfileServer:
             )
             return GetspecReply("", {}, subject, op_errno=errno.ENOTSUP)
         trusted = request.connection.is_local
-        spec = gd2volgen.client_volfile(describer.describe(jobs.for_clients(volume)), trusted)
+        seen = jobs.for_clients(volume)
+        if request.connection.program not in ADMINISTRATION_TOOLS:
+            seen = open_files.for_clients(self._membership.view(), seen)
+        spec = gd2volgen.client_volfile(describer.describe(seen), trusted)
         if trusted and (volume.tls or is_for_peers_only(volume.name)):
             # Only this daemon supplies the mount's credentials, so the mount must not fail over.
             return GetspecReply(spec, {}, subject)
@@ -259,17 +264,18 @@ class VolfileServer:
 
     async def await_port(self, brick: str) -> None:
         """Wait for a starting brick's port, since self-heal daemons start faster than bricks."""
-        if self._processes.status(brick).state == "starting":
-            await self._processes.settled([brick], SIGN_IN_S)
+        path = self.names.path_of(brick)
+        if self._processes.status(path).state == "starting":
+            await self._processes.settled([path], SIGN_IN_S)
 
     def port_of_brick(self, brick: str, local_address: str) -> int:
-        return self._processes.port_of(brick)
+        return self._processes.port_of(self.names.path_of(brick))
 
     def sign_in(self, connection: ConnectionInfo, brick: str, port: int, pid: int) -> bool:
-        return self._processes.signed_in(brick, port, pid)
+        return self._processes.signed_in(self.names.signs_in(brick, connection.id), port, pid)
 
     def sign_out(self, connection: ConnectionInfo, brick: str) -> None:
-        self._processes.signed_out(brick)
+        self._processes.signed_out(self.names.signs_out(brick, connection.id))
 
     def volume_id(self, volume: str) -> str | None:
         found = self._membership.view().volume(volume)

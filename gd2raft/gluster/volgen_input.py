@@ -95,6 +95,7 @@ class Describer:
         return BrickDescription(
             host=self._view.brick_host(brick),
             path=brick.path,
+            alias=brick.alias or None,
             index=brick.index,
             type="arbiter" if brick.type is model.BrickType.ARBITER else None,
             decommissioned=brick.decommissioned,

@@ -37,7 +37,7 @@ async def volume_clients(
             brick.id: BrickClients(
                 processes.port_of(brick.path),
                 frozenset(host for host, _ in clients),
-                server.recent.asked(brick.path, now),
+                server.recent.asked(brick.served_as, now),
                 frozenset(host for host, name in clients if name.startswith("fuse")),
                 turned_away,
             )
@@ -45,7 +45,9 @@ async def volume_clients(
             if clients is not None
         },
         mounted=frozenset(c.peer_host for c in served if now - c.connected_at > CONNECTING_S),
-        gave_up=server.recent.gave_up(group, [b.path for b in own], now) if own else frozenset(),
+        gave_up=server.recent.gave_up(group, [b.served_as for b in own], now)
+        if own
+        else frozenset(),
         served=frozenset(c.peer_host for c in served)
         if now - server.started_at > RETURNING_S
         else None,
@@ -54,13 +56,17 @@ async def volume_clients(
 
 
 async def mounted_from(
-    volume: str, path: str, processes: ProcessManager, is_service: Callable[[str], bool]
+    volume: str,
+    path: str,
+    served_as: str,
+    processes: ProcessManager,
+    is_service: Callable[[str], bool],
 ) -> set[str]:
     """Return the addresses of a brick's clients, excluding services. Raises BrickOpFailed."""
     if not processes.status(path).online:
         return set()
     client = BrickOpClient(processes.socket_of(path), timeout_s=PATIENT_S)
-    reported = (await client.status(volume, path, StatusOf.CLIENTS)).output
+    reported = (await client.status(volume, served_as, StatusOf.CLIENTS)).output
     return {host for host, name in clients_in(reported) if not is_service(name)}
 
 
@@ -69,7 +75,7 @@ async def _connected(
 ) -> list[tuple[str, str]] | None:
     client = BrickOpClient(processes.socket_of(brick.path), timeout_s=ASK_S)
     try:
-        reply = await client.status(volume.name, brick.path, StatusOf.CLIENTS)
+        reply = await client.status(volume.name, brick.served_as, StatusOf.CLIENTS)
     except BrickOpFailed:
         return None
     return None if reply.op_ret else clients_in(reply.output)
@@ -79,7 +85,7 @@ async def _refused(
     volume: model.Volume, brick: model.Brick, processes: ProcessManager, server: SunRpcServer
 ) -> dict[str, str]:
     """Return TLS failures of the clients that recently requested the brick's port."""
-    asked = server.recent.asked(brick.path, time.time())
+    asked = server.recent.asked(brick.served_as, time.time())
     if not asked or not (brick.tls or truth(volume.options.get("server.ssl", "off"))):
         return {}
     found = await asyncio.to_thread(tls_refusals.in_log, processes.log_of(brick.path))

@@ -107,7 +107,9 @@ class Reach:
         # Skip the port of a local brick: a brick logs every connection, and there is no firewall
         # between it and its own peer.
         own = peer.id == self._membership.peer_id
-        tries = (_connect(ip, port) if own else _connect_brick(ip, port, brick.path) for ip in ips)
+        tries = (
+            _connect(ip, port) if own else _connect_brick(ip, port, brick.served_as) for ip in ips
+        )
         return await _unless_one_works(tries)
 
     async def _thin_arbiter(self, name: str) -> str:

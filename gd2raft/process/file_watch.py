@@ -20,6 +20,7 @@ _MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_DIRECTORIES
 _ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
 _ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
 _MOVED_HERE, _NO_LINKS, _IS_DIRECTORY = 0x80, 0x02000000, 0x40000000
+_CLOSED = 0x8 | 0x10
 _EVENT = struct.Struct("iIII")
 _MAX_WATCHES = Path("/proc/sys/fs/inotify/max_user_watches")
 # The fanotify constants. Its _DELETE has the same value.
@@ -77,6 +78,17 @@ class DirectoryWatch(_Watch):
     def watch_once(self, path: str) -> None:
         """Watch for only the next change, so that a busy path costs one wakeup. Thread-safe."""
         _libc.inotify_add_watch(self._fd, os.fsencode(path), ctypes.c_uint32(_ONCE_MASK))
+
+
+class CloseWatch(_Watch):
+    """Reports that any process has closed a descriptor of a watched file."""
+
+    def __init__(self, on_close: Callable[[], None]) -> None:
+        super().__init__(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), on_close)
+
+    def watch(self, files: Iterable[str]) -> None:
+        for file in files:
+            _libc.inotify_add_watch(self._fd, os.fsencode(file), _CLOSED)
 
 
 class NewDirectories:

@@ -20,6 +20,7 @@ from gd2raft.core.security.volume_authority import Authority
 from gd2raft.core.transactions.effects import Preview
 from gd2raft.core.transactions.simulation import SimulatedState
 from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.queries.kind import Answered as Answered
@@ -56,6 +57,7 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     idempotency_key: str = ""
     expect: tuple[Expect, ...] = ()
     shows_warnings: bool = True
+    open_files: Consent = Consent.WARN
 
 
 class Done(Protocol):

@@ -12,6 +12,7 @@ from gd2raft.core.kv import Expect
 from gd2raft.core.plan import BadExtension, Command, CommandError, Moved, NotFound, Refused
 from gd2raft.core.storage import devices as device_records
 from gd2raft.core.volumes import jobs as records
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.rest import body, schemas
 from gd2raft.rest.backend import Done, RequestContext
 from gd2raft.rest.call import REVISION_MAX, Call
@@ -125,6 +126,7 @@ async def run(
         idempotency_key=call.idempotency_key() if call.method in ("POST", "DELETE") else "",
         expect=await expected(call),
         shows_warnings=call.shows_warnings,
+        open_files=consent_of(call),
     )
     if is_dry_run(call):
         await call.api.linearizable(call.limits.catch_up_s)
@@ -134,6 +136,18 @@ async def run(
     if command.route.reply == "job":
         return await reply_with_job(call, command, done)
     return reply_to(call, command, reply, done)
+
+
+def consent_of(call: Call) -> Consent:
+    text = call.headers.get("X-Gluster-Open-Files", Consent.WARN.value)
+    try:
+        return Consent(text)
+    except ValueError:
+        raise Refused(
+            f"X-Gluster-Open-Files {text[:40]!r} is not a known value",
+            hint="use ask, warn or accept",
+            code="bad-header",
+        ) from None
 
 
 async def reply_with_job(call: Call, command: Command[Any], done: Done) -> Reply:

@@ -177,6 +177,16 @@ def _parameters(endpoint: Endpoint) -> list[Json]:
                 "^[ -~]{0,128}$",
             )
         )
+    if endpoint.command:
+        found.append(
+            _header(
+                "X-Gluster-Open-Files",
+                "What happens if the command gives mounts a new graph while files are open. `ask` "
+                "refuses it, and `accept` runs it. The default, `warn`, runs it unless the volume "
+                "has the option user.protect-open-files.",
+                "^(ask|warn|accept)$",
+            )
+        )
     if endpoint.if_match:
         found.append(
             _header(

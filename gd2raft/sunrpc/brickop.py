@@ -78,7 +78,7 @@ class BrickOpClient:
     ) -> BrickOpReply:
         """Send an operation.
 
-        `name` is the brick's path (its top xlator) or empty. `values` is the input dict.
+        `name` is the brick's top xlator (its path or alias) or empty. `values` is the input dict.
         """
         return await self._send(op, brick_op_args(name, op, values or {}))
 

@@ -16,7 +16,7 @@ NEW_GRAPH = ("volume", "set", "v", "performance.io-cache", "on")
 
 
 def replace_brick(pool: Pool) -> tuple[str, ...]:
-    old, new = pool[2].brick("v"), pool[2].brick("new")
+    old, new = pool[2].brick("v"), pool[0].brick("new")  # On another host, so the graph changes.
     return ("volume", "replace-brick", "v", old, new, "commit", "force")
 
 

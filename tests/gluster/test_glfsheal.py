@@ -32,7 +32,9 @@ def slow(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 def test_entries_found_before_the_timeout_are_reported(slow: Any) -> None:
-    found = asyncio.run(glfsheal.info(slow, SimpleNamespace(name="v"), {"of": "info-summary"}))  # type: ignore[arg-type]
+    found = asyncio.run(
+        glfsheal.info(slow, SimpleNamespace(name="v", bricks=tuple), {"of": "info-summary"})
+    )  # type: ignore[arg-type]
     assert found["late"]
     first, second = found["bricks"]
     assert (first["brick"], first["connected"], first["total-entries"]) == ("n1:/b", True, 3)

@@ -235,7 +235,8 @@ def test_the_described_parameters_are_the_accepted_ones(rest: Rest) -> None:
     start = {
         p["name"] for p in document["paths"]["/v1/volumes/{volume}/start"]["post"]["parameters"]
     }
-    assert start == {"volume", "timeout", "dry-run", "X-Request-Id", "Idempotency-Key", "If-Match"}
+    headers = {"X-Request-Id", "Idempotency-Key", "If-Match", "X-Gluster-Open-Files"}
+    assert start == {"volume", "timeout", "dry-run", *headers}
 
 
 @pytest.mark.parametrize(

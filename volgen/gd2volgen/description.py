@@ -61,6 +61,8 @@ class BrickDescription(_Record, frozen=True):
     """Whether the brick is on `peer`, which may have several names. None compares the hosts."""
     tls: Literal["", "on", "off"] = ""
     """Overrides the volume's TLS options for this brick. The empty string follows the options."""
+    alias: Path | None = None
+    """The name under which the brick is served, if that is not its path."""
 
 
 class ThinArbiter(_Record, frozen=True):

@@ -21,6 +21,7 @@ from gd2volgen.tables import Layer, graph_table, option_table, targets
 
 PARALLEL_READDIR = "performance.parallel-readdir"
 RDA_CACHE_LIMIT = "performance.rda-cache-limit"
+FIXED_OPTIONS = ("remote-host", "remote-subvolume")
 
 Facts = frozenset[str]
 NO_FACTS: Facts = frozenset()
@@ -156,14 +157,14 @@ class _Maker:
         return blocks
 
     def _leaf(self, layer: Layer) -> Block:
-        words = {"path": f"snapd-{self.description.name}"}
+        words = {"name": f"snapd-{self.description.name}"}
         return self.block(layer.type, layer.name, (), words, frozenset({"snapd"}))
 
     # ---- the blocks below the stack, in every graph that connects to bricks
 
     def client(self, brick: BrickDescription) -> Block:
         name = f"{{clients}}-client-{brick.index}"
-        words = {"host": brick.host, "path": brick.path}
+        words = {"host": brick.host, "name": brick.alias or brick.path}
         return self.block("protocol/client", name, (), words, tls_facts(brick))
 
     def clusters(self) -> tuple[list[Block], list[str]]:
@@ -208,7 +209,7 @@ class _Maker:
         """Build the thin arbiter's client, which is numbered as the subvolume's last brick."""
         assert subvol.thin_arbiter is not None
         index = number * (len(subvol.bricks) + 1) + len(subvol.bricks)
-        words = {"host": subvol.thin_arbiter.host, "path": subvol.thin_arbiter.path}
+        words = {"host": subvol.thin_arbiter.host, "name": subvol.thin_arbiter.path}
         return self.block(
             "protocol/client",
             f"{{clients}}-ta-{index}",
@@ -265,16 +266,12 @@ def client_graph(description: Description, trusted: bool) -> list[Block]:
     return _insert_below_top(description, _renamed(description, blocks))
 
 
-def options_of_client_xlators() -> set[str]:
-    """Return the options that add or remove client xlators, and so give clients a new graph.
-
-    >>> {"performance.io-cache", "performance.cache-size"} & options_of_client_xlators()
-    {'performance.io-cache'}
-    """
-    table = graph_table()
-    conditions = (condition for layer in table.stack["client"] for condition in layer.when)
-    named = {word.removeprefix("!") for condition in conditions for word in condition.split("|")}
-    return named | {insert.option for insert in table.insert}
+def client_topology(description: Description) -> tuple[tuple[str, ...], ...]:
+    """Return the parts of a client's graph that it cannot reconfigure, but must build again."""
+    return tuple(
+        (b.name, b.type, *b.subvolumes, *(b.options.get(name, "") for name in FIXED_OPTIONS))
+        for b in client_graph(description, trusted=False)
+    )
 
 
 def tls_facts(brick: BrickDescription) -> Facts:
@@ -334,6 +331,7 @@ def brick_graph(description: Description, subvol: Subvol, brick: BrickDescriptio
         facts.add("distributed")
     words = {
         "path": brick.path,
+        "name": brick.alias or brick.path,
         "host": brick.host,
         "shared_brick_count": str(brick.shared_brick_count),
     }
@@ -342,7 +340,7 @@ def brick_graph(description: Description, subvol: Subvol, brick: BrickDescriptio
 
 
 def snapd_graph(description: Description) -> list[Block]:
-    return _Maker(description, "snapd").stack((), {"path": f"snapd-{description.name}"})
+    return _Maker(description, "snapd").stack((), {"name": f"snapd-{description.name}"})
 
 
 def quota_client_graph(description: Description, brick: BrickDescription) -> list[Block]:

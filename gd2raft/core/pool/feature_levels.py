@@ -73,6 +73,8 @@ Feature = Literal[
     "site-check",
     "directory-claims",
     "refusal-kinds",
+    "brick-aliases",
+    "open-files",
     "repair-plans",
     "kept-copies",
 ]
@@ -131,6 +133,10 @@ FEATURES: Mapping[Feature, int] = {
     "directory-claims": 6,
     # A probe carries a symbol for the refusal. An older leader would reject the unknown field.
     "refusal-kinds": 6,
+    # A replacement keeps the old brick's name. An older daemon would give clients its path.
+    "brick-aliases": 7,
+    # Clients open files on the bricks at once. An older daemon would serve a different volfile.
+    "open-files": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

@@ -28,6 +28,8 @@ class BrickIndex(NamedTuple):
     bricks: PeerBricks
     by_parent: Groups
     by_volume: Groups
+    aliases: Mapping[str, str] = {}
+    """Maps each alias to the path of its brick."""
 
     def with_claims(self, changed: Mapping[str, BrickClaim]) -> BrickIndex:
         """Return a copy with new or updated claims. No brick may have changed its volume."""
@@ -43,6 +45,7 @@ class BrickIndex(NamedTuple):
             bricks,
             _grown(self.by_parent, added, lambda path: path.rpartition("/")[0]),
             _grown(self.by_volume, added, lambda path: claims[path].volume),
+            {claims[p].alias: p for p in (*self.aliases.values(), *changed) if claims[p].alias},
         )
 
 

@@ -9,7 +9,7 @@ from gd2raft.daemon.admission import (
     applied_options,
     client_compatibility,
     command_warnings,
-    graph_switch,
+    unmounted,
     volume_options,
 )
 from gd2raft.daemon.admission.connectivity import Connectivity
@@ -18,7 +18,6 @@ from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.monitoring.network_checks import NetworkChecks
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.reach import Reach
 
 
@@ -26,7 +25,6 @@ def entries(
     config: Config,
     peer_lookup: PeerLookup,
     new_copies: NewCopies,
-    peers: PeerClient,
     reach: Reach,
     network: NetworkChecks,
 ) -> list[Admission]:
@@ -37,7 +35,7 @@ def entries(
         *client_compatibility.ENTRIES,
         volume_options.USER_XLATORS,
         *new_copies.entries(),
-        *graph_switch.entries(peers),
+        unmounted.ENTRY,
         *applied_options.ENTRIES,
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),

@@ -199,6 +199,7 @@ class Parts:
             self.local.gluster,
             self.local.queries,
             self._make_admission(config, pool, reach),
+            self.local.graph_check,
             self.machine,
             self.link.tokens,
             self.network,
@@ -279,9 +280,7 @@ class Parts:
             self.own_info.instance,
         )
         new_copies = NewCopies(config, self.local.queries, self.link.names)
-        own = built_in.entries(
-            config, peer_lookup, new_copies, self.link.peers, reach, self.network
-        )
+        own = built_in.entries(config, peer_lookup, new_copies, reach, self.network)
         return AdmissionRunner(
             self.local.context, self.link.names.addresses, (*own, *self.registry.admission)
         )

@@ -10,6 +10,7 @@ import structlog
 from gd2raft.certificates.volume_tls import VolumeTls
 from gd2raft.config import Config
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.daemon.admission.graph_switch import GraphCheck
 from gd2raft.daemon.controllers import rolled_back_bricks
 from gd2raft.daemon.feature_context import DaemonFeatureContext
 from gd2raft.daemon.parts.peers import PeerParts
@@ -56,7 +57,7 @@ class GlusterParts:
             rundir=config.rundir,
             logdir=config.logdir,
             log=structlog.get_logger("process"),
-            terminate=terminate,
+            terminate=self._terminate,
             on_change=self._process_changed,
             base_port=config.baseport,
             max_port=config.maxport,
@@ -101,7 +102,8 @@ class GlusterParts:
         self.healing = HealTrigger(pool, self.processes)
         self.queries = VolumeQueries(pool, self._network.peers, self.gluster, self.context)
         self.queries.add(*registry.queries.values())
-        self.context.connect(self.gluster, self.queries)
+        self.graph_check = GraphCheck(self.context, registry, self._network.peers)
+        self.context.connect(self.gluster, self.queries, self.graph_check)
 
     def _make_generations(self) -> None:
         """Create the parts that keep a rolled-back brick offline."""
@@ -112,6 +114,6 @@ class GlusterParts:
         self.queries.add(gate.exchange.query)
         self.processes.admit_with(gate.admit)
 
-
-async def terminate(socket_path: str, brick_path: str, timeout_s: float) -> None:
-    await BrickOpClient(socket_path, timeout_s=timeout_s).terminate(brick_path)
+    async def _terminate(self, socket_path: str, brick_path: str, timeout_s: float) -> None:
+        name = self.gluster.volfiles.names.name_of(brick_path)
+        await BrickOpClient(socket_path, timeout_s=timeout_s).terminate(name)

@@ -68,7 +68,7 @@ def served(view: model.View, snapshot: Snapshot) -> Served:
     }
     options = options_of(snapshot, current)
     volume = replace(
-        source.with_bricks(lambda brick: replace(brick, path=paths[brick.id], tls="")),
+        source.with_bricks(lambda brick: replace(brick, path=paths[brick.id], tls="", alias="")),
         id=snapshot.volume_id,
         name=snapshot.volume_name,
         state=model.VolumeState.STARTED if snapshot.active else model.VolumeState.STOPPED,

@@ -77,7 +77,7 @@ async def _mounts(
     with contextlib.suppress(QueryFailed):
         reply = await context.operate(
             brick.path,
-            lambda client: client.status(volume.name, brick.path, StatusOf.CLIENTS),
+            lambda client: client.status(volume.name, brick.served_as, StatusOf.CLIENTS),
             BRICK_TIMEOUT_S,
             down="the brick is not online",
         )

@@ -47,15 +47,18 @@ async def each(
     shape: Callable[[Mapping[str, str]], Answer],
     timeout_s: float = TIMEOUT_S,
 ) -> Answer:
-    """Call `ask` with each local brick's path, and return the results by brick id.
+    """Call `ask` with each local brick's name, and return the results by brick id.
 
     Each result is the reply converted by `shape`, or an error.
     """
 
-    async def one(path: str) -> Answer:
+    async def one(brick: model.Brick) -> Answer:
         try:
             reply = await context.operate(
-                path, lambda client: ask(client, path), timeout_s, down="the brick is not online"
+                brick.path,
+                lambda client: ask(client, brick.served_as),
+                timeout_s,
+                down="the brick is not online",
             )
         except QueryFailed as error:
             return {"error": str(error)}
@@ -63,8 +66,8 @@ async def each(
             return {"error": reply.error or "the brick refused it"}
         return shape(reply.output)
 
-    paths = {brick.id: brick.path for brick in context.bricks(volume)}
-    return dict(zip(paths, await asyncio.gather(*map(one, paths.values())), strict=True))
+    bricks = {brick.id: brick for brick in context.bricks(volume)}
+    return dict(zip(bricks, await asyncio.gather(*map(one, bricks.values())), strict=True))
 
 
 async def status(
@@ -73,7 +76,7 @@ async def status(
     """Return the status of each local brick. `of` is a key of STATUS."""
     of = STATUS[arguments["of"]]
     return await each(
-        context, volume, lambda client, path: client.status(volume.name, path, of), nested
+        context, volume, lambda client, name: client.status(volume.name, name, of), nested
     )
 
 
@@ -91,7 +94,7 @@ async def profile(
         "peek": "1" if option.endswith("-peek") else "0",
     }
     return await each(
-        context, volume, lambda client, path: client.xlator_info(path, values), profile_of
+        context, volume, lambda client, name: client.xlator_info(name, values), profile_of
     )
 
 
@@ -111,7 +114,7 @@ async def top(
     if of == CLEAR:
         values["clear-stats"] = "1"
     found = await each(
-        context, volume, lambda client, path: client.xlator_info(path, values), top_of
+        context, volume, lambda client, name: client.xlator_info(name, values), top_of
     )
     if blocks := arguments.get("blocks", 0):
         chosen, size = arguments.get("bricks", found), arguments.get("block-bytes", 0)

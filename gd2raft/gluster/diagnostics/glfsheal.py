@@ -55,6 +55,10 @@ async def info(
         raise QueryFailed(
             f"GlusterFS's program glfsheal is not installed on this peer; {install_hint('glfsheal')}"
         )
+    places = ((context.view().brick_host(b), b) for b in volume.bricks() if b.alias)
+    real = {f"{host}:{brick.alias}": f"{host}:{brick.path}" for host, brick in places}
+    for listed in bricks:  # glfsheal prints the alias of a brick that has one.
+        listed["brick"] = real.get(listed["brick"], listed["brick"])
     return {"bricks": msgspec.convert(bricks, list[PendingOnBrick]), "late": late}
 
 

@@ -116,7 +116,7 @@ def words_of(call: Call, volume: model.Volume, request: SplitBrainRequest) -> li
         if peer is not None and (brick.peer_id, brick.path) == (peer.id, request.brickname):
             return [
                 "source-brick",
-                f"{call.view().brick_host(brick)}:{brick.path}",
+                f"{call.view().brick_host(brick)}:{brick.served_as}",
                 *([request.filename] if request.filename else []),
             ]
     raise Refused(

@@ -1,19 +1,33 @@
 // A client for the REST API. The browser adds the session cookie to each request.
 
 export class ApiError extends Error {
-  constructor(status, message, hint) {
+  constructor(status, message, hint, code = "") {
     super(message);
     this.status = status;
     this.hint = hint;
+    this.code = code;
   }
 }
 
+// Send a request. If it would endanger files that are open, the user has to confirm it first.
 export async function ask(method, path, body) {
+  if (method === "GET") return send(method, path, body, {});
+  try {
+    return await send(method, path, body, { "X-Gluster-Open-Files": "ask" });
+  } catch (error) {
+    if (error.code !== "open-files") throw error;
+    const risk = error.message[0].toUpperCase() + error.message.slice(1);
+    if (!window.confirm(`${risk}.\n\nStop these programs first, or restart them right afterwards. Continue?`)) throw error;
+    return send(method, path, body, { "X-Gluster-Open-Files": "accept" });
+  }
+}
+
+async function send(method, path, body, headers) {
   let answer;
   try {
     answer = await fetch(path, {
       method,
-      headers: body === undefined ? {} : { "Content-Type": "application/json" },
+      headers: body === undefined ? headers : { ...headers, "Content-Type": "application/json" },
       body: body === undefined ? undefined : JSON.stringify(body),
       signal: AbortSignal.timeout(method === "GET" ? 20_000 : 180_000),
     });
@@ -24,7 +38,7 @@ export async function ask(method, path, body) {
   const data = text && answer.headers.get("Content-Type")?.startsWith("application/json") ? JSON.parse(text) : null;
   if (!answer.ok) {
     const error = data?.errors?.[0];
-    throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "");
+    throw new ApiError(answer.status, error?.message ?? `HTTP ${answer.status}`, error?.fields?.hint ?? "", error?.fields?.code);
   }
   return { data, next: answer.headers.get("X-Gluster-Next-Cursor"), revision: answer.headers.get("X-Gluster-Revision"), stale: answer.headers.has("X-Gluster-Stale") };
 }

@@ -1,0 +1,116 @@
+"""The rules for files that are open while a volume's FUSE mounts get a new graph.
+
+After the switch, the kernel has a second inode for each such file, with a page cache of its own.
+Descriptors from before and after the switch then overwrite each other's changes.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.plan import Conflict
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import counted, listed
+
+PROTECT = "user.protect-open-files"
+LAZY_OPEN = "performance.lazy-open"
+FILES_MAX = 500
+"""The most files of a volume that are reported or followed."""
+NAMED_MAX = 5
+
+
+class Consent(enum.Enum):
+    """What a caller wants to happen if its command would endanger open files."""
+
+    ASK = "ask"
+    """Refuse, so that the caller can ask a person."""
+    WARN = "warn"
+    """Proceed with a warning, unless the volume has the option PROTECT."""
+    ACCEPT = "accept"
+    """Proceed with a warning."""
+
+
+class OpenFile(model.Record, frozen=True, omit_defaults=True):
+    """`programs` names those that have the file open through a mount on a peer."""
+
+    path: str
+    programs: tuple[str, ...] = ()
+
+
+class OpenFiles(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A volume's open files by GFID, and the addresses of its mounts.
+
+    A brick does not reveal which of the mounts has opened a file.
+    """
+
+    files: dict[str, OpenFile] = {}
+    mounts: tuple[str, ...] = ()
+
+    def describe(self) -> str:
+        """
+        >>> OpenFiles(files={"1": OpenFile("/db", ("sqlite3 on n1",))}, mounts=("n1",)).describe()
+        '1 file (/db) through the mounts on n1, used by sqlite3 on n1'
+        """
+        paths = listed(sorted(file.path for file in self.files.values()), NAMED_MAX)
+        programs = sorted({name for file in self.files.values() for name in file.programs})
+        more = " or more" if len(self.files) >= FILES_MAX else ""
+        return (
+            f"{counted(len(self.files), 'file')}{more} ({paths}) through the mounts on "
+            + listed(self.mounts, NAMED_MAX)
+            + (f", used by {listed(programs, NAMED_MAX)}" if programs else "")
+        )
+
+
+def merged(parts: Iterable[OpenFiles]) -> OpenFiles:
+    files: dict[str, OpenFile] = {}
+    mounts: set[str] = set()
+    for part in parts:
+        mounts.update(part.mounts)
+        for gfid, file in part.files.items():
+            if gfid in files or len(files) < FILES_MAX:
+                programs = sorted({*file.programs, *files.get(gfid, file).programs})
+                files[gfid] = replace(file, programs=tuple(programs[:NAMED_MAX]))
+    return OpenFiles(files=files, mounts=tuple(sorted(mounts)))
+
+
+def for_clients(view: model.View, volume: model.Volume) -> model.Volume:
+    """Turn LAZY_OPEN off unless it was set explicitly, because it hides open files from bricks."""
+    if not feature_levels.enabled(view, "open-files"):
+        return volume
+    return replace(volume, options={LAZY_OPEN: "off", **volume.options})
+
+
+def is_protected(volume: model.Volume) -> bool:
+    """Return whether PROTECT is on. A misspelled value protects, as `user.*` is not validated."""
+    return truth(volume.options.get(PROTECT, "off")) is not False
+
+
+def judge(
+    volumes: Mapping[str, model.Volume], found: Mapping[str, OpenFiles], consent: Consent
+) -> list[str]:
+    """Return the warnings for the open files of these volumes, or raise Conflict."""
+    risks = {name: _risk(name, files) for name, files in found.items() if files.files}
+    stop = "stop the programs that use these files, and repeat the command"
+    if risks and consent is Consent.ASK:
+        raise Conflict(listed(list(risks.values()), NAMED_MAX, "; "), hint=stop, code="open-files")
+    for name in risks if consent is Consent.WARN else ():
+        if is_protected(volumes[name]):
+            raise Conflict(
+                risks[name],
+                hint=f"{stop}; because of {PROTECT}, only a person at a terminal or in the "
+                "dashboard can confirm it",
+                code="open-files-protected",
+            )
+    return [f"{risk}; restart the programs that use them" for risk in risks.values()]
+
+
+def _risk(volume: str, files: OpenFiles) -> str:
+    return (
+        f"this command gives the mounts of volume {volume} a new graph, after which open files can "
+        f"lose changes: {files.describe()}"
+    )

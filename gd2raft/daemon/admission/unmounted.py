@@ -1,0 +1,23 @@
+"""Lets replace-brick do without an alias, as glusterd does, if no mount has a graph to keep."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
+from gd2raft.core.pool import feature_levels
+from gd2raft.extension.admission import Admission
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.open_files import survey
+
+
+async def _prepare(context: FeatureContext, request: VolumeReplaceBrick) -> VolumeReplaceBrick:
+    view = context.view()
+    volume = view.volume(request.volume)
+    if volume is None or not feature_levels.enabled(view, "brick-aliases"):
+        return request
+    found = await survey(context, volume, among=[])
+    return replace(request, unmounted=found.complete and not found.open.mounts)
+
+
+ENTRY = Admission(requests=(VolumeReplaceBrick,), prepare=_prepare)

@@ -1,0 +1,84 @@
+"""Tells whether a change of the state gives a volume's clients a new graph."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from gd2raft.core import model
+from gd2raft.core.plan import Plan
+from gd2raft.core.transactions.simulation import SimulatedState
+from gd2raft.core.transactions.transaction import steps_of
+from gd2raft.gluster.volgen_input import Describer
+from gd2volgen.graph import client_topology
+
+
+class Switch(NamedTuple):
+    """A started volume whose clients get a new graph, or lose a brick, or both.
+
+    `moved` holds the ids of the bricks that remain, but that clients reach at another host.
+    """
+
+    before: model.Volume
+    after: model.Volume
+    new_graph: bool
+    moved: frozenset[str]
+
+    @property
+    def leaving(self) -> list[model.Brick]:
+        remaining = {brick.id for brick in self.after.bricks()}
+        return [brick for brick in self.before.bricks() if brick.id not in remaining]
+
+
+def topology(view: model.View, volume: model.Volume) -> int:
+    """Return a hash, valid in this process, that changes when clients must build a new graph."""
+    return hash(client_topology(Describer(view, view.here, "/").describe(volume)))
+
+
+def hosts(view: model.View, volume: model.Volume) -> tuple[str, ...]:
+    """Return the hosts that clients connect to. Only these and the volume decide the topology."""
+    thin = filter(None, (subvol.thin_arbiter for subvol in volume.subvols))
+    return (
+        *map(view.brick_host, volume.bricks()),
+        *(view.advertised_host(arbiter.peer_id, arbiter.host) for arbiter in thin),
+    )
+
+
+def switches(view: model.View, plan: Plan) -> list[Switch]:
+    """Carry the plan out on a copy of the state, and compare the volumes before and after."""
+    keys = {change.key for change in (*plan.claims, *plan.changes, *plan.last)}
+    if not (volumes := list(_concerned(view, keys))):
+        return []
+    state = SimulatedState(view.reader)
+    state.carry_out(plan, [{} for _ in steps_of(plan.before)])
+    later = model.View(state, here=view.here)
+    found = (
+        _compare(view, later, volume, model.volume_key(volume.name) in keys) for volume in volumes
+    )
+    return [switch for switch in found if switch and (switch.new_graph or switch.leaving)]
+
+
+def _concerned(view: model.View, keys: Iterable[str]) -> Iterator[model.Volume]:
+    """Yield the started volumes among the keys, or all of them if a known peer changes."""
+    if any(key.startswith(model.PEERS) and view.reader.get(key) for key in keys):
+        return filter(_is_started, view.volumes())
+    names = (key.removeprefix(model.VOLUMES) for key in keys if key.startswith(model.VOLUMES))
+    return filter(_is_started, filter(None, map(view.volume, sorted(names))))
+
+
+def _compare(
+    view: model.View, later: model.View, before: model.Volume, is_written: bool
+) -> Switch | None:
+    after = later.volume(before.name) if is_written else before
+    if after is None or not _is_started(after):
+        return None
+    if after == before and hosts(view, before) == hosts(later, after):
+        return None
+    places = {b.id: (b.peer_id, view.brick_host(b)) for b in before.bricks()}
+    now = {b.id: (b.peer_id, later.brick_host(b)) for b in after.bricks()}
+    moved = frozenset(key for key, place in now.items() if places.get(key, place) != place)
+    return Switch(before, after, topology(view, before) != topology(later, after), moved)
+
+
+def _is_started(volume: model.Volume) -> bool:
+    return volume.state is model.VolumeState.STARTED

@@ -1,0 +1,101 @@
+"""Reads from /proc which files a brick has open for its clients, and which programs use them.
+
+GlusterFS cannot list them, because the code behind `volume status fd` is compiled out. These
+functions block.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+import uuid
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path
+
+from gd2raft import mount_table
+from gd2raft.gluster.scan.tree import Tree
+from gd2raft.process import procfs
+
+PATH_BYTES_MAX = 150
+DELETED = " (deleted)"
+
+Descriptors = dict[str, frozenset[str]]
+"""The numbers of a brick's descriptors, by the GFID of their file."""
+
+
+def of_brick(pid: int, brick: str) -> Descriptors:
+    """Return the descriptors that a client's page cache can affect."""
+    root, found = os.path.realpath(brick), dict[str, set[str]]()
+    for number, target in procfs.open_files(pid).items():
+        with contextlib.suppress(OSError, ValueError):  # It was closed, or is the brick's own.
+            if target.startswith(f"{root}/") and _can_be_cached_twice(pid, number):
+                gfid = os.getxattr(link(pid, number), "trusted.gfid")
+                found.setdefault(str(uuid.UUID(bytes=gfid)), set()).add(number)
+    return {gfid: frozenset(numbers) for gfid, numbers in found.items()}
+
+
+def link(pid: int, number: str) -> str:
+    return f"/proc/{pid}/fd/{number}"
+
+
+def _can_be_cached_twice(pid: int, number: str) -> bool:
+    """Exclude O_DIRECT, which bypasses the cache, and deleted files, which nobody can reopen.
+
+    A file that a rebalance has moved away is deleted too, but it keeps the sticky bit.
+    """
+    status = os.stat(link(pid, number))
+    deleted = status.st_nlink < 2  # One link is the file's handle.
+    if not stat.S_ISREG(status.st_mode) or (deleted and not status.st_mode & stat.S_ISVTX):
+        return False
+    words = Path(f"/proc/{pid}/fdinfo/{number}").read_text().split()
+    return not int(words[words.index("flags:") + 1], 8) & os.O_DIRECT
+
+
+def paths_of(brick: str, links: Mapping[str, str]) -> dict[str, str]:
+    """Map GFIDs to paths in the volume. Shards are left out, as no program opens them."""
+    with contextlib.closing(Tree(brick)) as tree:
+        paths = {gfid: _path_of(tree, file) or f"<gfid:{gfid}>" for gfid, file in links.items()}
+    return {gfid: path for gfid, path in paths.items() if not path.startswith("/.shard/")}
+
+
+def _path_of(tree: Tree, file: str) -> str:
+    """Read the name from the descriptor, because a file that was moved away has no handle."""
+    with contextlib.suppress(OSError):
+        for key in (key for key in os.listxattr(file) if key.startswith("trusted.gfid2path.")):
+            parent, _, name = os.getxattr(file, key).decode("latin-1").partition("/")
+            if above := tree.directory_path(parent):
+                return os.fsdecode(f"{above.rstrip('/')}/{name.rstrip(chr(0))}".encode("latin-1"))
+    return ""
+
+
+def printable(path: str) -> str:
+    r"""Shorten a path, and replace whatever JSON or a terminal cannot show.
+
+    >>> printable("/caf\u00e9\n\udcff"), len(printable("/a" * 100))
+    ('/café??', 153)
+    """
+    text = "".join(c if c.isprintable() else "?" for c in path).encode()
+    return "..." * (len(text) > PATH_BYTES_MAX) + text[-PATH_BYTES_MAX:].decode(errors="ignore")
+
+
+def programs_using(volume: str, paths: Collection[str]) -> dict[str, set[str]]:
+    """Return the names of the programs that have each path open through a mount on this machine."""
+    found: dict[str, set[str]] = {}
+    local = {point + path: path for point in _mount_points(volume) for path in paths}
+    for pid in filter(str.isdigit, os.listdir("/proc")) if local else ():
+        targets = {t.removesuffix(DELETED) for t in procfs.open_files(int(pid)).values()}
+        for target in targets & local.keys():
+            with contextlib.suppress(OSError):
+                name = os.fsdecode(Path(f"/proc/{pid}/comm").read_bytes()).strip()
+                found.setdefault(local[target], set()).add(printable(name))
+    return found
+
+
+def _mount_points(volume: str) -> Iterator[str]:
+    for mount in mount_table.mounts():
+        if (
+            mount.fstype == "fuse.glusterfs"
+            and mount.source.rpartition(":")[2].strip("/") == volume
+        ):
+            yield mount.point

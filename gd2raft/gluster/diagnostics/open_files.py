@@ -1,0 +1,147 @@
+"""Finds the FUSE mounts of a volume and the files that are open on its bricks."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import msgspec
+
+from gd2raft.core import model
+from gd2raft.core.addresses import canonical
+from gd2raft.core.volumes.availability import usable
+from gd2raft.core.volumes.open_files import FILES_MAX, OpenFile, OpenFiles, merged
+from gd2raft.core.volumes.volume_services import is_service
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import descriptors
+from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.sunrpc.brickop import StatusOf
+
+BRICK_S, SURVEY_S = 2.0, 5.0
+WITHOUT_KERNEL = ("gfapi", "gd2raft")
+"""Clients with these name prefixes have no page cache. A mount can have any other name."""
+
+
+class BrickUse(NamedTuple):
+    """One look at a running brick. `connections` holds the ADDRESS:PORT of each FUSE client."""
+
+    path: str
+    pid: int
+    descriptors: descriptors.Descriptors
+    connections: frozenset[str]
+
+    def links(self, gfids: Iterable[str]) -> dict[str, str]:
+        """Return a path in /proc for each of these files that is open."""
+        held = (gfid for gfid in gfids if gfid in self.descriptors)
+        return {gfid: descriptors.link(self.pid, min(self.descriptors[gfid])) for gfid in held}
+
+
+class Wanted(msgspec.Struct, frozen=True):
+    """`among` limits the answer to these GFIDs, and leaves out their paths."""
+
+    among: list[str] | None = None
+
+
+class Found(msgspec.Struct, frozen=True):
+    """`bricks` holds the paths of the bricks that were examined."""
+
+    open: OpenFiles
+    bricks: list[str]
+
+
+class Survey(NamedTuple):
+    """`complete` means that enough bricks of every set were examined to have seen each file."""
+
+    open: OpenFiles
+    complete: bool
+
+
+async def survey(
+    context: FeatureContext, volume: model.Volume, among: list[str] | None = None
+) -> Survey:
+    """Query all peers of the volume."""
+    replies = (await QUERY.send(context, volume, Wanted(among), timeout_s=SURVEY_S)).values
+    seen = {(peer, path) for peer, found in replies.items() for path in found.bricks}
+    silent = {brick.id for brick in volume.bricks() if (brick.peer_id, brick.path) not in seen}
+    return Survey(merged(found.open for found in replies.values()), usable(volume, silent))
+
+
+async def look(context: FeatureContext, volume: model.Volume) -> list[BrickUse]:
+    """Examine the volume's bricks on this peer, including those that were just removed from it."""
+    paths = context.view().brick_index(context.peer_id).by_volume.get(volume.name, ())
+    uses = await asyncio.gather(*(_look_at(context, volume, path) for path in paths))
+    return [use for use in uses if use is not None]
+
+
+async def _look_at(context: FeatureContext, volume: model.Volume, path: str) -> BrickUse | None:
+    """Read the descriptors first, so that a disconnect which has closed one is always seen."""
+    pid, claim = (
+        context.processes.status(path).pid,
+        context.view().brick_claims(context.peer_id).get(path),
+    )
+    if not pid or claim is None:
+        return None
+    try:
+        found = await asyncio.wait_for(asyncio.to_thread(descriptors.of_brick, pid, path), BRICK_S)
+        reply = await context.operate(
+            path,
+            lambda client: client.status(volume.name, claim.alias or path, StatusOf.CLIENTS),
+            BRICK_S,
+            down="the brick is not online",
+        )
+    except (QueryFailed, TimeoutError):
+        return None
+    ends = {key: end for key, end in reply.output.items() if key.endswith(".hostname")}
+    names = {
+        end: reply.output.get(key.replace("hostname", "name"), "") for key, end in ends.items()
+    }
+    mounts = frozenset(end for end, name in names.items() if _is_mount(context, name))
+    return None if reply.op_ret else BrickUse(path, pid, found, mounts)
+
+
+def _is_mount(context: FeatureContext, name: str) -> bool:
+    return not name.startswith(WITHOUT_KERNEL) and not is_service(name, context.services)
+
+
+async def named(context: FeatureContext, volume: model.Volume, uses: list[BrickUse]) -> OpenFiles:
+    """Name the files of the bricks that have a FUSE client, and the programs that use them."""
+    paths: dict[str, str] = {}
+    programs: dict[str, set[str]] = {}
+    with contextlib.suppress(TimeoutError, OSError):
+        async with asyncio.timeout(BRICK_S):
+            for use in (use for use in uses if use.connections and use.descriptors):
+                links = use.links(itertools.islice(use.descriptors, FILES_MAX))
+                paths |= await asyncio.to_thread(descriptors.paths_of, use.path, links)
+            if paths:
+                wanted = set(paths.values())
+                programs = await asyncio.to_thread(descriptors.programs_using, volume.name, wanted)
+    host = context.view().host(context.peer_id)
+    files = {
+        gfid: OpenFile(
+            descriptors.printable(path),
+            tuple(f"{name} on {host}" for name in programs.get(path, ())),
+        )
+        for gfid, path in paths.items()
+    }
+    return merged([OpenFiles(files=files, mounts=_addresses(uses))])
+
+
+def _addresses(uses: Iterable[BrickUse]) -> tuple[str, ...]:
+    return tuple({canonical(end.rpartition(":")[0]) for use in uses for end in use.connections})
+
+
+async def _answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> Found:
+    uses = await look(context, volume)
+    if wanted.among is None:
+        found = await named(context, volume, uses)
+    else:
+        held = {gfid for use in uses if use.connections for gfid in use.descriptors}
+        files = dict.fromkeys(held.intersection(wanted.among), OpenFile(""))
+        found = OpenFiles(files=files, mounts=_addresses(uses))
+    return Found(found, [use.path for use in uses])
+
+
+QUERY = Query("open-files", _answer, Wanted, members_only=True)

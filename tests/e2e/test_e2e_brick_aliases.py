@@ -1,0 +1,131 @@
+"""A brick that is replaced on its host keeps its name, so mounts keep their graph and their files."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from typing import Any
+
+import pytest
+from kit.devices import equip
+from kit.judges import Judges, verdict
+from kit.peer import Peer
+from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.waiting import until
+
+pytestmark = pytest.mark.real
+
+SHAPES: dict[str, dict[str, Any]] = {
+    "replica": {"replica": 3},
+    "arbiter": {"replica": 3, "arbiter": 1},
+    "disperse": {"disperse": 3},
+    "sharded": {"replica": 3, "options": {"features.shard": "on", **NO_SPINNING}},
+}
+
+
+def graph_of(mount: Mount) -> str:
+    return str((mount.path / ".meta/graphs/active").readlink())
+
+
+def replace(peer: Peer, old: str, new: str) -> None:
+    words = ("v", peer.brick(old), peer.brick(new), "commit", "force")
+    assert not peer.gd2_done("volume", "replace-brick", *words).err
+
+
+def await_all_bricks(pool: Pool, mount: Mount) -> None:
+    clients = list(mount.path.glob(f".meta/graphs/active/{mount.volume}-client-*/private"))
+    assert len(clients) == 3
+    until(
+        lambda: all("connected = 1" in c.read_text() for c in clients), "the mount has all bricks"
+    )
+    pool[0].gd2_done("volume", "heal", mount.volume, "--wait")
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_open_files_lose_nothing_when_bricks_are_replaced_on_their_hosts(
+    make_pool: MakePool, shape: str
+) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v", **{"options": NO_SPINNING, **SHAPES[shape]})
+    pool.online("v")
+    mount = pool.mount("v")
+    graph = graph_of(mount)
+    with contextlib.closing(Judges(mount.path)) as judges:
+        for peer in pool.peers[1:]:
+            replace(peer, "v", "new")
+            judges.work()
+            await_all_bricks(pool, mount)
+        judges.work()
+    assert graph_of(mount) == graph
+    listed = pool[0].get("/v1/volumes/v/heal-info")
+    assert [b["name"] for b in listed] == [
+        pool[0].brick("v"),
+        *(p.brick("new") for p in pool.peers[1:]),
+    ]
+    pool[0].gd2_done("volume", "reset-brick", "v", pool[0].brick("v"), "start")
+    assert verdict(pool.mount("v").path) == (60, 30), "as the two new bricks alone have it"
+
+
+def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: MakePool) -> None:
+    pool = equip(make_pool(4).start().form(), "3GiB")
+    pool[0].gd2_done("volume", "create", "v", "--size", "1GiB", "--replica", "3")
+    options = {"user.protect-open-files": "on", **NO_SPINNING}
+    pool[0].must("POST", "/v1/volumes/v/options", {"options": options})
+    pool[0].must("POST", "/v1/volumes/v/start")
+    bricks = set(pool.online("v"))
+    failed = next(device for device in pool[0].get("/v1/devices") if device["bricks"])
+    owner = next(peer for peer in pool.peers if peer.address == failed["host"])
+    (disk := owner.directory / "smaller").mkdir()
+    owner.gd2_done("device", "add", owner.address, disk, "provisioner", "loop", "size", "2GiB")
+    mount = pool.mount("v")
+    graph = graph_of(mount)
+    with contextlib.closing(Judges(mount.path)) as judges:
+        pool[0].gd2_done("device", "set", failed["id"], "failed")
+        (new,) = until(lambda: set(pool.online("v")) - bricks, "the brick has moved")
+        assert new.startswith(f"{owner.address}:")
+        await_all_bricks(pool, mount)
+        judges.work()
+    assert graph_of(mount) == graph and verdict(pool.mount("v").path) == (20, 10)
+
+
+@pytest.mark.parametrize("multiplex", ["off", "on"])
+def test_the_old_path_can_be_used_again_and_each_brick_obeys_only_its_own_commands(
+    make_pool: MakePool, multiplex: str
+) -> None:
+    pool = make_pool(1).start()
+    peer = pool[0]
+    peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", multiplex)
+
+    def create(name: str, *directories: str) -> Mount:
+        body = {"name": name, "replica": 3, "force": True, "options": NO_SPINNING}
+        peer.must("POST", "/v1/volumes", body | {"bricks": list(map(peer.brick, directories))})
+        peer.must("POST", f"/v1/volumes/{name}/start")
+        return pool.mount(name)
+
+    first = create("v", "a", "b", "c")
+    graph = graph_of(first)
+    replace(peer, "a", "d")
+    await_all_bricks(pool, first)
+    shutil.rmtree(peer.brick_directory("a"))
+    second = create("w", "a", "e", "f")
+    await_all_bricks(pool, second)
+    pids = pool.online("v")
+    peer.restart()
+    for mount, directory in ((first, "d"), (second, "a")):
+        (mount.path / "file").write_text(mount.volume)
+        assert (peer.brick_directory(directory) / "file").read_text() == mount.volume
+        bricks = peer.gd2_done("--json", "volume", "status", mount.volume, "clients").json
+        assert all("fuse" in {c["name"] for c in b["details"]["client"]} for b in bricks)
+
+    second.detach()
+    pool.remove("w")
+    assert pool.online("v") == pids
+    shutil.rmtree(peer.brick_directory("a"))
+    replace(peer, "d", "a")
+    await_all_bricks(pool, first)
+    assert (peer.brick_directory("a") / "file").read_text() == "v"
+    assert graph_of(first) == graph
+    replace(peer, "b", "g")
+    first.detach()
+    pool.remove("v")
+    until(lambda: not peer.brick_pids(), "no brick is left")

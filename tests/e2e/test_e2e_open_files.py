@@ -1,0 +1,225 @@
+"""Commands that give mounts a new graph name the open files before, and health names them after."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+from kit.judges import Counter, Judges, verdict
+from kit.moves import known_at, other_address
+from kit.peer import BIN, PEER_PORT, REST_PORT, Peer
+from kit.pool import NO_SPINNING, MakePool, Mount, Pool
+from kit.waiting import pause, until
+
+from bench.common.browser import open_page
+from gd2raft.features.open_files.evidence import CLOSED_S, SETTLE_S
+
+pytestmark = pytest.mark.real
+
+NEW_GRAPH = ("volume", "set", "v", "performance.io-cache", "on")
+BOTH = "2 files (/counter, /rows.db) through the mounts on "
+SET_OPTION = """
+  let question = "";
+  window.confirm = (text) => { question = text; return %s; };
+  return import(new URL("parts.js", document.scripts[0].src))
+    .then((m) => m.act("/v1/volumes/v/options", { options: { "performance.io-cache": "on" } }))
+    .then(() => question, () => question);
+"""
+AS_THE_DAEMON = """
+from gd2raft.daemon.rest_backend import DaemonApi
+usual = DaemonApi.run
+async def run(self, command, request, context):
+    if command == "volume-set":
+        await self._admission.context.run_command(command, request, 30.0)
+    return await usual(self, command, request, context)
+DaemonApi.run = run
+"""
+
+
+def mounted(make_pool: MakePool, **shape: Any) -> tuple[Pool, Mount]:
+    pool = make_pool(3).start().form()
+    pool.made("v", options=NO_SPINNING, **(shape or {"replica": 3}))
+    pool.online("v")
+    return pool, pool.mount("v")
+
+
+def at_risk(peer: Peer) -> str:
+    found = peer.get("/v1/health")["findings"]
+    return "".join(each["what"] for each in found if each["code"] == "OPEN_FILES_AT_RISK")
+
+
+def await_switch(mount: Mount) -> None:
+    until(lambda: "v-io-cache" in mount.xlators(), "the mount has the new graph")
+
+
+def has_new_graph(peer: Peer) -> bool:
+    return "performance.io-cache" in peer.get("/v1/volumes/v")["options"]
+
+
+def at_terminal(peer: Peer, answer: str, *words: str) -> tuple[int, str]:
+    """Run gd2 on a pseudo-terminal, and return its exit code and output."""
+    ours, theirs = os.openpty()
+    options = [f"--endpoints=http://{peer.address}:{REST_PORT}", f"--secret-file={peer.state}/auth"]
+    os.write(ours, f"{answer}\n".encode())
+    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
+    code = subprocess.call([BIN / "gd2", *options, *words], timeout=90, **streams)
+    os.close(theirs)
+    shown = b""
+    with contextlib.suppress(OSError):
+        while more := os.read(ours, 4096):
+            shown += more
+    os.close(ours)
+    return code, " ".join(shown.decode().split())
+
+
+@pytest.mark.parametrize("shape", [{"replica": 3}, {"disperse": 3}], ids=str)
+def test_programs_that_follow_the_warning_after_add_brick_lose_nothing(
+    make_pool: MakePool, shape: dict[str, int]
+) -> None:
+    pool, mount = mounted(make_pool, **shape)
+    grow = ("volume", "add-brick", "v", *(peer.brick("more") for peer in pool.peers), "force")
+    direct = os.open(mount.path / "image", os.O_CREAT | os.O_RDWR | os.O_DIRECT)
+    with contextlib.closing(Judges(mount.path)) as judges, os.fdopen(direct):
+        assert BOTH in pool[1].gd2_done("--dry-run", *grow).prose
+        warning = pool[1].gd2_done(*grow).err
+        assert BOTH in warning and f"{Path('/proc/self/comm').read_text().strip()} on " in warning
+        until(lambda: BOTH in at_risk(pool[2]), "health names the files")
+        assert not pool[2].get("/v1/health")["healthy"]
+        until(lambda: "v-client-5" in mount.xlators(), "the mount has the new graph")
+        pause(CLOSED_S + 2 * SETTLE_S)
+        assert BOTH in at_risk(pool[2])
+        pool[0].gd2_done("peer", "ok-to-stop", pool[2].address)
+
+        judges.counter.close()
+        until(lambda: "1 file (/rows.db)" in at_risk(pool[2]), "the counter is no longer named")
+        judges.database.close()
+        pause(0.5)  # As long as the restart of a service.
+        judges.reopen()
+        until(lambda: not at_risk(pool[2]), "the finding is gone")
+        judges.work()
+    assert verdict(pool.mount("v").path) == (20, 10)
+
+
+def test_the_loss_is_never_silent_even_after_restarts_of_a_brick_and_of_all_daemons(
+    make_pool: MakePool,
+) -> None:
+    pool, mount = mounted(make_pool)
+    with contextlib.closing(Judges(mount.path)) as judges:
+        assert BOTH in pool[0].gluster(*NEW_GRAPH).out
+        await_switch(mount)
+        until(lambda: BOTH in at_risk(pool[0]), "health names the files")
+        pool[0].kill_process(pool.online("v")[pool[0].brick("v")])
+        for peer in pool.peers:
+            peer.restart()
+        pool.whole()
+        judges.work()
+        pause(CLOSED_S + 3 * SETTLE_S)
+        assert BOTH in at_risk(pool[0])
+    assert verdict(pool.mount("v").path) != (20, 10), "GlusterFS no longer has this fault"
+    until(lambda: not at_risk(pool[0]), "the finding is gone")
+
+
+def test_a_file_that_was_only_opened_is_followed_when_its_brick_is_removed(
+    make_pool: MakePool,
+) -> None:
+    pool, mount = mounted(make_pool, peers=[0, 1])
+    for number in range(20):
+        (mount.path / f"f{number}").write_text("data")
+    name = min(pool[1].brick_directory("v").glob("f*")).name
+    remove = ("volume", "remove-brick", "v", pool[1].brick("v"))
+    with (mount.path / name).open("rb"):
+        assert "new graph" not in pool[0].gd2_done(*remove, "start", "--wait").err
+        assert f"1 file (/{name})" in pool[0].gd2_done(*remove, "commit").err
+        until(lambda: name in at_risk(pool[0]), "health names the file")
+        pause(CLOSED_S + 3 * SETTLE_S)
+        assert name in at_risk(pool[0])
+        until(lambda: "v-client-1" not in mount.xlators(), "the mount has the new graph")
+        pause(CLOSED_S + 3 * SETTLE_S)
+        assert name in at_risk(pool[0])
+    until(lambda: not at_risk(pool[0]), "the finding is gone")
+
+
+def test_idle_files_are_still_reported_after_tls_has_restarted_every_brick(
+    make_pool: MakePool,
+) -> None:
+    pool, mount = mounted(make_pool)
+    with contextlib.closing(Judges(mount.path)):
+        assert BOTH in pool[0].gd2_done("volume", "tls", "v", "on").err
+        pause(CLOSED_S + 3 * SETTLE_S)
+        assert BOTH in at_risk(pool[0])
+    mount.detach()
+    until(lambda: not at_risk(pool[0]), "the finding is gone")
+
+
+def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
+    make_pool: MakePool, tmp_path: Path
+) -> None:
+    pool, mount = mounted(make_pool)
+    peer = pool[1]
+    peer.gd2_done("volume", "set", "v", "user.protect-open-files", "on")
+    spec = peer.gd2_done("--json", "spec").json
+    spec["volumes"]["v"]["options"]["performance.io-cache"] = "on"
+    (file := tmp_path / "pool.json").write_text(json.dumps(spec))
+    with contextlib.closing(Judges(mount.path)) as judges:
+        assert not peer.gd2_done("volume", "set", "v", "performance.cache-size", "8MB").err
+        refused = peer.call("POST", "/v1/volumes/v/options", {"options": {NEW_GRAPH[3]: "on"}})
+        assert (refused.status, refused.code) == (409, "open-files-protected")
+        for ran in (peer.gd2(*NEW_GRAPH), peer.gluster(*NEW_GRAPH), peer.gd2("apply", "-f", file)):
+            assert ran.code and BOTH in ran.prose
+        code, shown = at_terminal(peer, "n", *NEW_GRAPH)
+        assert code and BOTH in shown and "Continue?" in shown
+        assert not has_new_graph(peer) and not at_risk(peer)
+        judges.work()
+        assert verdict(pool.mount("v").path) == (20, 10)
+
+        assert at_terminal(peer, "y", *NEW_GRAPH)[0] == 0 and has_new_graph(peer)
+        until(lambda: BOTH in at_risk(peer), "health names the files")
+    until(lambda: not at_risk(peer), "the finding is gone")
+    assert not peer.gd2_done("volume", "reset", "v", NEW_GRAPH[3]).err
+
+
+def test_the_daemon_does_not_change_a_graph_by_itself_while_files_are_open(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    pool[0].altered(AS_THE_DAEMON, after_imports=True)
+    pool.start().made("v")
+    with contextlib.closing(Judges(pool.mount("v").path)):
+        assert BOTH in pool[0].gd2(*NEW_GRAPH).prose and not has_new_graph(pool[0])
+    until(lambda: pool[0].gd2(*NEW_GRAPH).code == 0, "it may, once the files are closed")
+
+
+def test_a_peer_that_reports_a_new_address_is_reached_again_and_health_names_the_files(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(3, "namespaces")
+    for peer in pool.peers:
+        peer.configure(peeraddress=f":{PEER_PORT}", clientaddress=f":{REST_PORT}")
+    options = {"network.ping-timeout": "4", "user.protect-open-files": "on", **NO_SPINNING}
+    pool.start().form().made("v", replica=3, options=options)
+    pool.online("v")
+    leader = pool.leader()
+    mover = next(peer for peer in pool.peers if peer is not leader)
+    mount = pool.mount("v", pool.peers.index(leader))
+    with contextlib.closing(Counter(mount.path / "counter")):
+        mover.address = other_address(mover, 100)
+        mover.machine.move_to(mover.address)
+        known_at(mover, pool.peers)
+        until(lambda: "1 file (/counter)" in at_risk(leader), "health names the files")
+    until(lambda: not at_risk(leader), "the finding is gone")
+
+
+def test_the_dashboard_asks_before_it_endangers_open_files(make_pool: MakePool) -> None:
+    pool = make_pool(1).start()
+    pool.made("v")
+    with contextlib.closing(Judges(pool.mount("v").path)), open_page() as page:
+        page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
+        page.find(".verdict")
+        for agrees in (False, True):
+            assert BOTH in page.run(SET_OPTION % str(agrees).lower())
+            assert has_new_graph(pool[0]) == agrees
