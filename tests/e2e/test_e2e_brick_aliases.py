@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 from typing import Any
 
@@ -86,6 +87,32 @@ def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: M
         await_all_bricks(pool, mount)
         judges.work()
     assert graph_of(mount) == graph and verdict(pool.mount("v").path) == (20, 10)
+
+
+def test_services_and_reports_reach_a_brick_by_its_alias(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    pool.made("v", replica=3, options=NO_SPINNING)
+    peer, mount = pool[1], pool.mount("v")
+    for words in ("bitrot v enable", "bitrot v signing-time 1", "profile v start"):
+        peer.gd2_done("volume", *words.split())
+    pool.online("v")
+    replace(peer, "v", "new")
+    await_all_bricks(pool, mount)
+    crawled = f"Completed crawling brick [{{brick-path={peer.brick_directory('new')}}}]"
+    until(lambda: crawled in (peer.directory / "log/bitd.log").read_text(), "the signer is ready")
+    (mount.path / "file").write_text("data")
+    copy = peer.brick_directory("new") / "file"
+    until(lambda: "trusted.bit-rot.signature" in os.listxattr(copy), "the new copy is signed")
+    for words in ("profile v info", "top v open", "status v clients"):
+        bricks = peer.gd2_done("--json", "volume", *words.split()).json
+        assert len(bricks) == 3 and not any(brick.get("error") for brick in bricks), words
+
+    peer.gd2_done("volume", "set", "v", "auth.allow", "127.*")
+    for words in ("stop", "start"):
+        peer.gd2_done("volume", words, "v")
+    until(lambda: os.listdir(mount.path), "the mount has reconnected")
+    await_all_bricks(pool, mount)
+    until(lambda: peer.get("/v1/health")["healthy"], "the pool is healthy")
 
 
 @pytest.mark.parametrize("multiplex", ["off", "on"])
