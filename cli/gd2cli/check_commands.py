@@ -7,20 +7,21 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.check_text import Report, problems_text, report_text, require_consistent
+from gd2cli.check_text import Report, plan_text, report_text, require_consistent
 from gd2cli.problems import Problem, clean
 from gd2cli.sizes import parse_size
 from gd2cli.spec import Spec
-from gd2cli.tables import counted, size
+from gd2cli.tables import size
 from gd2cli.times import ago
 from gd2cli.waiting import WAIT, check_waitable, until_check_ends
 from gd2cli.words import Grammar, Parsed, Word, WordError, one_of, suggestion
 
 if TYPE_CHECKING:
+    from gd2cli.client import Response
     from gd2cli.session import Session
 
 PERIODS = ("hourly", "daily", "weekly", "monthly")
-SHOWN_MAX = 100
+SHOWN_MAX, PLANS_MAX = 100, 4
 CHECK_USAGE = (
     "VOLUME [PATH...] [--deep] [--rate-limit SIZE|off] [--wait] | status [--wait] | stop | "
     "schedule [off | [quick PERIOD] [deep PERIOD] [--at HH:MM] [--repair]]"
@@ -75,8 +76,12 @@ def _start(session: Session, name: str, action: str, body: dict[str, Any], words
     if words.flag("wait"):
         _show(session, name, wait=True)
     else:
-        advice = f"follow it with: gd2 volume check {name} status --wait"
-        session.show(answer, lambda _: f"volume {action}: {name}: started\n{advice}")
+        _show_started(session, name, action, answer)
+
+
+def _show_started(session: Session, name: str, action: str, answer: Response) -> None:
+    advice = f"follow it with: gd2 volume check {name} status --wait"
+    session.show(answer, lambda _: f"volume {action}: {name}: started\n{advice}")
 
 
 def _report(session: Session, name: str) -> Report:
@@ -106,10 +111,11 @@ def _limited(report: Report, paths: list[str]) -> Report:
     return {**report, **counts, "problems": problems, "result": result}
 
 
-def _show(session: Session, name: str, *, wait: bool) -> None:
+def _show(session: Session, name: str, *, wait: bool, repaired_before: int = 0) -> None:
     if wait:
         until_check_ends(session, "volumes", name, "check")
     report = _report(session, name)
+    report["repaired-count"] += repaired_before
     subject = f"volume {name}"
     if wait and report["paths"]:
         report, subject = (
@@ -134,8 +140,7 @@ def _status_text(session: Session, subject: str, report: Report) -> str:
     if report["paths"] and subject.startswith("volume "):
         lines.insert(0, clean(f"This run was limited to {', '.join(report['paths'])}."))
     if report["repaired-count"]:
-        kept = f"is kept in .glusterfs/gd2-kept on its brick for {report['kept-days']} days"
-        lines.insert(0, f"Whatever was replaced {kept}.")
+        lines.insert(0, f"`gd2 volume kept {report['volume']}` lists whatever was replaced.")
     if report["schedule"]:
         lines.append(f"Schedule: {_schedule_text(report['schedule'])}")
     return "\n\n".join([*parts, "\n".join(lines)])
@@ -179,43 +184,61 @@ def repair(session: Session, words: Parsed) -> None:
     name, paths, source = words.name(0), _paths(words.rest), words.text("source")
     if source and not paths:
         raise WordError("--source needs the PATH of a file", "VOLUME PATH --source BRICK")
-    body = {"paths": paths, "source": source, **_rate(words)}
-    report = _limited(_report(session, name), paths)
-    known = {each["path"] for each in report["problems"] if each["repairable"] or source}
-    unknown = not known or not known.issuperset(paths)
-    if unknown and report["result"] != "running" and not session.settings.dry_run:
-        check_body = {"deep": bool(paths), "paths": paths, **_rate(words)}
-        session.write("POST", "volumes", name, "check", body=check_body)
-        until_check_ends(session, "volumes", name, "check")
-        report = _limited(_report(session, name), paths)
-    possible = report["repairable-count"] or (source and report["problems"])
-    if not possible and report["result"] != "running" and not session.settings.dry_run:
-        _show_nothing_to_do(session, name, report)
+    body = {"paths": paths, "source": source}
+    if session.get("volumes", name, "check").data["result"] == "running":
+        _start(session, name, "repair", body, words)  # The daemon explains its refusal.
         return
-    if report["result"] != "running" and (plan := _plan_text(session, report, source)):
-        if session.settings.script or session.settings.dry_run:
-            print(
-                plan + "\n", file=sys.stdout if session.settings.output == "table" else sys.stderr
-            )
-        else:
-            session.confirm(plan)
-    _start(session, name, "repair", body, words)
-
-
-def _show_nothing_to_do(session: Session, name: str, report: Report) -> None:
+    plan = _plan(session, name, body)
+    if not plan["actions"] or not {each["path"] for each in plan["actions"]}.issuperset(paths):
+        check_body = {"deep": bool(paths), "paths": paths, **_rate(words)}
+        session.inquire("volumes", name, "check", body=check_body)
+        until_check_ends(session, "volumes", name, "check")
+        plan = _plan(session, name, body)
+    if plan["actions"] or session.settings.dry_run:
+        _carry_out(session, name, plan, {**body, **_rate(words)}, wait=words.flag("wait"))
+        return
+    report = {**_limited(_report(session, name), paths), "problems": plan["open"]}
     session.show_data(report, lambda data: _status_text(session, f"volume {name}", data))
-    require_consistent(f"volume {name}", report, "")
+    require_consistent(f"volume {name}", {**report, "repairable-count": 0}, "")
 
 
-def _plan_text(session: Session, report: Report, source: str) -> str:
-    if not report["problems"]:
-        return ""
-    listing = problems_text({**report, "problems": report["problems"][:SHOWN_MAX]}, session.paint)
-    what = f"{report['repairable-count']} of {counted(report['problem-count'], 'problem')} will be repaired."
-    if source:
-        what = f"The copies on {clean(source)} will replace the others where that is possible."
-    kept = f"Whatever is replaced is kept on its brick for {report['kept-days']} days."
-    return f"{listing}\n\n{what} {kept}"
+def _plan(session: Session, name: str, body: dict[str, Any]) -> Report:
+    plan: Report = session.inquire("volumes", name, "repair", "plan", body=body).data
+    return plan
+
+
+def _carry_out(
+    session: Session, name: str, plan: Report, body: dict[str, Any], *, wait: bool
+) -> None:
+    """Show a plan and carry it out. A repair that uncovers more problems leads to another plan."""
+    repaired = 0
+    for number in range(PLANS_MAX):
+        _confirm(session, plan, "The repair has uncovered more problems.\n\n" * bool(number))
+        answer = session.write(
+            "POST", "volumes", name, "repair", body={**body, "check-id": plan["check"]}
+        )
+        if not wait:
+            _show_started(session, name, "repair", answer)
+            return
+        until_check_ends(session, "volumes", name, "check")
+        body = {**body, "source": ""}  # The choice was made about the problems that were shown.
+        plan = _plan(session, name, {"paths": body["paths"]})
+        if (
+            number + 1 == PLANS_MAX
+            or not plan["actions"]
+            or any(a["retry"] for a in plan["actions"])
+        ):
+            break
+        repaired += session.get("volumes", name, "check").data["repaired-count"]
+    _show(session, name, wait=True, repaired_before=repaired)
+
+
+def _confirm(session: Session, plan: Report, preface: str) -> None:
+    text = preface + plan_text(plan, session.paint)
+    if session.settings.script or session.settings.dry_run:
+        print(text + "\n", file=sys.stdout if session.settings.output == "table" else sys.stderr)
+    else:
+        session.confirm(text)
 
 
 COMMANDS = {
@@ -255,7 +278,10 @@ COMMANDS = {
             names=("VOLUME",),
             words=(
                 Word(
-                    "source", "text", flag_only=True, help="Trust this brick's copy of each PATH."
+                    "source",
+                    "text",
+                    flag_only=True,
+                    help="Settle the problems that need a choice with this brick's copies.",
                 ),
                 RATE_LIMIT,
                 WAIT._replace(help="Show the progress. The exit code is 1 if a problem is left."),
@@ -263,9 +289,9 @@ COMMANDS = {
             rest="PATH",
         ),
         "Repair the problems that a check has found.\n\n"
-        "The command shows which copy it will trust and why, and asks before it begins. It runs a "
-        "check first if no problem is known. Without a provably good copy, it lists each copy's "
-        "size, time and digest, and you choose one with --source.",
+        "The command lists its actions, asks before it begins, and then performs only those. It "
+        "runs a check first if no problem is known, also with --dry-run. Without a provably good "
+        "copy, it lists each copy's size, time and digest, and you choose one with --source.",
         repair,
         examples=(
             "gd2 volume repair data --wait",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -11,6 +12,7 @@ from gd2cli.tables import Paint, counted, size, table
 from gd2cli.times import ago
 
 Report = dict[str, Any]
+OPEN_SHOWN = 20
 STYLES = {"consistent": "good", "inconsistent": "bad", "incomplete": "warn"}
 
 
@@ -61,6 +63,32 @@ def _problem_lines(problem: dict[str, Any], paint: Paint) -> Iterator[str]:
         heads = ["Copy", "Size", "Modified (UTC)", "Digest", ""]
         rows = map(_copy_row, problem["copies"])
         yield from (f"    {line}" for line in table(heads, rows, paint).split("\n"))
+
+
+def plan_text(plan: Report, paint: Paint) -> str:
+    """List every action of a repair, what it leaves open, and every file that it gives up."""
+    blocks = []
+    for (path, place), actions in itertools.groupby(
+        plan["actions"], lambda a: (a["path"], a["place"])
+    ):
+        steps = list(actions)
+        kinds = ", ".join(dict.fromkeys(step["kind"] for step in steps))
+        shard = f" (shard {place.rpartition('.')[2]})" if place != path else ""
+        lines = dict.fromkeys(clean(f"  {step['text']}") for step in steps)
+        blocks.append("\n".join([f"{paint('warn', clean(kinds))}  {clean(path + shard)}", *lines]))
+    summary = f"The repair changes {counted(len(blocks), 'file')}."
+    if plan["open"]:
+        left = {"problems": plan["open"][:OPEN_SHOWN], "problem-count": len(plan["open"])}
+        blocks += ["These problems stay open:", problems_text(left, paint)]
+    if not plan["actions"]:
+        return "\n\n".join([*blocks, "There is nothing that a repair would do."])
+    if plan["given-up"]:
+        head = "The repair gives up data that exists nowhere else, and keeps it until you purge it:"
+        blocks.append("\n".join([paint("bad", head), *(f"  {clean(p)}" for p in plan["given-up"])]))
+    else:
+        summary += " It gives nothing up."
+    kept = f"What it replaces with a better copy is kept on its brick for {plan['kept-days']} days."
+    return "\n\n".join([*blocks, f"{summary} {kept}"])
 
 
 def _copy_row(copy: dict[str, Any]) -> list[Any]:

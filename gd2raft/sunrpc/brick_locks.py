@@ -81,9 +81,10 @@ class BrickLocks:
     async def unlock(self, lock: Lock) -> None:
         await self._change(lock, release=True)
 
-    async def look_up(self, parent_gfid: str, name: bytes) -> None:
-        """Make the brick's xlators read a file again, and update what they have cached of it."""
-        request = Writer().raw(bytes(16)).raw(uuid.UUID(parent_gfid).bytes).u32(0).opaque(name)
+    async def look_up(self, gfid: str, name: bytes = b"") -> None:
+        """Make the brick read a file, or a name in the directory `gfid`, and update its caches."""
+        own, nothing = uuid.UUID(gfid).bytes, bytes(16)
+        request = Writer().raw(nothing + own if name else own + nothing).u32(0).opaque(name)
         await self._operate(LOOKUP, request)
 
     async def add_to_counters(

@@ -1,76 +1,212 @@
-"""The rules by which copies are judged, for the cases that are hard to cause on real bricks."""
+"""The rules by which names are judged and planned, for cases that are hard to cause on real bricks."""
 
 from __future__ import annotations
 
 import os
-import stat
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
+from copies_kit import (
+    ARBITER,
+    DATA,
+    DIRECTORY,
+    EC21,
+    LINK_FILE,
+    PAIR,
+    REPLICA,
+    Copy,
+    evidence,
+    flipped,
+    in_set,
+    judged,
+    other_file,
+    outcome,
+    sound,
+)
 
-from gd2raft.core.copies import distribution
-from gd2raft.core.copies.contents import Contents
-from gd2raft.core.copies.entries import Entry, Look, SetShape
-from gd2raft.core.copies.verdicts import judge
+from gd2raft.core.copies import distribution, plan
+from gd2raft.core.copies.data import CONTRADICTED
+from gd2raft.core.copies.entries import Entry, SetShape
+from gd2raft.core.copies.evidence import Evidence, Home
+from gd2raft.core.copies.gate import ONLY_COPY
+from gd2raft.core.copies.judge import judge
+from gd2raft.core.copies.plan import Site, Wish
+from gd2raft.core.copies.verdicts import Choice
 from gd2raft.gluster.scan import tree
 
 pytestmark = pytest.mark.fast
 
-REPLICA = SetShape(kind="replicate", clients=("c0", "c1", "c2"))
-ARBITER = replace(REPLICA, arbiter=2)
-FILE = Entry("/f", stat.S_IFREG | 0o644, "g", 5)
-ABSENT = Look(parent="p")
+GOOD, BAD, FOREIGN = Copy(), Copy(flipped(DATA)), other_file(b"written to the brick", "")
+FOLDER = Copy(b"", mode=DIRECTORY)
+LEFT, RIGHT = (FOLDER.but(placement=span) for span in ("000000007fffffff", "80000000ffffffff"))
 
 
-def copy(marks: dict[str, tuple[int, int, int]] | None = None, **changes: Any) -> Look:
-    return Look(entry=replace(FILE, **changes), parent="p", marks=marks or {}, indexed=bool(marks))
+def result(shape: SetShape, bricks: Any, *chosen: int, **more: Any) -> Any:
+    return outcome(judged(shape, bricks, *chosen, **more))
 
 
-def outcome(shape: SetShape, *looks: Look, contents: Contents | None = None) -> Any:
-    found = judge(shape, dict(enumerate(looks)), contents)
-    return "healing" if found.healing else [(v.kind, v.bad, v.remedy) for v in found.verdicts]
+def two_sets(first: Any, second: Any, **more: Any) -> Evidence:
+    return evidence(in_set(PAIR, [first] * 2), in_set(PAIR, [second] * 2), **more)
 
 
-def test_a_marked_majority_does_not_outvote_the_copy_that_has_the_newest_write() -> None:
-    newest = copy({"c1": (1, 0, 0), "c2": (1, 0, 0)}, size=9)
-    assert outcome(REPLICA, newest, copy(), copy()) == "healing"
-    unlisted = replace(newest, indexed=False)
-    assert outcome(REPLICA, unlisted, copy(), copy()) == [("unhealed", (1, 2), "index")]
+def test_marks_that_self_heal_does_not_know_are_no_proof_against_a_majority() -> None:
+    newest = BAD.but(accuses=(1, 2))
+    assert result(REPLICA, [newest.but(indexed=True), GOOD, GOOD]) == "healing"
+    assert result(REPLICA, [newest, GOOD, GOOD])[1] == CONTRADICTED
+    assert result(REPLICA, [BAD, GOOD.but(accuses=(0,)), GOOD]) == [("data", (0,))]
 
 
 def test_the_last_copy_of_a_file_is_not_removed_by_the_bricks_that_lack_it() -> None:
-    assert outcome(REPLICA, copy(), ABSENT, ABSENT) == [("missing", (1, 2), "")]
+    assert result(REPLICA, [GOOD, None, None]) == ("missing", "")
+    assert result(REPLICA, [GOOD, None, None], 0) == [("create", (1, 2))]
+    assert result(REPLICA, [GOOD, None, None], 1) == [("remove", (0,), "file")]
 
 
 def test_a_missing_copy_is_not_rebuilt_from_copies_that_disagree() -> None:
-    differing = Contents(undecided=True, digests={0: "5:a", 1: "5:b"})
-    found = outcome(REPLICA, copy(), copy(), ABSENT, contents=differing)
-    assert found == [("missing", (2,), ""), ("contents", (0, 1), "")]
+    assert not judged(REPLICA, [GOOD, BAD, None]).actions
+
+
+def test_a_copy_that_has_only_lost_its_name_still_votes() -> None:
+    assert result(REPLICA, [BAD, GOOD.but(named=False), GOOD]) == [("name", (1,)), ("data", (0,))]
+    assert not judged(ARBITER, [BAD, GOOD.but(named=False), Copy(b"")]).actions
 
 
 def test_an_arbiter_votes_on_attributes_but_not_on_data() -> None:
-    assert outcome(ARBITER, copy(size=0), copy(), copy(size=0)) == [("size", (0, 1), "")]
-    found = outcome(ARBITER, copy(attributes="x"), copy(), copy(size=0))
-    assert found == [("metadata", (0,), "metadata")]
+    assert result(ARBITER, [Copy(b""), GOOD, Copy(b"")]) == ("size", "")
+    assert result(ARBITER, [GOOD.but(mode=0o100777), GOOD, Copy(b"")]) == [("attributes", (0,))]
 
 
 def test_a_corrupted_copy_stays_if_the_only_other_one_is_stale() -> None:
-    corrupted = copy({"c1": (1, 0, 0)}, fault="bad-file")
-    assert outcome(ARBITER, corrupted, copy(), copy(size=0)) == [("bad-file", (0,), "")]
+    corrupted = BAD.but(accuses=(1,), marked_bad=True)
+    assert result(ARBITER, [corrupted, GOOD, Copy(b"")]) == ("bad-file", "")
 
 
-def test_files_that_were_on_the_bricks_before_the_volume_are_never_moved() -> None:
-    assert outcome(REPLICA, *[copy(gfid="")] * 3) == [("foreign", (0, 1, 2), "")]
-    filling = replace(copy(gfid=""), parent_marks={"c1": (1, 1, 1), "c2": (1, 1, 1)})
-    assert outcome(REPLICA, filling, ABSENT, ABSENT) == "healing"
+def test_a_file_that_was_put_into_a_brick_is_adopted_but_not_by_a_schedule() -> None:
+    assert result(REPLICA, [FOREIGN, None, None]) == [("adopt", (0,)), ("create", (1, 2))]
+    assert result(REPLICA, [FOREIGN, None, None], 0) == result(REPLICA, [FOREIGN, None, None])
+    assert result(ARBITER, [None, None, FOREIGN]) == [("import", (2,))]
+    assert result(EC21, [FOREIGN, None, None]) == [("import", (0,))]
+    assert planned({"/f": [FOREIGN, None, None]}, proven_only=True) == {}
+    filling = {"parent_marks": {"c1": (1, 1, 1), "c2": (1, 1, 1)}}
+    assert result(REPLICA, [FOREIGN, None, None], **filling)[0] == ("adopt", (0,))
+    assert result(REPLICA, [None, FOREIGN, None], **filling) == "healing"
+
+
+@pytest.mark.parametrize("gfid", ["", "other"])
+def test_a_majority_does_not_displace_a_file_that_exists_nowhere_else(gfid: str) -> None:
+    assert result(REPLICA, [other_file(b"unique", gfid), GOOD, GOOD]) == ("gfid", ONLY_COPY)
+    assert result(REPLICA, [other_file(DATA, gfid), GOOD, GOOD]) == [
+        ("remove", (0,)),
+        ("create", (0,)),
+    ]
+
+
+def test_directories_with_different_gfids_are_merged() -> None:
+    other = {"gfid": "h", "linked_as": "h"}
+    assert result(PAIR, [FOLDER, FOLDER.but(**other)]) == [("merge", (1,))]
+    assert outcome(judge(two_sets(LEFT, RIGHT.but(**other)))) == [("merge", (2, 3))]
+
+
+def test_a_directory_with_two_names_is_renamed_instead_of_being_created_twice() -> None:
+    here, there = Home("/f", "p/f"), Home("/old", "p/old")
+    found = evidence(
+        in_set(REPLICA, [FOLDER, FOLDER, None]), homes={"g": {0: here, 1: here, 2: there}}
+    )
+    ((remedy, bad, target),) = ((v.remedy, v.bad, v.target) for v in judge(found).verdicts)
+    assert (remedy, bad, target) == ("move", (2,), "/old\0/f")
+
+
+def test_a_link_file_that_holds_data_is_a_possible_last_copy() -> None:
+    pointer = Copy(b"", mode=LINK_FILE, placement="s1")
+    found = two_sets(pointer, Copy(mode=LINK_FILE, placement="s0"))
+    assert outcome(judge(found)) == ("link-file", "")
+    assert ("promote", (2, 3)) in outcome(judge(found, Choice(frozenset({2}))))
+    assert outcome(judge(two_sets(pointer, None))) == ("lost", "")
+    assert outcome(judge(two_sets(pointer, GOOD))) == []
+    assert outcome(judge(two_sets(pointer.but(placement="s0"), GOOD)))[0] == ("remove", (0, 1))
+
+
+def test_a_foreign_file_is_not_adopted_beside_another_file_of_its_name() -> None:
+    assert not judge(two_sets(FOREIGN, GOOD)).actions
 
 
 def test_a_directory_that_a_new_subvolume_does_not_have_yet_is_no_problem() -> None:
-    whole = Entry("/d", stat.S_IFDIR, "g", placement="00000000ffffffff")
+    whole = Entry("/d", DIRECTORY, "g", placement="00000000ffffffff")
     assert distribution.judge(["old", "new"], {0: whole}) is None
-    half = distribution.judge(["old", "new"], {0: replace(whole, placement="000000007fffffff")})
-    assert half is not None and (half.kind, half.bad) == ("directory", (1,))
+    assert outcome(judge(two_sets(LEFT, None))) == [("spread", (2, 3))]
+
+
+def site(place: str, bricks: Any, path: str = "") -> Site:
+    found = evidence(in_set(REPLICA, bricks, place), path=place)
+    plain = judge(found)
+    return Site(
+        place=place,
+        path=path or place,
+        actions=plain.actions,
+        is_open=plain.is_open,
+        options=plan.options_of(found),
+    )
+
+
+def planned(
+    places: dict[str, Any], *paths: str, source: int | None = None, **more: Any
+) -> dict[str, Any]:
+    sites = [site(p, bricks, "/image" * p.startswith("/.shard")) for p, bricks in places.items()]
+    wish = Wish(paths=paths, source=frozenset({source} - {None}), **more)
+    steps = plan.make(sites, wish).steps
+    return {s.site.place: [(a.remedy, a.bad, a.loss) for a in s.actions] for s in steps}
+
+
+def test_a_choice_settles_only_the_problems_that_need_one() -> None:
+    places = {
+        "/d/a": [Copy(DATA + b"more"), GOOD, GOOD],
+        "/d/b": [None, GOOD, GOOD],
+        "/d/c": [BAD, GOOD, GOOD],
+    }
+    assert planned(places, "/d", source=0) == {
+        "/d/b": [("create", (0,), "")],
+        "/d/a": [("data", (1, 2), "version")],
+        "/d/c": [("data", (0,), "")],
+    }
+    assert planned(places, "/d/c", source=0) == {"/d/c": [("data", (1, 2), "version")]}
+
+
+def test_a_choice_never_removes_a_shard_or_overrides_the_proof_about_another() -> None:
+    one, two, three = (f"/.shard/{'a' * 36}.{number}" for number in (1, 2, 3))
+    places = {one: [GOOD, BAD, None], two: [None, GOOD, GOOD], three: [None, GOOD, None]}
+    actions = planned(places, "/image", source=0)
+    assert (actions[two], actions[three]) == ([("create", (0,), "")], [("create", (0, 2), "")])
+    assert planned({two: places[two]}, "/image", source=0) == {two: [("create", (0,), "")]}
+
+
+def test_a_file_is_given_up_for_its_absence_only_if_it_or_its_directory_is_named() -> None:
+    only = [None, GOOD, None]
+    assert planned({"/d/b": only}, "/d", source=0) == {"/d/b": [("create", (0, 2), "")]}
+    assert planned({"/d/b": only}, "/d/b", source=0) == {"/d/b": [("remove", (1,), "file")]}
+    emptied = planned({"/d": [None, FOLDER, None], "/d/b": only}, "/d", source=0)
+    assert list(emptied.items()) == [(path, [("remove", (1,), "file")]) for path in ("/d/b", "/d")]
+    assert planned({"/d": [None, FOLDER, FOLDER]}, "/d", source=0) == {"/d": [("create", (0,), "")]}
+
+
+def test_the_repair_of_a_file_includes_the_directories_that_it_needs() -> None:
+    places = {"/d": [FOLDER, None, None], "/d/f": [FOREIGN, None, None]}
+    assert planned(places, "/d/f") == {}
+    assert list(planned(places, "/d/f", source=0)) == ["/d", "/d/f"]
+    assert planned(places, "/d/f", source=1) == {"/d/f": [("remove", (0,), "file")]}
+
+
+def test_a_plan_does_not_cover_what_has_changed_since() -> None:
+    shown = judged(REPLICA, [BAD, GOOD, GOOD]).actions
+    assert plan.covers(shown, judged(REPLICA, [Copy(b"x" * 9), GOOD, GOOD]).actions)
+    assert not plan.covers(shown, judged(REPLICA, [GOOD, GOOD, BAD]).actions)
+    chosen = judged(REPLICA, [GOOD, None, None], 1).actions
+    assert not plan.covers(chosen, judged(REPLICA, [BAD, None, None], 1).actions)
+
+
+def test_the_shard_of_a_deleted_file_is_removed_even_if_it_waits_for_self_heal() -> None:
+    bricks = [c.but(version=n, indexed=True) for n, c in enumerate(sound(EC21))]
+    found = evidence(in_set(EC21, bricks), ownerless=True)
+    assert outcome(judge(found)) == [("remove", (0, 1, 2), "remnant")]
 
 
 def test_a_directory_that_does_not_fit_in_memory_is_listed_in_order(tmp_path, monkeypatch) -> None:

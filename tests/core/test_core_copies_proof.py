@@ -2,284 +2,221 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
-import os
-import random
-import stat
-from collections.abc import AsyncIterator, Sequence
-from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from copies_kit import (
+    ARBITER,
+    DATA,
+    EC21,
+    EC42,
+    PAIR,
+    REPLICA,
+    SIZE,
+    Copy,
+    evidence,
+    flipped,
+    fragments,
+    in_set,
+    judged,
+    outcome,
+    sound,
+    voted,
+    zeroed,
+)
 from msgspec.structs import replace
 
-from gd2raft.core.copies import contents
-from gd2raft.core.copies.contents import SHORTER, ZEROS, Contents, Vote
-from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, SetShape
-from gd2raft.core.copies.sources import NOT_READ, UNVERIFIED
-from gd2raft.core.copies.verdicts import Verdict, judge
-from gd2raft.features.check.file_exam import FileExam, Options
-from gd2raft.gluster.scan import digests, requests
+from gd2raft.core.copies.contents import Vote
+from gd2raft.core.copies.data import CONTRADICTED, SPREAD, UNVERIFIED, unproven
+from gd2raft.core.copies.entries import SetShape
+from gd2raft.core.copies.gate import NEWER, NO_ROOM, SHORTER, ZEROS
+from gd2raft.core.copies.judge import judge
 
 pytestmark = pytest.mark.fast
 
-SIZE = 4096
-DATA = random.Random(1).randbytes(SIZE)
-REPLICA = SetShape(kind="replicate", clients=("c0", "c1", "c2"))
-EC21 = replace(REPLICA, kind="disperse", fragments=2)
-EC42 = SetShape(kind="disperse", clients=tuple(f"c{n}" for n in range(6)), fragments=4)
-ABSENT = Look(parent="p")
+OLD = DATA[::-1]
 
 
-def fragments(shape: SetShape) -> list[bytes]:
-    """Encode random data, in which each symbol is spread over the eight planes of a chunk."""
-    source, encoded = random.Random(2), [b""] * len(shape.clients)
-    for _ in range(SIZE // 512):
-        data = [[source.getrandbits(512) for _ in range(8)] for _ in range(shape.fragments)]
-        for brick in range(len(encoded)):
-            planes = [0] * 8
-            for coefficient in data:
-                planes = added(multiplied(planes, brick + 1), coefficient)
-            encoded[brick] += b"".join(plane.to_bytes(64) for plane in planes)
-    return encoded
+def holding(shape: SetShape, *first: bytes | None, **changes: Any) -> list[Copy | None]:
+    """Return sound copies, of which the first ones have other data or are missing."""
+    copies = [copy.but(**changes) for copy in sound(shape)]
+    changed = [None if d is None else c.but(data=d) for c, d in zip(copies, first, strict=False)]
+    return [*changed, *copies[len(first) :]]
 
 
-def added(one: list[int], other: list[int]) -> list[int]:
-    return [a ^ b for a, b in zip(one, other, strict=True)]
-
-
-def multiplied(planes: list[int], factor: int) -> list[int]:
-    result = [0] * 8
-    for bit in range(8):
-        if factor >> bit & 1:
-            result = added(result, planes)
-        planes = added([0, *planes[:7]], [planes[7] * (0x1D >> n & 1) for n in range(8)])
-    return result
-
-
-def flipped(data: bytes, offset: int = 10) -> bytes:
-    return data[:offset] + bytes([data[offset] ^ 0x5A]) + data[offset + 1 :]
-
-
-def zeroed(data: bytes, start: int, end: int) -> bytes:
-    return data[:start] + bytes(end - start) + data[end:]
-
-
-def voted(shape: SetShape, copies: Sequence[bytes], **options: Any) -> Vote:
-    files, fragment = [os.memfd_create("copy") for _ in copies], shape.kind == "disperse"
-    try:
-        for file, data in zip(files, copies, strict=True):
-            os.write(file, data)
-        whole = {n: digests.of_range(file, 0, fragment=fragment) for n, file in enumerate(files)}
-        ends = contents.piece_ends(shape, whole)
-        cut = {n: digests.pieces(file, 0, ends, fragment=fragment) for n, file in enumerate(files)}
-        return contents.vote(shape, whole, cut, **options)
-    finally:
-        for file in files:
-            os.close(file)
-
-
-def copy(shape: SetShape, size: int = SIZE, **changes: Any) -> Look:
-    version = f"{1:016x}{1:016x}{SIZE * shape.fragments:016x}" * (shape.kind == "disperse")
-    entry = Entry("/f", stat.S_IFREG | 0o644, "g", size, version=version)
-    return Look(entry=replace(entry, **changes), parent="p")
-
-
-def judged(shape: SetShape, changed: dict[int, Look], **options: Any) -> list[Verdict]:
-    looks = {brick: copy(shape) for brick in range(len(shape.clients))} | changed
-    return judge(shape, looks, **options).verdicts
-
-
-def outcome(shape: SetShape, changed: dict[int, Look], **options: Any) -> list[tuple[str, str]]:
-    return [(verdict.remedy, verdict.doubt) for verdict in judged(shape, changed, **options)]
-
-
-def compared(*wrong: int, unverified: bool = False) -> Contents:
-    return Contents(wrong=frozenset(wrong), unverified=unverified, digests={0: "1:a"})
+def result(shape: SetShape, bricks: Any, *chosen: int, **more: Any) -> Any:
+    return outcome(judged(shape, bricks, *chosen, **more))
 
 
 def test_five_fragments_prove_the_sixth_wrong_but_four_prove_nothing() -> None:
     a, b, c, *rest = fragments(EC42)
     assert voted(EC42, [a, b, c, *rest]) == Vote()
-    assert voted(EC42, [a, b, flipped(c), *rest]) == Vote(frozenset({2}))
-    assert voted(EC42, [b"", b, flipped(c), *rest]) == Vote(None)
-    assert voted(EC42, [b"", b"", flipped(c), *rest]) == Vote(frozenset({0, 1}), unverified=True)
+    assert voted(EC42, [a, b, flipped(c), *rest]) == Vote(wrong=frozenset({2}))
+    assert voted(EC42, [b"", b, flipped(c), *rest]).undecided
+    unverified = Vote(wrong=frozenset({0, 1}), unverified=True)
+    assert voted(EC42, [b"", b"", flipped(c), *rest]) == unverified
 
 
-@pytest.mark.parametrize("size", [512, 1000, 3584])
+@pytest.mark.parametrize("size", [512, 1000, 1536])
 def test_what_remains_of_a_short_fragment_is_evidence(size: int) -> None:
-    a, b, c, *rest = fragments(EC42)
-    assert voted(EC42, [a[:size], b, flipped(c), *rest]) == Vote(frozenset({0, 2}))
-    assert voted(EC42, [a[:size], b[:size], flipped(c), *rest]).wrong == {0, 1, 2}
-    short = dict.fromkeys((0, 1), copy(EC42, size))
-    assert outcome(EC42, short, contents=compared(0, 1, 2)) == [("", "")]
-    assert outcome(EC42, short, contents=compared(0, 1, 2), source=3) == [("", "")]
+    a, b, c, *_ = fragments(EC42)
+    assert result(EC42, holding(EC42, a[:size], b, flipped(c))) == [("data", (0, 2))]
+    for chosen in ((), (3,)):
+        assert result(EC42, holding(EC42, a[:size], b[:size], flipped(c)), *chosen) == ("size", "")
 
 
 def test_a_short_fragment_can_contradict_the_only_two_others() -> None:
     a, b, c = fragments(EC21)
-    assert voted(EC21, [a[:1024], b, c]) == Vote(frozenset({0}), unverified=True)
-    assert voted(EC21, [a[:1024], flipped(b), c]) == Vote(None)
+    assert voted(EC21, [a[:1024], b, c]) == Vote(wrong=frozenset({0}), unverified=True)
+    assert voted(EC21, [a[:1024], flipped(b), c]).undecided
 
 
-@pytest.mark.parametrize(
-    "damage", [None, {"size": 0}, {"fault": "bad-file"}, {"gfid": "other"}], ids=str
-)
+def test_fragments_that_contradict_each_other_need_as_many_chosen_as_a_read_needs() -> None:
+    bricks = holding(EC21, flipped(fragments(EC21)[0]))
+    assert result(EC21, bricks) == result(EC21, bricks, 1) == ("fragment", "")
+    assert result(EC21, bricks, 1, 2) == [("data", (0,), "version")]
+
+
+@pytest.mark.parametrize("damage", [None, {"data": b""}, {"marked_bad": True}], ids=str)
 def test_unverified_fragments_are_used_only_with_redundancy_1_or_by_choice(damage: Any) -> None:
-    def found(shape: SetShape, *bricks: int, **options: Any) -> list[tuple[bool, str]]:
-        look = ABSENT if damage is None else copy(shape, **damage)
-        verdicts = judged(shape, dict.fromkeys(bricks, look), **options)
-        return [(bool(verdict.remedy), verdict.doubt) for verdict in verdicts]
+    def found(shape: SetShape, count: int, *chosen: int, signed: bool = False) -> Any:
+        copies = [c.but(signed=c.data if signed else None) for c in sound(shape)]
+        bricks = [damage and c.but(**damage) for c in copies[:count]] + copies[count:]
+        (verdict,) = judged(shape, bricks, *chosen).verdicts
+        return bool(verdict.remedy), verdict.doubt, verdict.is_proven
 
-    assert found(EC21, 0) == [(True, UNVERIFIED)]
-    assert found(EC42, 0) == [(True, NOT_READ)]
-    assert found(EC42, 0, 1) == [(False, UNVERIFIED)]
-    assert found(EC42, 0, 1, source=2) == [(True, UNVERIFIED)]
-    assert found(EC42, 0, 1, contents=Contents(matching=frozenset(range(2, 6)))) == [(True, "")]
-
-
-def test_one_unverified_range_is_enough_to_withhold_a_repair() -> None:
-    short = dict.fromkeys((0, 1), copy(EC42, 512))
-    assert outcome(EC42, short, contents=compared(0, 1, unverified=True)) == [("", UNVERIFIED)]
+    assert found(EC21, 1) == (True, UNVERIFIED, False)
+    assert found(EC42, 1) == (True, "", True)
+    assert found(EC42, 2) == (False, UNVERIFIED, False)
+    assert found(EC42, 2, 2) == (True, UNVERIFIED, False)
+    assert found(EC42, 2, signed=True) == (True, "", True)
 
 
-def test_fragments_with_wrong_attributes_are_not_counted_as_sources() -> None:
-    changed = dict.fromkeys((0, 1), copy(EC42, attributes="x"))
-    assert outcome(EC42, changed, contents=Contents()) == [("metadata", "")]
-    assert outcome(EC42, changed, contents=compared(2)) == [("", ""), ("", "")]
+def test_signatures_expose_a_wrong_fragment_among_too_few() -> None:
+    bricks: list[Any] = [copy.but(signed=copy.data) for copy in sound(EC42)]
+    bricks[:3] = None, None, bricks[2].but(data=flipped(bricks[2].data))
+    assert not judged(EC42, bricks).actions
+    assert not judged(EC42, bricks, 3).actions
 
 
 def test_a_stale_fragment_is_not_handed_to_self_heal_if_the_others_disagree() -> None:
-    stale = {0: copy(EC42, version="0" * 48)}
-    assert outcome(EC42, stale, contents=Contents()) == [("index", "")]
-    undecided = Contents(undecided=True, digests={1: "1:a"})
-    assert [remedy for remedy, _ in outcome(EC42, stale, contents=undecided)] == ["", ""]
+    bricks: list[Any] = [copy.but(version=2) for copy in sound(EC42)]
+    bricks[0] = sound(EC42, seed=3)[0]
+    assert result(EC42, bricks) == [("data", (0,))]
+    bricks[1] = bricks[1].but(data=flipped(bricks[1].data))
+    assert not judged(EC42, bricks).actions
 
 
-def test_a_fragment_with_a_wrong_link_still_verifies_the_others() -> None:
-    looks = {0: copy(EC21, fault="other-handle"), 1: copy(EC21), 2: copy(EC21)}
-    assert sorted(judge(EC21, looks).comparable) == [0, 1, 2]
+def test_a_fragment_that_records_a_later_write_is_not_outvoted() -> None:
+    bricks = [sound(EC21, seed=3)[0].but(version=2), *sound(EC21)[1:]]
+    assert result(EC21, bricks) == ("unhealed", NEWER)
+
+
+def test_fragments_with_different_versions_are_aligned_if_their_data_fits() -> None:
+    a, b, c = (copy.but(version=at + 1) for at, copy in enumerate(sound(EC21)))
+    assert result(EC21, [a, b, c]) == [("align", (0, 1))]
+    assert not judged(EC21, [a, b, c.but(data=flipped(c.data))]).actions
+    assert not judged(EC21, [a, b, None]).actions
+    assert result(EC21, [a, b, None], 0) == [("align", (0,)), ("create", (2,))]
+
+
+def test_a_fragment_with_a_wrong_gfid_or_no_name_still_verifies_the_others() -> None:
+    a, b, c = sound(EC21)
+    wrong = b.but(data=flipped(b.data))
+    for first in (a.but(gfid="x"), a.but(gfid="x", linked_as=""), a.but(named=False)):
+        assert not judged(EC21, [first, b, c]).is_open
+        assert judged(EC21, [first, wrong, c]).is_open
 
 
 def test_a_fragment_is_shortened_only_to_the_recorded_size() -> None:
-    assert outcome(EC42, {0: copy(EC42, 2 * SIZE)}) == [("data", NOT_READ)]
-    assert outcome(EC42, dict.fromkeys(range(5), copy(EC42, 0))) == [("", SHORTER)]
-    a, *rest = fragments(EC42)
-    assert voted(EC42, [a + DATA, *rest], size_proven=True) == Vote(frozenset({0}))
-    assert voted(EC42, [a, *[b""] * 5]) == Vote(None, doubt=SHORTER)
+    assert result(EC42, holding(EC42, fragments(EC42)[0] + DATA)) == [("data", (0,))]
+    assert result(EC42, holding(EC42, *[b""] * 5), 0) == ("size", "")
 
 
 def test_zero_filled_fragments_do_not_outvote_one_with_data() -> None:
     a, *rest = fragments(EC42)
-    assert voted(EC42, [a, *(zeroed(each, 512, 1024) for each in rest)]) == Vote(None, doubt=ZEROS)
-    assert voted(EC42, [zeroed(a, 512, 1024), *rest]) == Vote(frozenset({0}))
+    bricks = holding(EC42, a, *(zeroed(each, 512, 1024) for each in rest))
+    assert result(EC42, bricks) == ("fragment", ZEROS)
+    assert result(EC42, bricks, 1) == [("data", (0,), "version")]
+    assert result(EC42, holding(EC42, zeroed(a, 512, 1024))) == [("data", (0,))]
 
 
 @pytest.mark.parametrize("size", [0, 1000])
 def test_shorter_replicas_do_not_outvote_a_longer_one(size: int) -> None:
-    short = dict.fromkeys((0, 1), copy(REPLICA, size))
-    assert outcome(REPLICA, short) == [("", SHORTER)]
-    assert voted(REPLICA, [DATA[:size], DATA[:size], DATA]) == Vote(None, doubt=SHORTER)
-    assert [(v.bad, v.remedy) for v in judged(REPLICA, short, source=2)] == [((0, 1), "data")]
-    assert [(v.bad, v.remedy) for v in judged(REPLICA, short, source=0)] == [((2,), "data")]
-    assert outcome(REPLICA, {0: short[0]}) == [("data", "")]
-    assert voted(REPLICA, [DATA[:size], DATA, DATA]) == Vote(frozenset({0}))
+    bricks = holding(REPLICA, DATA[:size], DATA[:size])
+    assert result(REPLICA, bricks) == ("size", SHORTER)
+    assert result(REPLICA, bricks, 2) == [("data", (0, 1), "version")]
+    assert result(REPLICA, bricks, 0) == [("data", (2,), "version")]
+    assert result(REPLICA, holding(REPLICA, DATA[:size])) == [("data", (0,))]
 
 
-@pytest.mark.parametrize("damage", [{"fault": "bad-file"}, {"gfid": "other"}], ids=str)
-def test_a_faulty_replica_is_not_replaced_by_empty_ones(damage: dict[str, str]) -> None:
-    looks = {0: copy(REPLICA, 0), 1: copy(REPLICA, 0), 2: copy(REPLICA, **damage)}
-    assert outcome(REPLICA, looks) == [("", SHORTER)]
-    assert [remedy for remedy, _ in outcome(REPLICA, looks, source=0)] == ["rebuild"]
+@pytest.mark.parametrize("damage", [{"marked_bad": True}, {"gfid": "x"}], ids=str)
+def test_a_faulty_replica_is_not_replaced_by_empty_ones(damage: dict[str, Any]) -> None:
+    bricks = [Copy(b""), Copy(b""), Copy().but(**damage)]
+    assert result(REPLICA, bricks)[1] == SHORTER
+    assert "version" in [action.loss for action in judged(REPLICA, bricks, 0).actions]
 
 
-@pytest.mark.parametrize(("start", "end"), [(0, SIZE), (1024, 2048), (SIZE - 10, SIZE)])
+@pytest.mark.parametrize(("start", "end"), [(0, SIZE), (1024, 1536), (SIZE - 10, SIZE)])
 def test_zero_filled_replicas_do_not_outvote_one_with_data(start: int, end: int) -> None:
     lost = zeroed(DATA, start, end)
-    assert voted(REPLICA, [lost, lost, DATA]) == Vote(None, doubt=ZEROS)
-    assert voted(REPLICA, [lost, DATA, DATA]) == Vote(frozenset({0}))
+    assert result(REPLICA, holding(REPLICA, lost, lost)) == ("contents", ZEROS)
+    assert result(REPLICA, holding(REPLICA, lost)) == [("data", (0,))]
+
+
+@pytest.mark.parametrize("third", [DATA, None], ids=["proven wrong", "undecided"])
+def test_data_that_self_heal_has_spread_since_the_last_check_is_no_majority(third: Any) -> None:
+    before = in_set(REPLICA, holding(REPLICA, OLD, DATA, third))
+    noted = tuple(unproven(before))
+    after = replace(in_set(REPLICA, holding(REPLICA, OLD, DATA, OLD)), unproven=noted)
+    assert outcome(judge(evidence(after))) == ("contents", SPREAD)
+    assert judge(evidence(replace(before, unproven=noted))) == judge(evidence(before))
 
 
 def test_zeros_that_all_replicas_have_do_not_prevent_a_repair() -> None:
-    sparse = zeroed(DATA, 1024, 2048)
-    assert voted(REPLICA, [flipped(sparse), sparse, sparse]) == Vote(frozenset({0}))
+    sparse = zeroed(DATA, 1024, 1536)
+    assert result(REPLICA, holding(REPLICA, flipped(sparse), sparse, sparse)) == [("data", (0,))]
 
 
-class IdleBricks:
-    """Answers an examination from ordinary files. `signed` has the data that was signed."""
-
-    is_limited = False
-
-    def __init__(self, shape: SetShape, files: list[Path], signed: Sequence[bytes]) -> None:
-        self.shape, self.files, self.signed = shape, files, signed
-
-    async def look(self, *_: Any, **__: Any) -> dict[int, Look]:
-        looks = (copy(self.shape, file.stat().st_size) for file in self.files)
-        return {n: replace(look, signed=bool(self.signed)) for n, look in enumerate(looks)}
-
-    @contextlib.asynccontextmanager
-    async def locked_path(self, *_: Any, **__: Any) -> AsyncIterator[dict[int, Look]]:
-        yield await self.look()
-
-    async def pace(self, *_: Any, **__: Any) -> None:
-        pass
-
-    async def ask_set(self, _: Any, request: Any, __: Any, positions: list[int]) -> dict[int, Any]:
-        return {at: self._read(self.files[at], request) for at in positions}
-
-    def _read(self, path: Path, request: Any) -> Any:
-        fragment = self.shape.kind == "disperse"
-        with path.open("rb") as file:
-            if isinstance(request, requests.Cut):
-                return digests.pieces(
-                    file.fileno(), request.offset, request.ends, fragment=fragment
-                )
-            offsets = (request.offset + n * RANGE_BYTES for n in range(request.count))
-            values = [digests.of_range(file.fileno(), at, fragment=fragment) for at in offsets]
-            return requests.Digests(values, 0)
-
-    async def ask(self, brick: Any, *_: Any) -> requests.Summed:
-        data = self.files[brick.id].read_bytes()
-        return requests.Summed(
-            data.hex() or "-", data == self.signed[brick.id] if self.signed else None
-        )
+@pytest.mark.parametrize("shape", [PAIR, ARBITER])
+def test_a_signature_decides_between_two_copies_only_if_no_write_can_have_bypassed_it(
+    shape: SetShape,
+) -> None:
+    rotten = holding(shape, flipped(DATA), signed=DATA)
+    assert result(shape, rotten) == [("data", (0,))]
+    assert result(shape, rotten, signatures_hold=False) == ("contents", "")
+    assert result(shape, holding(shape, zeroed(DATA, 0, 512), signed=DATA)) == ("contents", "")
 
 
-def examined(
-    directory: Path, shape: SetShape, copies: Sequence[bytes], signed: Sequence[bytes] = ()
-) -> list[tuple[tuple[int, ...], str, str]]:
-    files = [directory / str(number) for number in range(len(copies))]
-    for file, data in zip(files, copies, strict=True):
-        file.write_bytes(data)
-    members = [SimpleNamespace(id=number) for number in range(len(files))]
-    subvol: Any = SimpleNamespace(shape=shape, bricks=members, has_locks=True)
-    bricks: Any = IdleBricks(shape, files, signed)
-    exam = asyncio.run(FileExam(bricks, subvol, "/f", Options(deep=True)).run())
-    return [(verdict.bad, verdict.remedy, verdict.doubt) for verdict in exam.judgement.verdicts]
+@pytest.mark.parametrize("marked", [False, True])
+def test_a_signature_that_most_copies_contradict_alike_does_not_outvote_them(marked: bool) -> None:
+    current = Copy(signed=OLD, marked_bad=marked)
+    bricks = [current, current, Copy(OLD, signed=OLD)]
+    assert result(REPLICA, bricks)[1] == CONTRADICTED
+    chosen = [("data", (2,), "version"), *[("unmark", (0, 1))] * marked]
+    assert result(REPLICA, bricks, 0) == chosen
+    outdated = judged(REPLICA, bricks, signatures_hold=False)
+    assert outdated.is_open if marked else outcome(outdated) == [("data", (2,))]
 
 
-def test_an_examination_rebuilds_fragments_only_from_verified_data(tmp_path: Path) -> None:
-    a, b, c, *rest = fragments(EC42)
-    for copies, expected in (
-        ([b"", b"", flipped(c)], ((0, 1), "", UNVERIFIED)),
-        ([a[:2048], b[:2048], c], ((0, 1), "", UNVERIFIED)),
-        ([a[:2048], b[:2048], flipped(c)], ((0, 1, 2), "", "")),
-        ([a[:2048], b, flipped(c)], ((0, 2), "data", "")),
-        ([a + DATA, b, c], ((0,), "data", "")),
-    ):
-        assert examined(tmp_path, EC42, [*copies, *rest]) == [expected]
+@pytest.mark.parametrize(("shape", "stale"), [(REPLICA, (0, 1)), (ARBITER, (0, 2)), (EC21, (0, 1))])
+def test_a_majority_does_not_shorten_a_sharded_file(
+    shape: SetShape, stale: tuple[int, ...]
+) -> None:
+    bricks = [c.but(length=5000 if at in stale else 7000) for at, c in enumerate(sound(shape))]
+    (complete,) = {0, 1, 2} - set(stale)
+    assert result(shape, bricks)[0] == "metadata"
+    assert result(shape, bricks, complete) == [("attributes", stale)]
 
 
-def test_signatures_verify_what_too_few_fragments_cannot(tmp_path: Path) -> None:
-    _, _, c, *rest = signed = fragments(EC42)
-    assert examined(tmp_path, EC42, [b"", b"", c, *rest], signed) == [((0, 1), "data", "")]
-    ((_, remedy, _),) = examined(tmp_path, EC42, [b"", b"", flipped(c), *rest], signed)
-    assert remedy == ""
+def test_an_arbiter_has_no_vote_on_the_size_of_a_sharded_file() -> None:
+    a, b, c = (copy.but(length=5000) for copy in sound(ARBITER))
+    assert result(ARBITER, [a, b, c.but(length=7000)]) == [("attributes", (2,))]
+    assert result(ARBITER, [a, b.but(length=7000), c.but(length=7000)])[0] == "metadata"
 
 
-@pytest.mark.parametrize("wrong", [b"", flipped(DATA)], ids=["empty", "changed"])
-def test_a_signature_outweighs_a_majority_of_replicas(tmp_path: Path, wrong: bytes) -> None:
-    found = examined(tmp_path, REPLICA, [wrong, wrong, DATA], [DATA] * 3)
-    assert found == [((0, 1), "data", "")]
+def test_a_repair_needs_room_and_heals_in_place_what_a_brick_cannot_hold_twice() -> None:
+    full = Copy(marked_bad=True, free=SIZE - 1)
+    assert result(REPLICA, [full.but(free=SIZE), Copy(), Copy()]) == [("rebuild", (0,))]
+    assert result(REPLICA, [full, Copy(), Copy()]) == [("unmark", (0,))]
+    assert result(REPLICA, [Copy(b"", free=10), Copy(), Copy()]) == ("size", NO_ROOM)

@@ -41,13 +41,6 @@ def times_of(root: Path) -> dict[Path, tuple[int, int, int]]:
     return {file: (s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns) for file, s in found.items()}
 
 
-def restore(pool: Pool, vandal: Vandal, path: str, data: bytes) -> None:
-    mount = pool.mount(vandal.volume)
-    (mount.path / path).unlink()
-    (mount.path / path).write_bytes(data)
-    settle(vandal, mount)
-
-
 @pytest.mark.parametrize(
     "layout",
     [name if name in USUAL else pytest.param(name, marks=pytest.mark.long) for name in LAYOUTS],
@@ -61,7 +54,9 @@ def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> 
     assert run(pool, "check", layout, "--deep")["result"] == "consistent"
 
     expected = vandal.everything(sharded=sharded)
-    del original["d/orphan"]
+    if vandal.copies > 1:  # Otherwise no brick has seen it deleted, and it gets its name back.
+        del original["d/orphan"]
+    original["d/foreign"] = (0o100644, b"written to the brick")
     quick = [each for each in expected if each.kind not in ("contents", "fragment")]
     assert listed(run(pool, "check", layout)) == wanted(quick)
     for file in times_of(vandal.sets[0][0].root):
@@ -74,24 +69,11 @@ def test_every_kind_of_damage_is_found_and_repaired(pool: Pool, layout: str) -> 
     choices = [each for each in expected if each.choice]
     assert listed(run(pool, "repair", layout)) == wanted(choices)
     for each in choices:
-        if vandal.copies > 1 and vandal.fragments == 1:
-            chosen = run(pool, "repair", layout, each.path, "--source", str(each.choice))
-            assert listed(chosen) == []
-        elif each.kind == "foreign":  # The only copy of a foreign file is never moved.
-            Path(str(each.choice).partition(":")[2], each.path[1:]).unlink()
-        else:  # There is no good copy, or one redundant fragment cannot tell which one is wrong.
-            restore(pool, vandal, each.path[1:], original[each.path[1:]][1])
+        assert listed(run(pool, "repair", layout, each.path, "--source", str(each.choice))) == []
     damage.assert_bricks_agree(vandal.sets, dispersed=vandal.fragments > 1)
     assert through_fresh_mount(pool, layout) == original
     assert run(pool, "check", layout, "--deep")["result"] == "consistent"
     assert "VOLUME_DAMAGED" not in pool[2].gd2("health").out
-    kept = [
-        file
-        for bricks in vandal.sets
-        for b in bricks
-        for file in (b / ".glusterfs/gd2-kept").rglob("foreign")
-    ]
-    assert [file.read_bytes() for file in kept] == [b"written to the brick"] * (vandal.copies > 1)
 
 
 def damaged(
@@ -136,13 +118,13 @@ def test_fragments_are_rebuilt_only_from_verified_data(pool: Pool) -> None:
     before = [damage.contents_of(brick.root) for brick in bricks]
 
     plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
-    assert plans.keys() == {"/lost", "/open", *(f"/{name}" for name in unproven)}
+    assert plans.keys() == {f"/{name}" for name in (*unproven, "lost/file")}
     assert "could not be verified" in plans["/emptied"]
     assert "--source" not in plans["/heads"]
     assert f"--source {bricks[2].name}" in plans["/tails"]
     run(pool, "repair", volume, "/tails", "--source", bricks[2].name)
     left = {path for _, path, _, _ in listed(run(pool, "check", volume, "--deep"))}
-    assert left == plans.keys() - {"/tails"} | {"/lost/file"}
+    assert left == plans.keys() - {"/tails"}
     for brick, old in zip(bricks, before, strict=True):
         now = damage.contents_of(brick.root)
         for name in left:
@@ -172,7 +154,7 @@ def test_replicas_that_a_power_cut_damaged_alike_do_not_outvote_the_good_one(poo
     plans = {p["path"]: p["plan"] for p in run(pool, "check", volume, "--deep")["problems"]}
     assert f"1000 on {bricks[0].name}, 200000 on {bricks[1].name}" in plans["/short"]
     plans = {p["path"]: p["plan"] for p in run(pool, "repair", volume)["problems"]}
-    assert plans.keys() == {"/emptied", "/zeroed", "/lost", "/lost/file"}
+    assert plans.keys() == {"/emptied", "/zeroed", "/lost/file"}
     assert all("power cut" in plans[path] for path in ("/emptied", "/zeroed"))
     assert damage.contents_of(bricks[2].root) == original
     assert listed(run(pool, "repair", volume, *plans, "--source", bricks[2].name)) == []

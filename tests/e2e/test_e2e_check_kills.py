@@ -70,7 +70,9 @@ class Scene:
     def damage(self) -> None:
         damage.flip(self.victim / "contents", MIB - 4)
         self.vandal.remove(self.victim, "missing")
-        (self.victim / "foreign").write_bytes(b"foreign")
+        name = f"foreign{len(self.original)}"  # The repair adopts it.
+        (self.victim / name).write_bytes(b"foreign")
+        self.foreign, self.original[name] = f"/{name}", (0o100644, b"foreign")
 
     def trial(self, action: str, point: Point | None = None, peer: Peer | None = None) -> None:
         """Run a check or a repair, kill the peer's daemon at the point, and judge the result."""
@@ -86,11 +88,11 @@ class Scene:
             self.pool.whole()
         found = [problem[:3] for problem in listed(run(self.pool, "check", self.volume, "status"))]
         kind = "fragment" if self.vandal.fragments > 1 else "contents"
-        problems = [(kind, "/contents"), ("foreign", "/foreign"), ("missing", "/missing")]
+        problems = [(kind, "/contents"), ("foreign", self.foreign), ("missing", "/missing")]
         expected = [(*each, [self.victim.name]) for each in sorted(problems) if action == "check"]
         assert found == expected, (action, point, peer)
         if action == "repair":
-            assert damage.contents_of(self.victim.root) == self.intact, (point, peer)
+            assert damage.contents_of(self.victim.root).items() > self.intact.items(), (point, peer)
             damage.assert_bricks_agree(self.vandal.sets, dispersed=self.vandal.fragments > 1)
 
     def points(self, action: str) -> list[Point]:

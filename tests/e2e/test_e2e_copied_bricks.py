@@ -55,17 +55,6 @@ def findings(pool: Pool) -> list[dict[str, Any]]:
     return [each for each in pool[0].get("/v1/health")["findings"] if each["code"] == CODE]
 
 
-def relink(brick: Brick) -> None:
-    for file in [brick / "linked", *(brick / "d/e").iterdir()]:
-        handle = brick.handle(damage.gfid_of(file))
-        if handle.exists():
-            file.unlink()
-            os.link(handle, file)
-        else:
-            handle.parent.mkdir(parents=True, exist_ok=True)
-            os.link(file, handle)
-
-
 @pytest.mark.parametrize("layout", ["replica3", "disperse21", "distribute"])
 def test_a_brick_that_is_moved_as_the_manual_says_is_healthy(pool: Pool, layout: str) -> None:
     name = f"right-{layout}"
@@ -107,7 +96,7 @@ def test_a_brick_without_hard_links_is_an_error_until_it_is_linked_again(
     assert pool[0].gd2("volume", "heal", name, "--wait").code == 1
     assert [each["since"] for each in findings(pool)] == [finding["since"]]
 
-    relink(copied)
+    pool[0].gd2_done("-y", *finding["command"].split()[1:])
     until(lambda: not findings(pool), "the finding clears", 10)
     pool[0].gd2_done("volume", "heal", name, "--wait")
     names = [event["name"] for event in pool[0].get("/v1/events", volume=name)]

@@ -29,6 +29,7 @@ FOLLOWED = """
     SHARD_WRITES_UNORDERED VOLUME_DAMAGED VOLUME_DEGRADED VOLUME_KEYS_KNOWN VOLUME_OFFLINE
 """
 FOLLOWED += " KEPT_COPIES_FILL_BRICK ORPHANED_SHARDS_FILL_BRICK"  # See test_e2e_kept_pools.py.
+FOLLOWED += " BRICK_LINKS_BROKEN"  # See test_e2e_copied_bricks.py.
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
 

@@ -1,5 +1,9 @@
-"""The rules by which bricks are compared. gluster/scan reads the bricks, and nothing here does I/O.
+"""The rules by which bricks are compared and repaired. Nothing here does I/O.
 
-`entries` describes what a brick holds. `verdicts` judges the copies within one set, `contents`
-votes on their data, and `distribution` judges how a name is spread over the sets.
+`entries` and `evidence` describe what the bricks hold under one path. `judge` turns that evidence
+and an administrator's choice into `verdicts`. It asks one question after the other: where a
+directory belongs (`directories`), which file the name stands for (`names`), which copies have the
+right `data` and `attributes`, and how the name is spread over the sets (`distribution`). The rules
+only propose actions, and the `gate` decides which of them may run. `plan` selects and orders the
+actions of a whole repair.
 """

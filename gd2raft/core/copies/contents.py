@@ -13,14 +13,15 @@ import itertools
 from collections.abc import Collection, Hashable, Mapping, Sequence
 
 import msgspec
+from msgspec.structs import replace
 
-from gd2raft.core.copies.entries import CHUNK_BYTES, SetShape
+from gd2raft.core.copies.entries import CHUNK_BYTES, UNREADABLE, SetShape
 
 PLANES, PLANE_BITS = 8, 32
 POLYNOMIAL = 0x11D
 _REDUCTION = sum(1 << PLANE_BITS * bit for bit in range(PLANES + 1) if POLYNOMIAL >> bit & 1)
-SHORTER = "Most copies are shorter than another one, which a power cut can cause."
-ZEROS = "Most copies have zeros where another one has data, which a power cut can cause."
+
+Pairs = frozenset[tuple[int, int]]
 
 
 class Piece(msgspec.Struct, frozen=True):
@@ -30,34 +31,44 @@ class Piece(msgspec.Struct, frozen=True):
     zeros: list[int]
 
 
-class Vote(msgspec.Struct, frozen=True):
-    """`wrong` is None if the copies differ and none is proven, and `doubt` may then say why.
+class Vote(msgspec.Struct, frozen=True, kw_only=True):
+    """What the copies of one range, or of a whole file, say about each other.
 
-    `unverified` means that some of the data has no more fragments than a read needs.
-    """
-
-    wrong: frozenset[int] | None = frozenset()
-    unverified: bool = False
-    doubt: str = ""
-
-
-class Contents(msgspec.Struct, frozen=True, kw_only=True):
-    """The outcome of comparing all ranges of a file.
-
-    `undecided` means that some range has no proven copy. `signed` means that bitrot signatures
-    decided, and `matching` names the copies that match theirs. `offset` is the start of the first
-    range that differs, and `digests` are that range's. See Vote for `unverified` and `doubt`.
+    wrong: The copies that a majority contradicts.
+    undecided: Whether some data has no majority.
+    unverified: Whether some data has no more fragments than a read needs.
+    differing: The pairs of replicas that are not equal.
+    zeros: The pairs of copies of which the first has zeros where the second has data.
     """
 
     wrong: frozenset[int] = frozenset()
     unreadable: frozenset[int] = frozenset()
-    matching: frozenset[int] = frozenset()
     undecided: bool = False
     unverified: bool = False
-    doubt: str = ""
-    signed: bool = False
+    differing: Pairs = frozenset()
+    zeros: Pairs = frozenset()
+
+    def __or__(self, other: Vote) -> Vote:
+        fields = self.__struct_fields__
+        return Vote(**{name: getattr(self, name) | getattr(other, name) for name in fields})
+
+
+class Contents(msgspec.Struct, frozen=True, kw_only=True):
+    """The outcome of comparing the copies on the bricks `compared`.
+
+    `ranges` is the number of ranges that differ. `offset` and `digests` are those of the first one.
+    """
+
+    compared: frozenset[int] = frozenset()
+    vote: Vote = Vote()
+    ranges: int = 0
     offset: int = 0
     digests: dict[int, str] = {}
+
+    def with_range(self, offset: int, digests: dict[int, str], found: Vote) -> Contents:
+        """Add the vote on a range that differs."""
+        first = self if self.ranges else replace(self, offset=offset, digests=digests)
+        return replace(first, vote=self.vote | found, ranges=self.ranges + 1)
 
 
 def outvoted(values: Mapping[int, Hashable], quorum: int) -> frozenset[int] | None:
@@ -76,6 +87,8 @@ def outvoted(values: Mapping[int, Hashable], quorum: int) -> frozenset[int] | No
 
 def agree(shape: SetShape, digests: Mapping[int, str]) -> bool:
     """Return whether the digests of a range show no difference. A digest has the form LENGTH:HEX."""
+    if UNREADABLE in digests.values():
+        return False
     if shape.kind != "disperse":
         return len(set(digests.values())) <= 1
     same_length = len(set(map(_length, digests.values()))) <= 1
@@ -89,35 +102,39 @@ def piece_ends(shape: SetShape, digests: Mapping[int, str]) -> list[int]:
 
 
 def vote(
-    shape: SetShape,
-    digests: Mapping[int, str],
-    pieces: Mapping[int, Sequence[Piece]],
-    *,
-    size_proven: bool = False,
-    chosen: int | None = None,
+    shape: SetShape, digests: Mapping[int, str], pieces: Mapping[int, Sequence[Piece]]
 ) -> Vote:
-    """Judge a range that differs. What remains of a short copy has a vote like any other copy.
+    """Judge a range. What remains of a short copy has a vote like any other copy.
 
-    `pieces` are cut at piece_ends(). `size_proven` permits shortening a copy. `chosen` is a brick
-    whose data an administrator accepts.
+    `pieces` are those of the readable copies, cut at piece_ends().
     """
-    lengths = {brick: _length(digest) for brick, digest in digests.items()}
-    if (wrong := outvoted(lengths, shape.quorum(data=True))) is None:
-        return Vote(None)
-    right = next((lengths[brick] for brick in lengths.keys() - wrong), 0)
-    if right < max(lengths.values(), default=0) and not size_proven:
-        return Vote(None, doubt=SHORTER)
-    unverified = False
-    for number in range(sum(end <= right for end in piece_ends(shape, digests))):
+    lengths = {brick: _length(digests[brick]) for brick in pieces}
+    wrong = outvoted(lengths, shape.quorum(data=True))
+    right = max((lengths[brick] for brick in lengths.keys() - (wrong or ())), default=0)
+    pairs = () if shape.is_dispersed else itertools.permutations(pieces, 2)
+    found = Vote(
+        wrong=wrong or frozenset(),
+        unreadable=frozenset(digests.keys() - pieces.keys()),
+        undecided=wrong is None,
+        differing=frozenset((a, b) for a, b in pairs if digests[a] != digests[b]),
+    )
+    for number, end in enumerate(piece_ends(shape, digests)):
         held = {brick: own[number] for brick, own in pieces.items() if number < len(own)}
-        bad = _wrong_pieces(shape, {brick: piece.digest for brick, piece in held.items()})
-        if bad is None:
-            return Vote(None)
-        if chosen not in held.keys() - bad and _would_erase(shape, held, bad):
-            return Vote(None, doubt=ZEROS)
-        wrong |= bad
-        unverified |= shape.kind == "disperse" and len(held) <= shape.fragments
-    return Vote(wrong, unverified)
+        if end <= right:
+            found |= _vote_on_piece(shape, held)
+        elif not shape.is_dispersed:
+            found |= Vote(zeros=_zeros(shape, held, frozenset()))
+    return found
+
+
+def _vote_on_piece(shape: SetShape, held: Mapping[int, Piece]) -> Vote:
+    bad = _wrong_pieces(shape, {brick: piece.digest for brick, piece in held.items()})
+    return Vote(
+        wrong=bad or frozenset(),
+        undecided=bad is None,
+        unverified=shape.is_dispersed and len(held) <= shape.fragments,
+        zeros=_zeros(shape, held, bad or frozenset()),
+    )
 
 
 def _wrong_pieces(shape: SetShape, digests: Mapping[int, str]) -> frozenset[int] | None:
@@ -134,24 +151,27 @@ def _wrong_pieces(shape: SetShape, digests: Mapping[int, str]) -> frozenset[int]
     return None
 
 
-def _would_erase(shape: SetShape, held: Mapping[int, Piece], bad: Collection[int]) -> bool:
-    """Return whether the majority has zeros where another copy has data.
+def _zeros(shape: SetShape, held: Mapping[int, Piece], bad: Collection[int]) -> Pairs:
+    """Return the pairs of copies of which the first has zeros where the second has data.
 
-    Lost writes read as zeros on every brick, so such copies agree without being independent.
-    Padding leaves runs of zeros in sound fragments, so only whole chunks count there.
+    Padding leaves runs of zeros in sound fragments. So only whole chunks count there, and only if
+    they are zero in all the fragments that agree.
     """
-    least = CHUNK_BYTES if shape.kind == "disperse" else 1
-    good = (piece.zeros for brick, piece in held.items() if brick not in bad)
-    common = [min(counts) for counts in zip(*good, strict=False)]
-    return any(
-        theirs >= least and theirs > own
-        for brick in bad
-        for theirs, own in zip(common, held[brick].zeros, strict=False)
-    )
+
+    def erases(zeros: Sequence[int], brick: int, least: int) -> bool:
+        counts = zip(zeros, held[brick].zeros, strict=False)
+        return any(theirs >= least and theirs > own for theirs, own in counts)
+
+    if not shape.is_dispersed:
+        pairs = itertools.permutations(held, 2)
+        return frozenset((a, b) for a, b in pairs if erases(held[a].zeros, b, 1))
+    good = held.keys() - set(bad)
+    common = [min(counts) for counts in zip(*(held[brick].zeros for brick in good), strict=False)]
+    return frozenset((a, b) for b in bad if erases(common, b, CHUNK_BYTES) for a in good)
 
 
 def _length(digest: str) -> int:
-    return int(digest.partition(":")[0] or "0")
+    return 0 if digest == UNREADABLE else int(digest.partition(":")[0] or "0")
 
 
 def _sums(digests: Mapping[int, str]) -> dict[int, int]:

@@ -39,6 +39,8 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     digest: In a deep check, the digest of a file of at most one range, or of a link's target.
     placement: The subvolume that a link file points to, or a directory's hash range in hex.
     accuses: Whether the copy has marked another one for self-heal.
+    miscounted: In a listing, whether quota's counts of a directory look wrong.
+    encoding: How a fragment is encoded, or None for a replica and from a daemon before 1.0.0.
     """
 
     path: str
@@ -51,6 +53,8 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     placement: str = ""
     fault: Fault = ""
     accuses: bool = False
+    encoding: str | None = None
+    miscounted: bool = False
 
     @property
     def identity(self) -> tuple[int, str]:
@@ -61,6 +65,10 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
         return stat.S_ISDIR(self.mode)
 
     @property
+    def is_regular(self) -> bool:
+        return stat.S_ISREG(self.mode)
+
+    @property
     def is_link_file(self) -> bool:
         """Whether this is a pointer of the distribute layer to a file in another subvolume."""
         return self.mode == stat.S_IFREG | stat.S_ISVTX and bool(self.placement)
@@ -69,14 +77,22 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
 class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Everything that one brick knows about a path.
 
+    If a name and its link in .glusterfs are separate files, this describes the link, because clients
+    read and write that one.
+
     parent: The gfid of the directory, or "" if the brick lacks it.
     marks, parent_marks: The pending marks that are not zero, by client name or DIRTY.
-    indexed: Whether self-heal has the file on its list.
+    indexed, parent_indexed: Whether self-heal has the file or its directory on its list.
     served: Whether the file shows traces of GlusterFS, even if it has no gfid.
     signed: Whether the copy has a bitrot signature, which may be outdated.
     immutable: Whether the file, or its directory if it is missing, has the immutable or the
         append-only flag.
-    shards: How many further pieces a sharded file can have.
+    shards, length: How many further pieces a sharded file can have, and its size for clients.
+    by_gfid: Whether the file was found through its link in .glusterfs instead of its name.
+    names: How many names the file has on this brick.
+    former_gfid: The gfid under which a file with a wrong gfid is still linked.
+    name_is_newer: Whether a name that is separate from its link was written after the link.
+    allocated, free: The bytes that the file occupies, and those left on the brick.
     """
 
     entry: Entry | None = None
@@ -85,6 +101,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     marks: Marks = {}
     parent_marks: Marks = {}
     indexed: bool = False
+    parent_indexed: bool = True
     served: bool = False
     signed: bool = False
     immutable: bool = False
@@ -93,6 +110,24 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     modified: float = 0.0
     changed_ns: int = 0
     shards: int = 0
+    length: int = 0
+    by_gfid: bool = False
+    names: int = 1
+    former_gfid: str = ""
+    name_is_newer: bool = False
+    allocated: int = 0
+    free: int | None = None
+
+
+class Summed(msgspec.Struct, frozen=True):
+    """The SHA-256 of a copy, which is empty until the copy has been read to its end.
+
+    `matches` is None without a current bitrot signature.
+    """
+
+    digest: str = ""
+    matches: bool | None = None
+    bytes_read: int = 0
 
 
 class SetShape(msgspec.Struct, frozen=True, kw_only=True):
@@ -110,6 +145,10 @@ class SetShape(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def data_bricks(self) -> list[int]:
         return [number for number in range(len(self.clients)) if number != self.arbiter]
+
+    @property
+    def is_dispersed(self) -> bool:
+        return self.kind == "disperse"
 
     def quorum(self, *, data: bool = False) -> int:
         """Return how many bricks must agree for a proof. An arbiter has no vote on data."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import posixpath
 import time
 from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import Any, TypeVar
@@ -11,12 +12,15 @@ from typing import Any, TypeVar
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.copies import marks
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
 from gd2raft.core.findings import brick_name
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import local_bricks
+from gd2raft.features.check import local_bricks, signatures
+from gd2raft.features.check.commands import can_repair
 from gd2raft.features.check.records import Run
-from gd2raft.gluster.scan import requests, workers
+from gd2raft.gluster.scan import requests, usage_counts, workers
 from gd2raft.gluster.scan.merge import all_of
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible, Reply
 from gd2raft.sunrpc.brick_access import Lock
@@ -70,7 +74,10 @@ def sets_of(volume: model.Volume, absent: Iterable[str]) -> list[BrickSet]:
 
 
 class Bricks:
-    """Its methods raise Unavailable, Busy and Impossible."""
+    """Its methods raise Unavailable, Busy and Impossible.
+
+    `all` has the bricks by their number. `unproven` is what the run before has noted, by place.
+    """
 
     def __init__(self, context: FeatureContext, volume: model.Volume, run: Run) -> None:
         self.context, self.volume, self._run = context, volume, run
@@ -78,6 +85,15 @@ class Bricks:
         self.online = [each.bricks[at] for each in self.sets for at in each.online]
         self.is_whole = all(each.is_whole for each in self.sets)
         self.is_limited = bool(run.rate)
+        self.all = [brick for each in self.sets for brick in each.bricks]
+        self.names = [self.name(brick) for brick in self.all]
+        self.width = len(self.sets[0].bricks)
+        self.signatures_hold = signatures.hold(context.view(), volume)
+        # A daemon before 1.0.0 does not know the request for quota's counts.
+        self.has_quota = bool(usage_counts.version_of(volume)) and can_repair(
+            context.view(), volume
+        )
+        self.unproven: dict[str, tuple[str, ...]] = {}
         self._free_at: dict[str, float] = {}
 
     def name(self, brick: model.Brick) -> str:
@@ -122,11 +138,40 @@ class Bricks:
             await asyncio.sleep(max(0.0, self._free_at[brick.id] - now))
 
     async def look(
-        self, bricks: BrickSet, path: str, *, deep: bool, locked: bool = False
+        self,
+        bricks: BrickSet,
+        path: str,
+        *,
+        deep: bool,
+        locked: bool = False,
+        gfid: str = "",
+        only: Iterable[int] | None = None,
     ) -> dict[int, Look]:
-        request = requests.LookAt(paths=[path], deep=deep, locked=locked and bricks.has_locks)
-        answers = await self.ask_set(bricks, request, list[Look])
+        locked = locked and bricks.has_locks
+        request = requests.LookAt(paths=[path], deep=deep, gfid=gfid, locked=locked)
+        answers = await self.ask_set(bricks, request, list[Look], only)
         return {at: looks[0] for at, looks in answers.items()}
+
+    async def awaited(
+        self, bricks: BrickSet, path: str, looks: Mapping[int, Look]
+    ) -> frozenset[int]:
+        """Return the bricks on which self-heal has yet to create or replace a directory above."""
+        parents = {at: look.parent for at, look in looks.items()}
+        while len({look.parent for look in looks.values()}) > 1:
+            looks = await self.look(bricks, path := posixpath.dirname(path), deep=False)
+        if len(set(parents.values())) <= 1 or not marks.self_heal_settles(bricks.shape, looks):
+            return frozenset()
+        stale = marks.stale_names(bricks.shape, looks) or set()
+        current = [gfid for at, gfid in parents.items() if gfid and at not in stale]
+        known = current or list(filter(None, parents.values()))
+        usual = max(known, key=known.count)
+        return frozenset(at for at, gfid in parents.items() if gfid != usual)
+
+    async def have_room(self, numbers: Iterable[int], size: int) -> bool:
+        """Return whether each of these bricks has room for its share of so many bytes."""
+        request = requests.LookAt(paths=["/"])
+        looks = await all_of(self.ask(self.all[number], request, list[Look]) for number in numbers)
+        return all((look.free or 0) >= size // self.sets[0].shape.fragments for (look,) in looks)
 
     @contextlib.asynccontextmanager
     async def locked_path(
@@ -155,19 +200,21 @@ class Bricks:
             with contextlib.suppress(Unavailable):  # Its worker releases the locks anyway.
                 await self.ask_set(bricks, requests.Release(), type(None))
 
-    async def resolve(self, gfids: list[str]) -> dict[str, dict[str, requests.Resolved]]:
-        """Return what each brick knows about these gfids, by gfid and brick id."""
+    async def resolve(self, gfids: list[str]) -> dict[str, dict[int, requests.Resolved]]:
+        """Return what each brick knows about these gfids, by gfid and the brick's number."""
         request, found = requests.Resolve(gfids=gfids), dict[str, Any]()
         answers = await all_of(
             self.ask(b, request, dict[str, requests.Resolved]) for b in self.online
         )
         for brick, answer in zip(self.online, answers, strict=True):
             for gfid, resolved in answer.items():
-                found.setdefault(gfid, {})[brick.id] = resolved
+                found.setdefault(gfid, {})[self.all.index(brick)] = resolved
         return found
 
     async def path_of(self, gfid: str) -> str:
         """Return a path of the file with this gfid, or "" if none is known."""
+        if gfid == ROOT_GFID:
+            return "/"
         known = (await self.resolve([gfid])).get(gfid, {})
         return next((each.path for each in known.values() if each.path), "")
 
@@ -181,6 +228,7 @@ def _locks(bricks: BrickSet, path: str, looks: Mapping[int, Look]) -> list[Lock]
     if not bricks.has_locks:
         return []
     parents = {look.parent for look in looks.values() if look.parent and path != "/"}
+    parents = parents or ({ROOT_GFID} if path != "/" else parents)  # Its directory has no gfid yet.
     files = {look.entry.gfid for look in looks.values() if look.entry and look.entry.gfid}
     if bricks.shape.kind == "disperse":
         return [Lock(bricks.xlator, gfid) for gfid in sorted(parents | files)]

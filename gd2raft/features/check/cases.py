@@ -1,178 +1,170 @@
-"""What an examination has found at one place, and how that is explained to the administrator."""
+"""What an examination has found at one place, and the lines that this adds to a run's list."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator
 
 import msgspec
+from msgspec.structs import replace
 
-from gd2raft.core.copies.contents import SHORTER, ZEROS
-from gd2raft.core.copies.entries import Look
-from gd2raft.core.copies.sources import UNVERIFIED
-from gd2raft.core.copies.verdicts import Verdict
+from gd2raft.core.copies import data, plan
+from gd2raft.core.copies.evidence import Evidence
+from gd2raft.core.copies.judge import Judgement
+from gd2raft.core.copies.plan import Option, Site
+from gd2raft.core.copies.verdicts import ADDITIVE, Verdict
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
-from gd2raft.features.check.bricks import Bricks, BrickSet
+from gd2raft.features.check import explanations
+from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.file_exam import FileExam
 
-PLANS = {
-    "link": "Restore the link to the file.",
-    "rebuild": "Move the bad copy aside and let self-heal copy the file from {good}, because {proof}.",
-    "missing": "Let self-heal copy it from {good}, because {proof}.",
-    "data": "Back up the differing ranges and let self-heal copy them from {good}, because {proof}.",
-    "metadata": "Record the attributes and let self-heal copy them from {good}, because {proof}.",
-    "index": "Put it on self-heal's list, which then follows the existing marks.",
-    "unprotect": "Clear the flag, as `chattr -ia` does, so that self-heal can finish.",
-    "remove": "Move it aside, because no client can reach it.",
-    "foreign": "Move it aside, because it is not part of the volume. To add it to the volume, "
-    "copy it in through a mount.",
-    "directory": "Let the distribute layer create the directory and assign its hash ranges.",
-    "layout": "Let the distribute layer assign the hash ranges again.",
-    "link-file": "Let the distribute layer correct the link file, which holds no data.",
-}
-CHOOSE = (
-    "No copy is provably good. Choose one with `gd2 volume repair {volume} {path} --source BRICK`."
+UNPROVEN_MAX = 12
+HARMLESS = (
+    *("metadata", "orphan", "gfid-link", "immutable", "shard", "layout", "directory"),
+    *("link-file", "lost", "duplicate", "renamed", "usage"),
 )
-ACCEPT = (
-    "Restore it from a backup, or accept the remaining fragments with "
-    "`gd2 volume repair {volume} {path} --source {brick}`."
-)
-RESTORE = "The bricks do not hold enough to tell which data is right. Restore it from a backup."
-ADOPT = "Run `stat` on it through a mount to add it to the volume, or delete it from the brick."
-OFFLINE = "Bring all bricks of its set online, and check again."
-CHOOSABLE = ("missing", "gfid", "size", "contents", "metadata", "split-brain")
+"""With these problems, no brick lacks data that another brick of its set has."""
 
 
 class Case(msgspec.Struct, kw_only=True):
-    """The verdicts about a path or a gfid.
+    """The verdicts about a path or a gfid. Only a path has `evidence`, from one exam for each set.
 
-    With `subvol`, the verdicts' numbers are positions in that set, and otherwise they are numbers of
-    sets. `stamp` stays the same for as long as the same files have the same damage.
+    `stamp` stays the same for as long as the same files have the same damage. `options` are those
+    of a gfid.
     """
 
     place: str
-    verdicts: list[Verdict]
+    judgement: Judgement
     stamp: str
-    subvol: BrickSet | None = None
-    exam: FileExam | None = None
-    looks: dict[int, dict[int, Look]] = {}
-    healing: bool = False
+    evidence: Evidence | None = None
+    exams: list[FileExam] = []
+    options: tuple[Option, ...] = ()
 
     @property
-    def is_actionable(self) -> bool:
-        whole = self.subvol is None or self.subvol.is_whole
-        return whole and any(verdict.remedy for verdict in self.verdicts)
+    def healing(self) -> bool:
+        return self.judgement.healing
+
+    @property
+    def is_implied(self) -> bool:
+        """Whether the copies are sound, and lacking only because their directory is lacking."""
+        if self.evidence is None or self.healing or self.judgement.is_open:
+            return False
+        looks, actions = self.evidence.looks, self.judgement.actions
+        return all(
+            action.remedy in ("create", "spread") and not action.chosen and not looks[brick].parent
+            for action in actions
+            for brick in action.bad
+        )
 
 
 class Finding(msgspec.Struct, frozen=True):
     """A line of a run's list. `place` is the path on the bricks, or <gfid:GFID>.
 
-    `damaged` has the ids of the bricks that may lack the file or its right data.
+    `damaged` has the ids of the bricks that may lack the file or its right data. The first line of
+    a place has its `site`, unless a release before 1.0.0 wrote it.
     """
 
     place: str
     problem: CheckProblem
     stamp: str = ""
     damaged: tuple[str, ...] = ()
+    site: Site | None = None
 
 
-def findings(bricks: Bricks, case: Case, path: str, prefix: str = "") -> Iterator[Finding]:
-    """Describe a case. `path` is the user's file, and `prefix` says which of its shards is meant."""
-    for verdict in case.verdicts:
-        repairable = case.is_actionable and bool(verdict.remedy)
+def findings(
+    bricks: Bricks, case: Case, path: str, prefix: str = "", *, merged: bool = False
+) -> Iterator[Finding]:
+    """Describe a case. `path` is the user's file, and `prefix` says which of its shards is meant.
+
+    `merged` means that it is in a directory that is merged, so that every name there is kept.
+    """
+    site, verdicts = _site(case, path), case.judgement.verdicts
+    if merged and not (site := site.kept()).is_open:
+        verdicts = site.actions
+    groups: dict[str, list[Verdict]] = {}
+    for verdict in verdicts:
+        groups.setdefault(verdict.kind, []).append(verdict)
+    for number, (kind, group) in enumerate(groups.items()):
+        repairable, names = all(verdict.remedy for verdict in group), bricks.names
+        plans = (explanations.of_action(verdict, names) for verdict in group)
         problem = CheckProblem(
-            kind="bitrot" if verdict.kind == "bad-file" else verdict.kind,
+            kind=explanations.public_kind(kind),
             path=path,
-            bricks=_names(bricks, case, verdict.bad),
+            bricks=tuple(names[brick] for brick in _concerned(group, bricks.width)),
             repairable=repairable,
-            detail=prefix + verdict.detail,
-            plan=_plan(bricks, case, verdict)
+            detail=prefix + group[0].detail,
+            plan=" ".join([*dict.fromkeys(plans), *_sizes(bricks, case)])
             if repairable
-            else _advice(bricks, case, verdict, path),
+            else explanations.advice(bricks.volume.name, site, verdicts, names),
             copies=() if repairable else tuple(_copies(bricks, case)),
         )
-        yield Finding(case.place, problem, case.stamp, _damaged(case, verdict))
+        damaged = tuple(bricks.all[brick].id for brick in _damaged(case, kind, group, bricks.width))
+        yield Finding(case.place, problem, case.stamp, damaged, None if number else site)
 
 
-def _damaged(case: Case, verdict: Verdict) -> tuple[str, ...]:
-    if case.subvol is None or verdict.kind in ("metadata", "orphan", "gfid-link", "immutable"):
-        return ()
-    is_foreign = verdict.kind == "foreign"
-    return tuple(
-        b.id for at, b in enumerate(case.subvol.bricks) if (at in verdict.bad) != is_foreign
+def _site(case: Case, path: str) -> Site:
+    looks = case.evidence.looks.values() if case.evidence else ()
+    return Site(
+        place=case.place,
+        path=path,
+        actions=case.judgement.actions,
+        is_open=case.judgement.is_open,
+        options=plan.options_of(case.evidence) if case.evidence else case.options,
+        gfids=tuple(
+            sorted({g for k in looks if k.entry for g in (k.entry.gfid, k.former_gfid) if g})
+        ),
+        unproven=tuple(dict.fromkeys(u for e in case.exams for u in data.unproven(e.found)))[
+            -UNPROVEN_MAX:
+        ],
+        hides_shards=any(
+            k.shards and k.entry and (k.entry.fault or not k.entry.gfid) for k in looks
+        ),
     )
 
 
-def _names(bricks: Bricks, case: Case, numbers: Iterable[int]) -> tuple[str, ...]:
-    if case.subvol is not None:
-        return tuple(bricks.name(case.subvol.bricks[at]) for at in numbers)
-    return tuple(bricks.name(brick) for number in numbers for brick in bricks.sets[number].bricks)
+def _concerned(group: list[Verdict], width: int) -> list[int]:
+    """Return the bricks that a problem names. The first verdict in each set describes it."""
+    first = {verdict.bad[0] // width: verdict for verdict in reversed(group)}
+    return sorted({brick for verdict in first.values() for brick in verdict.bad})
 
 
-def _plan(bricks: Bricks, case: Case, verdict: Verdict) -> str:
-    text = PLANS.get(verdict.kind) or PLANS[verdict.remedy]
-    text = text.format(good=" and ".join(_names(bricks, case, verdict.good)), proof=verdict.proof)
-    return " ".join(filter(None, (text, verdict.doubt, _sizes(bricks, case))))
+def _damaged(case: Case, kind: str, group: Iterable[Verdict], width: int) -> list[int]:
+    bad = {brick for v in group for brick in v.bad if v.remedy not in ("label", "merge", "spread")}
+    if kind in HARMLESS or case.evidence is None:
+        return []
+    if kind == "foreign":
+        looks, sets = case.evidence.looks, {brick // width for brick in bad}
+        return [b for b, look in looks.items() if b // width in sets and look.entry is None]
+    return sorted(bad)
 
 
-def _sizes(bricks: Bricks, case: Case) -> str:
+def _sizes(bricks: Bricks, case: Case) -> Iterator[str]:
     """List the sizes of the copies if they differ."""
-    if case.subvol is None or case.exam is None:
-        return ""
-    sizes = {
-        bricks.name(case.subvol.bricks[at]): look.entry.size
-        for at, look in case.exam.looks.items()
-        if look.entry and at != case.subvol.shape.arbiter
-    }
-    listed = ", ".join(f"{size} on {name}" for name, size in sizes.items())
-    return f"The sizes in bytes are {listed}." if len(set(sizes.values())) > 1 else ""
-
-
-def _advice(bricks: Bricks, case: Case, verdict: Verdict, path: str) -> str:
-    if case.subvol is not None and not case.subvol.is_whole:
-        return OFFLINE
-    if verdict.kind == "foreign":
-        return ADOPT
-    doubt = next((v.doubt for v in case.verdicts if v.doubt in (SHORTER, ZEROS, UNVERIFIED)), "")
-    choosable = bricks.volume.kind == "replicate" and (verdict.kind in CHOOSABLE or bool(doubt))
-    entries = [look.entry for looks in case.looks.values() for look in looks.values() if look.entry]
-    text, brick = RESTORE, "BRICK"
-    if choosable or (verdict.kind == "duplicate" and not any(e.is_directory for e in entries)):
-        text = CHOOSE
-    elif doubt == ZEROS:
-        text = ACCEPT
-    elif doubt == UNVERIFIED and all(v.good or v.remedy for v in case.verdicts):
-        text, brick = ACCEPT, shlex.quote(_names(bricks, case, verdict.good)[0])
-    text = text.format(volume=bricks.volume.name, path=_quoted(path), brick=brick)
-    return f"{doubt} {text}".lstrip()
-
-
-def _quoted(path: str) -> str:
-    r"""Quote a path for a shell, so that it survives the removal of control characters.
-
-    >>> print(_quoted("/a b"), _quoted("/it's\n"))
-    '/a b' $'/it\x27s\x0a'
-    """
-    if path.isprintable():
-        return shlex.quote(path)
-    plain = (0x20 <= byte < 0x7F and byte not in b"'\\" for byte in path.encode())
-    pairs = zip(path.encode(), plain, strict=True)
-    return "$'" + "".join(chr(byte) if ok else f"\\x{byte:02x}" for byte, ok in pairs) + "'"
+    if all(action.remedy in ADDITIVE for action in case.judgement.actions):
+        return
+    for exam in case.exams:
+        sizes = {
+            bricks.name(exam.subvol.bricks[at]): look.entry.size
+            for at, look in exam.found.looks.items()
+            if look.entry and at != exam.subvol.shape.arbiter
+        }
+        if len(set(sizes.values())) > 1:
+            yield f"The sizes in bytes are {', '.join(f'{n} on {name}' for name, n in sizes.items())}."
 
 
 def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
-    sums = case.exam.sums if case.exam else {}
-    for number, looks in case.looks.items():
-        subvol = bricks.sets[number]
-        for at, look in looks.items():
-            name = bricks.name(subvol.bricks[at])
-            if look.entry is None:
-                if case.subvol is not None:
-                    yield FileCopy(brick=name, exists=False)
+    for exam in (exam for exam in case.exams if exam.found.files):
+        for at, look in exam.found.looks.items():
+            name, file = bricks.name(exam.subvol.bricks[at]), exam.found.named_at(at)
+            if look.entry is None or file is None:
+                yield FileCopy(brick=name, exists=False)
                 continue
+            summed = file.sums.get(at)
             notes = (
-                "arbiter, without data" * (at == subvol.shape.arbiter),
+                "arbiter, without data" * (at == exam.subvol.shape.arbiter),
                 "directory" * look.entry.is_directory,
+                "link file" * look.entry.is_link_file,
+                f"{look.length} bytes with its shards" * bool(look.shards),
+                "matches its bitrot signature" * bool(summed and summed.matches),
                 look.owner,
                 f"gfid {look.entry.gfid or 'missing'}",
             )
@@ -180,6 +172,13 @@ def _copies(bricks: Bricks, case: Case) -> Iterator[FileCopy]:
                 brick=name,
                 size=look.entry.size,
                 modified=look.modified,
-                digest=sums[at].digest if at in sums else "",
+                digest=summed.digest if summed else "",
                 note=", ".join(filter(None, notes)),
             )
+
+
+def as_failed(finding: Finding, why: str) -> Finding:
+    """Record on what is left of a problem that a repair did not resolve it, and why."""
+    problem = finding.problem
+    site = finding.site and replace(finding.site, failed=True)
+    return replace(finding, site=site, problem=replace(problem, detail=f"{problem.detail}; {why}"))

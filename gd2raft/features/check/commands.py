@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
-from typing import Any
+from typing import Annotated, Any
 
 from msgspec.structs import replace
 
@@ -15,6 +15,7 @@ from gd2raft.core.findings import brick_name
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
+from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import heal_blockers, jobs, schedules
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check import records
@@ -43,7 +44,10 @@ class VolumeRepair(Request, frozen=True, kw_only=True):
     """Repairs the problems of the last check, or only those at and below `paths`.
 
     If no such problem is known, or with `check` (quick or deep), the volume is checked first.
-    `source` is a brick as PEER:/path, whose copies of `paths` are declared to be the good ones.
+    `source` is a brick as PEER:/path, whose copies settle the problems that need a choice. For a
+    dispersed file it can be several bricks, separated by commas. With `check-id`, the repair is
+    refused unless it would carry out the plan that had this id. `proven-only` leaves out whatever
+    needs a person's judgement, as a schedule does.
     """
 
     volume: str
@@ -51,6 +55,8 @@ class VolumeRepair(Request, frozen=True, kw_only=True):
     source: VolumeText = ""
     check: VolumeText = ""
     rate_limit: int = DEFAULT_RATE
+    check_id: Annotated[VolumeText, ADDED] = ""
+    proven_only: Annotated[bool, ADDED] = False
 
 
 class VolumeCheckStop(Request, frozen=True, kw_only=True):
@@ -90,8 +96,14 @@ def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
             hint=f"run `gd2 volume set {volume.name} {option} on`",
             code="shd-off",
         )
-    run = replace(_new_run(view, volume, request, ids), source=_source(view, volume, request))
-    if request.check or not _knows_problems(run):
+    _require_planning_peers(view, volume)
+    source = source_of(view, volume, request.source, request.paths)
+    run = replace(
+        _new_run(view, volume, request, ids), source=source, proven_only=request.proven_only
+    )
+    if request.check_id:
+        _require_check(view, run, request)
+    elif request.check or not _knows_problems(run):
         deep = request.check == "deep" or (bool(run.paths) and not request.check)
         return _stored(
             view, replace(run, then_repair=True, progress=replace(run.progress, deep=deep))
@@ -99,11 +111,40 @@ def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
     return _stored(view, as_repair(run))
 
 
+def can_repair(view: model.View, volume: model.Volume) -> bool:
+    """Return whether all peers of a volume follow a plan. Older ones decide as they go."""
+    if feature_levels.enabled(view, "repair-plans"):
+        return True
+    peers = filter(None, map(view.peer, volume.peer_ids()))
+    return feature_levels.possible_level(peers) >= feature_levels.FEATURES["repair-plans"]
+
+
+def _require_planning_peers(view: View, volume: model.Volume) -> None:
+    if not can_repair(view, volume):
+        feature_levels.require(
+            view,
+            "repair-plans",
+            f"a repair requires gd2raft 1.0.0 on all peers of volume {volume.name}, because "
+            "earlier releases can remove the only good copy of a file",
+        )
+
+
+def _require_check(view: View, run: Run, request: VolumeRepair) -> None:
+    old = records.run_of(view, run.volume)
+    latest = run.earlier.id if old and run.earlier and old.layout == run.layout else ""
+    if request.check or request.check_id != latest:
+        raise Refused(
+            f"the plan for volume {run.volume} is not that of its latest check",
+            hint=f"run `gd2 volume repair {run.volume}` again to see the current plan",
+            code="bad-check",
+        )
+
+
 def as_repair(run: Run) -> Run:
     """Turn a run that has not begun into a repair of its predecessor's problems."""
     assert run.earlier is not None
     progress = replace(run.progress, action="repair", deep=run.earlier.progress.deep)
-    return replace(run, stage="repair", progress=progress)
+    return replace(run, stage="repair", progress=progress, whole=run.earlier.whole)
 
 
 def _knows_problems(run: Run) -> bool:
@@ -151,7 +192,7 @@ def _new_run(
         peer_id=old.peer_id if old and old.peer_id in online else online[0],
         layout=records.layout_of(volume),
         progress=progress,
-        paths=_paths(request.paths),
+        paths=paths_of(request.paths),
         rate=_rate(request.rate_limit),
         absent=tuple(brick.id for brick in absent),
         earlier=old.as_earlier() if old else None,
@@ -160,10 +201,10 @@ def _new_run(
     )
 
 
-def _paths(given: tuple[str, ...]) -> tuple[str, ...]:
+def paths_of(given: tuple[str, ...]) -> tuple[str, ...]:
     """Normalise paths, and leave out those that another one contains.
 
-    >>> _paths(("/a/b/", "/a", "//c/."))
+    >>> paths_of(("/a/b/", "/a", "//c/."))
     ('/a', '/c')
     """
     if len(given) > PATHS_MAX or len("".join(given).encode()) > ALL_PATHS_BYTES_MAX:
@@ -200,22 +241,28 @@ def _rate(rate: int) -> int:
     return rate
 
 
-def _source(view: View, volume: model.Volume, request: VolumeRepair) -> str:
-    if not request.source:
+def source_of(view: model.View, volume: model.Volume, source: str, paths: tuple[str, ...]) -> str:
+    """Return the ids of the chosen bricks, separated by commas."""
+    if not source:
         return ""
-    if not request.paths:
+    if not paths:
         raise Refused(
             "choosing a source brick requires the paths of the files to repair",
             hint=f"name them, as in `gd2 volume repair {volume.name} PATH --source BRICK`",
             code="bad-path",
         )
-    place = layout.parse_brick(request.source)
+    texts = re.split(r",(?=[^,/]+:/)", source) if volume.kind == "disperse" else [source]
+    return ",".join(_brick_id(view, volume, text) for text in texts)
+
+
+def _brick_id(view: model.View, volume: model.Volume, text: str) -> str:
+    place = layout.parse_brick(text)
     peer = view.find_owner(place.peer)
     for brick in volume.bricks():
         if peer is not None and (brick.peer_id, brick.path) == (peer.id, place.path):
             return brick.id
     raise NotFound(
-        f"{request.source[:200]} is not a brick of volume {volume.name}",
+        f"{text[:200]} is not a brick of volume {volume.name}",
         hint=f"`gd2 volume info {volume.name}` lists its bricks",
         code="brick-not-found",
     )
@@ -234,7 +281,8 @@ def plan_stop(view: View, request: VolumeCheckStop, ids: Ids) -> Plan:
 
 def _stored(view: View, run: Run) -> Plan:
     change = plan.put(view, records.RUNS + run.volume, run)
-    return Plan(changes=(change,), result={"volume": run.volume})
+    about = {"volume": run.volume}
+    return Plan(changes=(change,), result=about, event=about)
 
 
 def plan_schedule(view: View, request: CheckSchedule, ids: Ids) -> Plan:
@@ -279,7 +327,10 @@ def no_schedule(volume: str) -> NotFound:
 
 
 def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
-    keys = (prefix + planned.result["volume"] for prefix in (records.RUNS, records.SCHEDULES))
+    keys = (
+        prefix + planned.result["volume"]
+        for prefix in (records.RUNS, records.SCHEDULES, records.SIGNING)
+    )
     deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
     return replace(planned, changes=(*planned.changes, *deletions))
 

@@ -1,27 +1,32 @@
-"""Examines single places of a volume: a path within a set, a path across the sets, or a gfid."""
+"""Examines single places of a volume: a path in all sets, or a gfid that has no name."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import hashlib
-import stat
+import posixpath
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
+from typing import TypeVar
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import distribution
-from gd2raft.core.copies.entries import Entry, readable, shard_of
-from gd2raft.core.copies.verdicts import CHOSEN, Verdict
+from gd2raft.core.copies import directories, nameless
+from gd2raft.core.copies.entries import is_within, readable, shard_of
+from gd2raft.core.copies.evidence import Evidence, Home
+from gd2raft.core.copies.judge import Judgement, judge
+from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import cases
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.file_exam import FileExam, Options
+from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.merge import all_of
-from gd2raft.gluster.scan.requests import Busy, Impossible
+from gd2raft.gluster.scan.requests import Busy, Impossible, Resolved
 
+T = TypeVar("T")
 SETTLE_S = (1.0, 2.0)
 """Operations of the distribute and shard layers take several steps that no one lock covers. So a
 case counts only if it is still the same after each of these pauses.
@@ -32,34 +37,25 @@ Probe = Callable[[], Awaitable[Case | None]]
 
 
 class Examiner:
-    """`skipped` is called with each place that cannot be examined, and the reason."""
+    """`skipped` is called with each place that cannot be examined, and the reason.
 
-    def __init__(self, bricks: Bricks, source: str, skipped: Callable[[str, str], None]) -> None:
-        self.bricks, self._source, self._skipped = bricks, source, skipped
+    `merged` has the directories that are to be merged.
+    """
 
-    def probes(self, place: str, options: Options) -> list[Probe]:
-        """Return everything that can be examined at a place."""
-        if match := GFID_PATH.fullmatch(place):
-            return [self.nameless(subvol, match[1]) for subvol in self.bricks.sets]
-        within = [self.within(subvol, place, options) for subvol in self.bricks.sets]
-        return [*within, self.across(place)]
+    def __init__(self, bricks: Bricks, skipped: Callable[[str, str], None]) -> None:
+        self.bricks, self._skipped = bricks, skipped
+        self.merged: set[str] = set()
 
-    def within(self, subvol: BrickSet, path: str, options: Options) -> Probe:
-        return partial(self._patiently, path, partial(self._within, subvol, path, options))
+    def probe(self, place: str, options: Options) -> Probe:
+        return partial(self.patiently, place, partial(self.examine, place, options))
 
-    def across(self, path: str) -> Probe:
-        return partial(self._patiently, path, partial(self._across, path))
-
-    def nameless(self, subvol: BrickSet, gfid: str) -> Probe:
-        return partial(self._patiently, f"<gfid:{gfid}>", partial(self._nameless, subvol, gfid))
-
-    async def _patiently(self, place: str, probe: Probe) -> Case | None:
+    async def patiently(self, place: str, attempt: Callable[[], Awaitable[T]]) -> T | None:
         try:
             for pause_s in BUSY_PAUSES_S:
                 with contextlib.suppress(Busy):
-                    return await probe()
+                    return await attempt()
                 await asyncio.sleep(pause_s)
-            return await probe()
+            return await attempt()
         except (Busy, Impossible) as error:
             self._skipped(readable(place), str(error))
             return None
@@ -73,10 +69,7 @@ class Examiner:
         self, found: list[tuple[Probe, Case]], known: Sequence[str] = ()
     ) -> list[Case]:
         def is_certain(case: Case) -> bool:
-            return case.stamp in known or (
-                bool(case.verdicts and case.exam and case.exam.contents)
-                and bool(case.subvol and case.subvol.has_locks)
-            )
+            return case.stamp in known or any(e.offsets for e in _proven_by_locks(case))
 
         for pause_s in SETTLE_S:
             if all(is_certain(case) for _, case in found):
@@ -86,94 +79,125 @@ class Examiner:
             for probe, case in earlier:
                 again = case if is_certain(case) else await probe()
                 # A file that has changed since was in use, unless a lock proves the damage.
-                if again and (
-                    again.stamp == case.stamp
-                    or (again.subvol and again.subvol.has_locks and again.exam)
-                ):
+                if again and (again.stamp == case.stamp or _proven_by_locks(again)):
                     found.append((probe, again))
         return [case for _, case in found]
 
-    async def _within(self, subvol: BrickSet, path: str, options: Options) -> Case | None:
-        if not subvol.online:
-            return None
-        exam = await FileExam(
-            self.bricks, subvol, path, replace(options, source=self._source)
-        ).run()
-        if not (exam.judgement.verdicts or exam.judgement.healing):
-            return None
-        files = [(look.inode, look.entry and look.entry.gfid) for look in exam.looks.values()]
-        return Case(
-            place=path,
-            verdicts=exam.judgement.verdicts,
-            stamp=_stamp(exam.judgement.verdicts, files),
-            subvol=subvol,
-            exam=exam,
-            looks={subvol.number: exam.looks},
-            healing=exam.judgement.healing,
-        )
-
-    async def _across(self, path: str) -> Case | None:
-        sets, shard = self.bricks.sets, shard_of(path)
-        if not self.bricks.is_whole or (len(sets) == 1 and shard is None):
-            return None
-        looks = dict(enumerate(await all_of(self.bricks.look(s, path, deep=False) for s in sets)))
-        entries: dict[int, Entry] = {}
-        for number, copies in looks.items():
-            if len({look.entry and look.entry.identity for look in copies.values()}) > 1:
-                return None  # The set must first agree with itself.
-            if (entry := next(iter(copies.values())).entry) and entry.gfid:
-                entries[number] = entry
-        verdict = distribution.judge([s.xlator for s in sets], entries) if len(sets) > 1 else None
-        if shard and entries and not await self.bricks.resolve([shard[0]]):
-            verdict = Verdict("shard", "the shard belongs to no file", tuple(entries), "remove")
-        if verdict is None:
+    async def examine(
+        self, place: str, options: Options, done: Iterable[FileExam] = ()
+    ) -> Case | None:
+        """Examine a place once. `done` are exams of it in single sets. Raises Busy or Impossible."""
+        if match := GFID_PATH.fullmatch(place):
+            return await self._nameless(match[1])
+        known = {exam.subvol.number: exam for exam in done}
+        missing = (each for each in self.bricks.sets if each.number not in known)
+        for exam in await all_of(FileExam(self.bricks, s, place, options).run() for s in missing):
+            known[exam.subvol.number] = exam
+        exams = [known[number] for number in sorted(known)]
+        evidence, deleting = await self.evidence(place, exams)
+        evidence = replace(evidence, miscounted=await self._miscounted(evidence))
+        if not (judgement := judge(evidence)).verdicts and not judgement.healing:
             return None
         files = [
-            (look.entry.gfid, 0 if stat.S_ISDIR(look.entry.mode) else look.inode)
-            for copies in looks.values()
-            for look in copies.values()
+            (brick, look.entry.gfid, 0 if look.entry.is_directory else look.inode)
+            for brick, look in evidence.looks.items()
             if look.entry
         ]
-        verdicts = [self._with_choice(verdict, entries)]
-        return Case(place=path, verdicts=verdicts, stamp=_stamp([verdict], files), looks=looks)
+        stamp = _stamp(judgement.verdicts, (files, deleting, evidence.miscounted))
+        return Case(place=place, judgement=judgement, stamp=stamp, evidence=evidence, exams=exams)
 
-    def _with_choice(self, verdict: Verdict, entries: dict[int, Entry]) -> Verdict:
-        chosen = [
-            n for n in verdict.bad if self._source in (b.id for b in self.bricks.sets[n].bricks)
-        ]
-        if (
-            verdict.kind != "duplicate"
-            or not chosen
-            or any(e.is_directory for e in entries.values())
-        ):
-            return verdict
-        bad = tuple(number for number in verdict.bad if number not in chosen)
-        return replace(verdict, bad=bad, good=tuple(chosen), remedy="remove", proof=CHOSEN)
-
-    async def _nameless(self, subvol: BrickSet, gfid: str) -> Case | None:
-        """Find a file that has no name on any brick of its set."""
-        known = (await self.bricks.resolve([gfid])).get(gfid, {})
-        copies = {
-            at: known[brick.id] for at, brick in enumerate(subvol.bricks) if brick.id in known
-        }
-        if not subvol.is_whole or not copies or any(each.named for each in copies.values()):
-            return None
-        detail = "the file has no name on any brick, so it can be neither healed nor deleted"
-        verdicts = [Verdict("orphan", detail, tuple(copies), "remove")]
-        return Case(
-            place=f"<gfid:{gfid}>", verdicts=verdicts, stamp=_stamp(verdicts, gfid), subvol=subvol
+    async def evidence(self, path: str, exams: Sequence[FileExam]) -> tuple[Evidence, list[int]]:
+        """Add what lies outside the path. Also return what changes while shards are being deleted."""
+        sets = tuple(exam.found for exam in exams)
+        evidence = Evidence(
+            path=path, sets=sets, subvolumes=tuple(s.xlator for s in self.bricks.sets)
         )
+        if not self.bricks.is_whole or not any(each.files for each in sets):
+            return evidence, []
+        if shard := shard_of(path):
+            owner = (await self.bricks.resolve([shard[0]])).get(shard[0], {}).values()
+            deleting = [each.deleting for each in owner]
+            return replace(evidence, ownerless=all(deleting)), deleting
+        gfids = directories.gfids_to_locate(evidence)
+        located = await self.bricks.resolve(gfids) if gfids else {}
+        homes = {
+            gfid: {b: Home(at.path, "".join(at.entries)) for b, at in known.items() if at.path}
+            for gfid, known in located.items()
+        }
+        return replace(evidence, homes=homes), []
+
+    async def _miscounted(self, evidence: Evidence) -> dict[int, str]:
+        bricks = self.bricks
+        if not (bricks.has_quota and bricks.is_whole):
+            return {}
+        holders = [
+            b for b, look in evidence.looks.items() if look.entry and look.entry.is_directory
+        ]
+        request = requests.Count(path=evidence.path)
+        errors = await all_of(bricks.ask(bricks.all[brick], request, str) for brick in holders)
+        return {brick: error for brick, error in zip(holders, errors, strict=True) if error}
+
+    async def _nameless(self, gfid: str) -> Case | None:
+        """Find a file that has no name on any brick of a set."""
+        known, width = (await self.bricks.resolve([gfid])).get(gfid, {}), self.bricks.width
+        verdicts = []
+        for subvol in (each for each in self.bricks.sets if each.is_whole):
+            own = {brick: each for brick, each in known.items() if brick // width == subvol.number}
+            if own and not any(each.named for each in own.values()):
+                elsewhere = any(k.named and k.is_file for k in known.values())
+                is_file = not elsewhere and any(each.is_file for each in own.values())
+                name = await self._free_name(subvol, own.values()) if is_file else ""
+                verdicts.append(
+                    nameless.judge(subvol.shape, gfid, own, is_file=is_file, free_name=name)
+                )
+        if not verdicts:
+            return None
+        first = verdicts[0].bad[0] // width * width
+        bricks = range(first, first + width)
+        return Case(
+            place=f"<gfid:{gfid}>",
+            judgement=Judgement(tuple(verdicts)),
+            stamp=_stamp(verdicts, gfid),
+            options=() if verdicts[0].remedy else tuple(nameless.options(verdicts[0], bricks)),
+        )
+
+    async def _free_name(self, subvol: BrickSet, copies: Iterable[Resolved]) -> str:
+        """Return a path that is on record for a file, and that no other file has taken."""
+        for entry in sorted({entry for each in copies for entry in each.entries}):
+            parent, _, name = entry.partition("/")
+            if GFID_PATH.fullmatch(f"gfid:{parent}") and (
+                above := await self.bricks.path_of(parent)
+            ):
+                path = posixpath.join(above, name)
+                looks = await all_of(
+                    self.bricks.look(s, path, deep=False) for s in self.bricks.sets
+                )
+                entries = (look.entry for each in looks for look in each.values())
+                if all(entry is None or entry.is_link_file for entry in entries):
+                    return path
+        return ""
 
     async def describe(self, case: Case) -> list[Finding]:
         """Explain a case. The problem of a shard names the user's file."""
-        path, prefix = case.place, ""
+        path, prefix, verdicts = case.place, "", case.judgement.verdicts
         if (
-            case.verdicts
+            verdicts
             and (shard := shard_of(path))
             and (whole := await self.bricks.path_of(shard[0]))
         ):
             path, prefix = whole, f"shard {shard[1]}: "
-        return list(cases.findings(self.bricks, case, readable(path), prefix))
+        if any(verdict.remedy == "merge" for verdict in verdicts):
+            self.merged.add(case.place)
+        merged = any(is_within(case.place, top) and top != case.place for top in self.merged)
+        return list(cases.findings(self.bricks, case, readable(path), prefix, merged=merged))
+
+
+def _proven_by_locks(case: Case) -> list[FileExam]:
+    """Return the exams that have seen a difference within their set under the lock."""
+    if any(v.remedy == "move" or v.kind == "shard" for v in case.judgement.verdicts):
+        return []
+    locked = (exam for exam in case.exams if exam.subvol.has_locks)
+    return [exam for exam in locked if exam.outcome.verdicts or exam.outcome.healing]
 
 
 def _stamp(verdicts: Iterable[Verdict], files: object) -> str:

@@ -1,133 +1,222 @@
-"""Examines one path within one set, including its contents if that is wanted.
+"""Gathers the evidence about one path within one set, including its contents if that is needed.
 
 The bricks are first read without a lock. Whatever differs is read again under GlusterFS's lock for
-the file, so a client's change is never mistaken for damage.
+the file, so a client's change is never mistaken for damage. The contents of a file with any problem
+are compared in a quick check too, so that its plan is complete.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import contextlib
+from collections.abc import AsyncIterator, Callable, Iterable
+from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import sources, verdicts
+from gd2raft.core.copies import data, judge, within_set
 from gd2raft.core.copies.contents import Contents, Piece, Vote, agree, piece_ends, vote
-from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE, Look
-from gd2raft.core.copies.verdicts import Judgement
+from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE, Look, Summed
+from gd2raft.core.copies.evidence import (
+    Evidence,
+    File,
+    Identity,
+    SetEvidence,
+    files_of,
+    gfids_to_find,
+)
+from gd2raft.core.copies.within_set import Outcome
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.merge import all_of
-from gd2raft.gluster.scan.requests import CHANGED, Busy, Summed
+from gd2raft.gluster.scan.requests import CHANGED, Busy
 
+T = TypeVar("T")
 RANGES_AT_ONCE, LIMITED_RANGES_AT_ONCE = 64, 4
-QUICK_SUM_BYTES_MAX = 1 << 30
-"""A quick check reads a file of up to this size if an administrator must choose between copies."""
+CHOICE_SUM_BYTES_MAX = 1 << 30
+"""A quick check shows the digest of a copy of up to this size if an administrator must choose."""
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
-    """`source` is the id of the chosen brick. With `kept`, wrong ranges are saved under that name.
-
-    `offset` is where to continue, and `advance` receives the end of the verified range.
-    """
+    """`offset` is where to continue, and `advance` receives the end of the verified range."""
 
     deep: bool
-    source: str = ""
-    kept: str = ""
     offset: int = 0
     advance: Callable[[int], None] = lambda offset: None
 
 
 class FileExam:
+    """`offsets` has the start of every range in which the copies of a file differ."""
+
     def __init__(self, bricks: Bricks, subvol: BrickSet, path: str, options: Options) -> None:
         self._bricks, self.subvol, self.path, self._options = bricks, subvol, path, options
-        chosen = (at for at, brick in enumerate(subvol.bricks) if brick.id == options.source)
-        self.source = next(chosen, None)
-        self.looks: dict[int, Look] = {}
-        self.contents: Contents | None = None
-        self.sums: dict[int, Summed] = {}
-        self.judgement = Judgement()
-        self._copies: list[int] = []
-        self._gfid = ""
+        self.found = SetEvidence(shape=subvol.shape, looks={})
+        self.outcome = Outcome()
+        self.offsets: dict[Identity, set[int]] = {}
+        self._contents: dict[Identity, Contents] = {}
+        self._sums: dict[Identity, dict[int, Summed]] = {}
 
-    async def run(self) -> FileExam:
-        deep = self._options.deep
-        self.judge(await self._bricks.look(self.subvol, self.path, deep=deep))
+    async def run(self, *, contents: bool = True) -> FileExam:
+        looks = await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
+        awaited = await self._bricks.awaited(self.subvol, self.path, looks)
+        holds, unproven = self._bricks.signatures_hold, self._bricks.unproven.get(self.path, ())
+        self.found = replace(self.found, awaited=awaited, signatures_hold=holds, unproven=unproven)
+        await self._take(looks)
         # A replica accuses another one only after a failure, so that needs no second look.
-        certain = self.judgement.healing and self._is_accused()
-        if (self.judgement.verdicts or self.judgement.healing) and not certain:
-            async with self._bricks.locked_path(self.subvol, self.path, deep=deep) as looks:
-                self.judge(looks)
-        self._copies = self.judgement.comparable
-        entries = [entry for at in self._copies if (entry := self.looks[at].entry)]
-        size, self._gfid = (
-            max((e.size for e in entries), default=0),
-            entries[0].gfid if entries else "",
-        )
-        if entries and (deep or (self._needs_choice() and size <= QUICK_SUM_BYTES_MAX)):
-            await self._compare(size)
-            if self._needs_choice() or self._has_signatures_to_verify():
-                await self._consult_signatures(size)
+        certain = self.outcome.healing and self._is_accused()
+        if (self.outcome.verdicts or self.outcome.healing) and not certain:
+            async with self._bricks.locked_path(self.subvol, self.path, deep=True) as looks:
+                await self._take(looks)
+        if contents and (self._options.deep or self.outcome.verdicts):
+            for file in self.found.files:
+                await self._read(file.identity)
         return self
 
-    def judge(self, looks: dict[int, Look]) -> Judgement:
-        self.looks = looks
-        self.judgement = verdicts.judge(self.subvol.shape, looks, self.contents, self.source)
-        return self.judgement
+    @contextlib.asynccontextmanager
+    async def locked(self) -> AsyncIterator[None]:
+        """Take the lock and look again. Raises Busy unless the bricks still have the same files."""
+        before = self._inodes()
+        async with self._bricks.locked_path(self.subvol, self.path, deep=True) as looks:
+            await self._take(looks)
+            if not self.outcome.healing and self._inodes() != before:
+                raise Busy(CHANGED)
+            yield
 
-    async def is_still_wrong(self) -> bool:
-        """Return whether the first wrong range is still wrong on the same bricks. Hold the lock."""
-        if (contents := self.contents) is None or not contents.digests:
-            return True
-        (digests,) = await self._digests(contents.offset, locked=True)
-        signed = contents.wrong if contents.signed else frozenset()
-        wrong = (await self._vote(contents.offset, digests, signed, locked=True)).wrong
-        return bool(wrong and wrong <= contents.wrong)
+    async def confirm(self, before: SetEvidence) -> None:
+        """Raise Busy unless what was read without the lock still holds. Hold the lock."""
+        for old, file in zip(before.files, self.found.files, strict=False):
+            relied = self.found.signatures_hold and any(
+                s.matches is False for s in file.sums.values()
+            )
+            changed = _change_times(old) != _change_times(file)
+            if changed and (relied or len(before.files) > 1):
+                raise Busy("clients kept changing the file")
+            if (contents := file.contents) and contents.ranges:
+                (digests,) = await self._digests(
+                    file, contents.compared, contents.offset, locked=True
+                )
+                found = await self._vote(file, contents.offset, digests, locked=True)
+                if agree(self.subvol.shape, digests) or contents.vote | found != contents.vote:
+                    raise Busy("clients kept changing the file")
+
+    def _inodes(self) -> list[object]:
+        return [
+            (f.identity, [(at, k.inode) for at, k in f.copies.items()]) for f in self.found.files
+        ]
+
+    async def _take(self, looks: dict[int, Look]) -> None:
+        looks = {at: look for at, look in looks.items() if at not in self.found.awaited}
+        by_gfid = {
+            gfid: await self._bricks.look(self.subvol, self.path, deep=True, gfid=gfid, only=looks)
+            for gfid in gfids_to_find(looks)
+        }
+        self.found = replace(
+            self.found, looks=looks, files=files_of(self.subvol.shape, looks, by_gfid)
+        )
+        self._judge()
+
+    def _judge(self) -> None:
+        files = tuple(
+            replace(f, contents=self._contents.get(f.identity), sums=self._sums.get(f.identity, {}))
+            for f in self.found.files
+        )
+        self.found = replace(self.found, files=files)
+        alone = Evidence(path=self.path, sets=(self.found,), subvolumes=(self.subvol.xlator,))
+        self.outcome = within_set.judge(self.found, judge.surroundings(alone))
 
     def _is_accused(self) -> bool:
-        marks = (name for look in self.looks.values() for name in (*look.marks, *look.parent_marks))
+        marks = (name for k in self.found.looks.values() for name in (*k.marks, *k.parent_marks))
         return any(name in self.subvol.shape.clients for name in marks)
 
-    def _needs_choice(self) -> bool:
-        return any(not verdict.remedy for verdict in self.judgement.verdicts)
+    def _file(self, identity: Identity) -> File:
+        file = next((each for each in self.found.files if each.identity == identity), None)
+        if file is None:
+            raise Busy(CHANGED)
+        return file
 
-    def _has_signatures_to_verify(self) -> bool:
-        replaces = any(verdict.remedy != "link" for verdict in self.judgement.verdicts)
-        return replaces and any(self.looks[at].signed for at in self._copies)
+    async def _read(self, identity: Identity) -> None:
+        """Compare a file's copies. Signatures can rule fragments out, which needs another pass."""
+        if self.outcome.healing or not self._file(identity).is_regular:
+            return
+        await self._compare(identity, compared := data.comparable(self.found, self._file(identity)))
+        if not self.outcome.healing and self._needs_sums(file := self._file(identity)):
+            copies = sorted(data.holders(self.subvol.shape, file).keys() - file.vote.unreadable)
+            sums = await all_of(self._sum(file, at) for at in copies)
+            self._sums[identity] = dict(zip(copies, sums, strict=True))
+            self._judge()
+            if (left := data.comparable(self.found, self._file(identity))) != compared:
+                await self._compare(identity, left)
 
-    @property
-    def is_chosen(self) -> bool:
-        """Whether an administrator has declared one of the replicas to be good."""
-        return self.source is not None and self.subvol.shape.kind == "replicate"
+    def _needs_sums(self, file: File) -> bool:
+        verdicts, looks = self.outcome.verdicts, file.copies.values()
+        if len(self.found.files) > 1:
+            return True
+        if all(verdict.remedy in within_set.INDEPENDENT for verdict in verdicts):
+            return False
+        small = self._options.deep or _size(file) <= CHOICE_SUM_BYTES_MAX
+        signed = self.found.signatures_hold and any(look.signed for look in looks)
+        return signed or (small and not all(verdict.remedy for verdict in verdicts))
 
-    async def _compare(self, size: int, signed: frozenset[int] = frozenset()) -> None:
-        """Compare all ranges. `signed` names the copies that contradict their signatures."""
-        self.contents = Contents(signed=bool(signed))
+    async def _compare(self, identity: Identity, copies: frozenset[int]) -> None:
+        self._contents[identity], file = Contents(compared=copies), self._file(identity)
         count = LIMITED_RANGES_AT_ONCE if self._bricks.is_limited else RANGES_AT_ONCE
-        offset = 0 if self.judgement.verdicts else self._options.offset
-        while offset < size and not self.contents.undecided and not self.judgement.healing:
+        offset, size = 0 if self.outcome.verdicts else self._options.offset, _size(file)
+        while offset < size and copies and not self.outcome.healing:
             wanted = min(count, -((offset - size) // RANGE_BYTES))
-            for digests in await self._digests(offset, wanted):
-                if not self._agree(digests):
-                    await self._settle(offset, digests, signed)
+            for digests in await self._digests(file, copies, offset, wanted):
+                if not agree(self.subvol.shape, digests) and not self.outcome.healing:
+                    await self._settle(file, offset, digests)
                 offset += RANGE_BYTES
-                if self.contents.undecided or self.judgement.healing:
-                    break
-            if self.contents == Contents():
+            if not self._contents[identity].ranges:
                 self._options.advance(min(offset, size))
-        self.judge(self.looks)
+        self._judge()
+
+    async def _settle(self, file: File, offset: int, digests: dict[int, str]) -> None:
+        """Find out whether a range really differs, and record what its copies say."""
+        known = self._contents[file.identity]
+        found = await self._vote(file, offset, digests, locked=False)
+        if not known.ranges or known.vote | found != known.vote:  # Perhaps a client is writing.
+            (again,) = await self._digests(file, known.compared, offset)
+            if agree(self.subvol.shape, again):
+                return
+            async with self.locked():
+                (digests,) = await self._digests(file, known.compared, offset, locked=True)
+                if self.outcome.healing or agree(self.subvol.shape, digests):
+                    return
+                found = await self._vote(file, offset, digests, locked=True)
+        self._contents[file.identity] = known.with_range(offset, digests, found)
+        self.offsets.setdefault(file.identity, set()).add(offset)
+        self._judge()
+
+    async def _ask(
+        self,
+        file: File,
+        copies: Iterable[int],
+        request: requests.Digest | requests.Cut,
+        type_: type[T],
+    ) -> dict[int, T]:
+        """Ask each brick about its copy, which may have another gfid on it."""
+        bricks, entries, copies = self.subvol.bricks, file.entries, sorted(copies)
+        request = replace(request, locked=request.locked and self.subvol.has_locks)
+        asked = (
+            self._bricks.ask(bricks[at], replace(request, gfid=entries[at].gfid), type_)
+            for at in copies
+        )
+        return dict(zip(copies, await all_of(asked), strict=True))
 
     async def _digests(
-        self, offset: int, count: int = 1, *, locked: bool = False
+        self,
+        file: File,
+        copies: Iterable[int],
+        offset: int,
+        count: int = 1,
+        *,
+        locked: bool = False,
     ) -> list[dict[int, str]]:
         request = requests.Digest(
-            gfid=self._gfid,
-            path=self.path,
-            offset=offset,
-            count=count,
-            locked=locked and self.subvol.has_locks,
+            gfid="", path=self.path, offset=offset, count=count, locked=locked
         )
-        answers = await self._bricks.ask_set(self.subvol, request, requests.Digests, self._copies)
+        answers = await self._ask(file, copies, request, requests.Digests)
         if not locked:
             bricks = self.subvol.bricks
             await all_of(
@@ -135,101 +224,29 @@ class FileExam:
             )
         return [{at: answer.values[n] for at, answer in answers.items()} for n in range(count)]
 
-    def _agree(self, digests: Mapping[int, str]) -> bool:
-        return UNREADABLE not in digests.values() and agree(self.subvol.shape, digests)
-
     async def _vote(
-        self, offset: int, digests: Mapping[int, str], signed: frozenset[int], *, locked: bool
+        self, file: File, offset: int, digests: dict[int, str], *, locked: bool
     ) -> Vote:
-        shape = self.subvol.shape
-        read = {at: digest for at, digest in digests.items() if digest != UNREADABLE}
-        if agree(shape, read):
-            return Vote(unverified=shape.kind == "disperse" and len(read) <= shape.fragments)
-        if self.is_chosen and self.source in read:
-            return Vote(frozenset(at for at in read if read[at] != read[self.source]))
-        if signed:
-            trusted = {at: digest for at, digest in read.items() if at not in signed}
-            return Vote(signed if agree(shape, trusted) else None)
-        request = requests.Cut(
-            gfid=self._gfid,
-            path=self.path,
-            offset=offset,
-            ends=piece_ends(shape, read),
-            locked=locked and self.subvol.has_locks,
+        ends = piece_ends(self.subvol.shape, digests)
+        request = requests.Cut(gfid="", path=self.path, offset=offset, ends=ends, locked=locked)
+        readable = (at for at, digest in digests.items() if digest != UNREADABLE)
+        return vote(
+            self.subvol.shape, digests, await self._ask(file, readable, request, list[Piece])
         )
-        pieces = await self._bricks.ask_set(self.subvol, request, list[Piece], list(read))
-        entries = {at: entry for at in self._copies if (entry := self.looks[at].entry)}
-        size_proven = shape.kind == "disperse" and bool(sources.vote_on_sizes(shape, entries).wrong)
-        return vote(shape, read, pieces, size_proven=size_proven, chosen=self.source)
 
-    async def _settle(self, offset: int, digests: dict[int, str], signed: frozenset[int]) -> None:
-        """Find out whether a range really differs, and record which copies are wrong."""
-        known = self.contents
-        assert known is not None
-        found = await self._vote(offset, digests, signed, locked=False)
-        unreadable = {at for at, digest in digests.items() if digest == UNREADABLE}
-        # Without a wrong copy, either a client has written meanwhile or the disk has failed.
-        if not found.wrong or found.wrong - known.wrong or unreadable - known.unreadable:
-            if not unreadable and self._agree((await self._digests(offset))[0]):
-                return
-            async with self._bricks.locked_path(self.subvol, self.path, deep=False) as looks:
-                fresh = verdicts.judge(self.subvol.shape, looks, None, self.source)
-                if not fresh.healing and fresh.comparable != self._copies:
-                    raise Busy(CHANGED)
-                self.looks = looks
-                (digests,) = await self._digests(offset, locked=True)
-                found = await self._vote(offset, digests, signed, locked=True)
-            unreadable = {at for at, digest in digests.items() if digest == UNREADABLE}
-            if not known.digests and found.wrong != frozenset():
-                known = replace(known, offset=offset, digests=digests)
-        self.contents = replace(
-            known,
-            wrong=known.wrong | (found.wrong or frozenset()),
-            unreadable=known.unreadable | unreadable,
-            undecided=found.wrong is None,
-            unverified=known.unverified or found.unverified,
-            doubt=found.doubt,
-        )
-        self.judge(self.looks)
-        if self._options.kept and found.wrong:
-            await all_of(self._keep(at, offset) for at in found.wrong)
-
-    async def _keep(self, at: int, offset: int) -> None:
-        change = requests.Change(
-            action="keep-range",
-            kept=self._options.kept,
-            path=self.path,
-            gfid=self._gfid,
-            inode=self.looks[at].inode,
-            offset=offset,
-        )
-        await self._bricks.ask(self.subvol.bricks[at], change, list[str])
-
-    async def _consult_signatures(self, size: int) -> None:
-        """Read the whole copies for their digests, and let valid bitrot signatures decide."""
-        before = {at: self.looks[at].changed_ns for at in self._copies}
-        copies = [at for at in self._copies if at not in (self.contents or Contents()).unreadable]
-        self.sums = dict(zip(copies, await all_of(map(self._sum, copies)), strict=True))
-        wrong = frozenset(at for at, summed in self.sums.items() if summed.matches is False)
-        right = {at: summed.digest for at, summed in self.sums.items() if summed.matches}
-        decided = wrong and len(wrong) + len(right) == len(copies)
-        if self.subvol.shape.kind == "replicate" and len(set(right.values())) != 1:
-            decided = False
-        if self.contents is None or self.is_chosen:
-            return
-        if decided and (self.contents.undecided or wrong - self.contents.wrong):
-            await self._compare(size, wrong)
-            if before != {at: self.looks[at].changed_ns for at in self._copies}:
-                raise Busy("a client changed the file while its signatures were being verified")
-        undecided = self.contents.undecided or bool(wrong - self.contents.wrong)
-        self.contents = replace(self.contents, matching=frozenset(right), undecided=undecided)
-        self.judge(self.looks)
-
-    async def _sum(self, at: int) -> Summed:
+    async def _sum(self, file: File, at: int) -> Summed:
         brick, restart = self.subvol.bricks[at], True
         while True:
-            request = requests.Sum(gfid=self._gfid, path=self.path, restart=restart)
+            request = requests.Sum(gfid=file.entries[at].gfid, path=self.path, restart=restart)
             if (summed := await self._bricks.ask(brick, request, Summed)).digest:
                 return summed
             restart = False
             await self._bricks.pace(brick, size=summed.bytes_read)
+
+
+def _size(file: File) -> int:
+    return max(entry.size for entry in file.entries.values())
+
+
+def _change_times(file: File) -> list[int]:
+    return [look.changed_ns for look in file.copies.values() if not file.is_directory]

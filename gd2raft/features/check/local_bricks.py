@@ -5,10 +5,11 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.scan import workers
+from gd2raft.gluster.scan import usage_counts, workers
 from gd2raft.gluster.scan.requests import Setup
 
 
@@ -28,6 +29,7 @@ class LocalBricks:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._workers: dict[tuple[str, str], workers.Worker] = {}
+        self._spares = workers.Spares()
 
     async def answer(self, volume: model.Volume, question: Question) -> WorkerReply:
         self._workers = {key: w for key, w in self._workers.items() if not w.has_exited}
@@ -47,8 +49,10 @@ class LocalBricks:
                 dispersed=volume.kind == "disperse",
                 login=await brick_connection.login_of(self._context, volume, brick),
                 pid=status.pid,
+                granular=bool(truth(volume.options.get("cluster.granular-entry-heal", "off"))),
+                usage_version=usage_counts.version_of(volume),
             )
-            self._workers.setdefault(key, workers.Worker(setup))
+            self._workers.setdefault(key, workers.Worker(setup, self._spares))
         return WorkerReply(await self._workers[key].ask(question.request))
 
 

@@ -18,6 +18,7 @@ from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.cases import Finding
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.queries.kind import Sender
 
 PAGE_MAX, PAGE_BYTES_MAX = 1000, 2 << 20
 
@@ -79,13 +80,13 @@ QUERY = Query("check-problems", _page, Wanted, members_only=True)
 
 
 async def fetch(
-    context: FeatureContext, volume: model.Volume, peer_id: str, run: str, progress: CheckProgress
+    sender: Sender, volume: model.Volume, peer_id: str, run: str, progress: CheckProgress
 ) -> list[Finding]:
     """Return a run's findings. If its peer cannot provide them, return those of the summary."""
     findings: list[Finding] = []
     while (left := progress.problem_count - len(findings)) > 0:
         wanted = Wanted(run, len(findings), left)
-        replies = await QUERY.send(context, volume, wanted, peers=[peer_id])
+        replies = await QUERY.send(sender, volume, wanted, peers=[peer_id])
         if not (more := replies.values.get(peer_id, Lines([])).findings):
             rest = progress.problems[len(findings) :]
             return findings + [Finding(exchanged(problem.path), problem) for problem in rest]

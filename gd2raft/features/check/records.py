@@ -3,6 +3,7 @@
 Keys, below features/check/:
     runs/VOLUME         Run, the latest check or repair
     schedules/VOLUME    Schedule
+    signing/VOLUME      Signing, once bitrot detection has been enabled
 """
 
 from __future__ import annotations
@@ -21,16 +22,20 @@ from gd2raft.features.check.damage_records import DamageSummary
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
+SIGNING = f"{model.FEATURES}check/signing/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
-KEPT_DAYS = 14
 
 Stage = Literal["files", "nameless", "earlier", "repair"]
 
 
 class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """The run before the current one. Its problems stand until they have been examined again."""
+    """The run before the current one. Its problems stand until they have been examined again.
+
+    `whole` means that they come from a check of the whole volume. `healing` has the places that it
+    left to self-heal, and `heal_gap` is its reason about them, if that list is complete.
+    """
 
     id: str
     peer_id: str
@@ -38,6 +43,7 @@ class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     whole: bool = False
     heal_gap: str = ""
     damage: DamageSummary | None = None
+    healing: tuple[str, ...] = ()
 
 
 class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -46,15 +52,18 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     peer_id: The peer that carries it out, and that keeps the full list of its problems.
     layout: Identifies the bricks that the volume had when the run began.
     paths: The files and directories that it is limited to, as the user typed them.
-    source: The id of the brick whose copies the administrator has declared to be good.
+    source: The ids of the bricks that the administrator has chosen, separated by commas.
+    proven_only: A repair leaves out whatever needs a person's judgement.
+    whole: A repair comes from a check of the whole volume.
     rate: The limit in bytes per second for each brick, or 0.
     then_repair: A repair begins when this check ends.
     stopping: Why the run must end early.
     absent: The ids of the bricks that are left out because they are offline.
-    stage, item, after: The phase, the index of the path, brick or problem, and the last path or
-        gfid that is done.
+    stage, phase, item, after: The stage, the phase of a repair, the index of the path, brick, step
+        or problem, and the last path or gfid that is done.
     offsets: How far large files have been found equal, by path.
     healing, healing_path: The number of files that were left to self-heal, and the first of them.
+    healing_places: The first of those files, as paths on the bricks.
     checked, deep_checked: When the last complete check and the last complete deep check ended.
     """
 
@@ -65,16 +74,20 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     progress: CheckProgress
     paths: tuple[str, ...] = ()
     source: str = ""
+    proven_only: bool = False
+    whole: bool = False
     rate: int = 0
     then_repair: bool = False
     stopping: str = ""
     absent: tuple[str, ...] = ()
     stage: Stage = "files"
+    phase: int = 0
     item: int = 0
     after: str = ""
     offsets: dict[str, int] = {}
     healing: int = 0
     healing_path: str = ""
+    healing_places: tuple[str, ...] = ()
     heal_gap: str = ""  # The entry of `progress.incomplete` about those files.
     earlier: Earlier | None = None
     checked: float = 0.0
@@ -96,14 +109,15 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         """Describe this run for its successor. One that was cut off passes on its predecessor."""
         if self.earlier and self.standing is not self.progress:
             return replace(self.earlier, damage=_with_damage_of(self.earlier, self))
-        whole = not self.paths and not self.progress.incomplete
+        whole = not self.paths and set(self.progress.incomplete) <= {self.heal_gap}
         return Earlier(
             id=self.id,
             peer_id=self.peer_id,
             progress=self.progress,
-            whole=whole,
-            heal_gap=self.heal_gap,
             damage=_with_damage_of(self, self.earlier),
+            whole=self.whole if self.progress.action == "repair" else whole,
+            heal_gap=self.heal_gap if len(self.healing_places) == self.healing else "",
+            healing=self.healing_places,
         )
 
 
@@ -130,7 +144,14 @@ class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True
         return {self.quick, self.deep} - {""}
 
 
-KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
+class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`interrupted` means that bitrot detection has been off at some time since it was first on."""
+
+    volume: str
+    interrupted: bool = False
+
+
+KEY_SPACES = (KeySpace(SIGNING, Signing), KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
 
 
 def run_of(view: model.View, volume: str) -> Run | None:

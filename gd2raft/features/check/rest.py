@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Sequence
 from datetime import datetime
@@ -10,10 +11,15 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
+from gd2raft.core.copies.plan import Wish
+from gd2raft.core.plan import Request
+from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import schedules
+from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
-from gd2raft.features.check import commands, problem_lists, records
-from gd2raft.features.check.records import KEPT_DAYS, Run, Schedule
+from gd2raft.features.check import commands, plans, problem_lists, records
+from gd2raft.features.check.plans import RepairPlan
+from gd2raft.features.check.records import Run, Schedule
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind
@@ -60,6 +66,14 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     deep_checked: datetime | None
     kept_days: int
     schedule: CheckScheduleInfo | None
+
+
+class RepairPlanRequest(Request, frozen=True, kw_only=True):
+    """`paths` and `source` are those of the repair."""
+
+    volume: str
+    paths: tuple[VolumeText, ...] = ()
+    source: VolumeText = ""
 
 
 def report(
@@ -114,6 +128,31 @@ async def _problems(call: Call, volume: model.Volume, run: Run, offset: int) -> 
     wanted = problem_lists.Wanted(run.id, offset, count)
     replies = await problem_lists.QUERY.send(call, volume, wanted, peers=[run.peer_id])
     return [each.problem for page in replies.values.values() for each in page.findings] or summary
+
+
+@ROUTES.read(
+    "POST /v1/volumes/{volume}/repair/plan",
+    "volume-repair-plan",
+    RepairPlan,
+    role="operator",
+    request=RepairPlanRequest,
+    parameters=(),
+    errors=(400, 404),
+)
+async def get_plan(call: Call) -> Reply:
+    """List the actions that a repair would perform for the problems of the latest check."""
+    request = await call.parsed(RepairPlanRequest)
+    await call.api.linearizable(call.limits.catch_up_s)
+    volume = lookup.volume(view := call.view(), call.fields["volume"])
+    paths = commands.paths_of(request.paths)
+    source = commands.source_of(view, volume, request.source, paths)
+    run = records.run_of(view, volume.name)
+    if run is None or run.is_running or run.layout != records.layout_of(volume):
+        return Reply(body=plans.shown(view, volume, "", [], Wish()))
+    check = run.as_earlier()
+    findings = await problem_lists.fetch(call, volume, check.peer_id, check.id, check.progress)
+    wish = plans.wish(volume, check, paths, source, proven_only=False)
+    return Reply(body=await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish))
 
 
 @ROUTES.read(f"GET {commands.PATH}-schedule", "check-schedule-get", CheckScheduleInfo)

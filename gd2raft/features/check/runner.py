@@ -63,7 +63,7 @@ async def _carry_out(context: FeatureContext, name: str, run_id: str) -> None:
     if len(findings) < count:  # The list is lost, for example with a restored state directory.
         blank = replace(run.progress, counts={}, problems=(), repairable=0, files=0, size=0)
         stage = "repair" if run.stage == "repair" else "files"
-        run, findings = replace(run, progress=blank, stage=stage, item=0, after=""), []
+        run, findings = replace(run, progress=blank, stage=stage, phase=0, item=0, after=""), []
     if (old := run.earlier) is not None:
         earlier = await problem_lists.fetch(context, volume, old.peer_id, old.id, old.progress)
     tally = Tally(context.view(), volume, run, earlier)
@@ -229,6 +229,7 @@ def _repair_after(check: Run) -> Run:
         item=0,
         healing=0,
         healing_path="",
+        healing_places=(),
         earlier=check.as_earlier(),
     )
     return commands.as_repair(fresh)

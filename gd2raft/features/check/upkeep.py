@@ -20,9 +20,16 @@ async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, flo
     run, volume = records.run_of(view, name), view.volume(name)
     if run is not None and run.is_running and not run.paths and run.progress.deep >= deep:
         return  # The running check serves this period too.
-    if schedule.repair and volume is not None and not heal_blockers.disabling_option(volume):
+    if (
+        schedule.repair
+        and volume
+        and commands.can_repair(view, volume)
+        and not heal_blockers.disabling_option(volume)
+    ):
         check = "deep" if deep else "quick"
-        repair = commands.VolumeRepair(volume=name, check=check, rate_limit=schedule.rate)
+        repair = commands.VolumeRepair(
+            volume=name, check=check, proven_only=True, rate_limit=schedule.rate
+        )
         await context.run_command(commands.REPAIR.name, repair, COMMAND_S)
     else:
         request = commands.VolumeCheck(volume=name, deep=deep, rate_limit=schedule.rate)

@@ -4,21 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import stat
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Collection,
+    Mapping,
+)
 from functools import partial
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.copies import distribution
-from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, position, shard_of
-from gd2raft.core.copies.verdicts import below_same_parent, look_alike
+from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, is_within, position, shard_of
+from gd2raft.core.copies.evidence import look_alike
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner, Probe
-from gd2raft.features.check.file_exam import Options
+from gd2raft.features.check.file_exam import FileExam, Options
 from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.merge import all_of, windows
+from gd2raft.gluster.scan.merge import Window, all_of, windows
 
 LOOKS_AT_ONCE = 50
 
@@ -57,17 +64,41 @@ class Walk:
     ) -> None:
         self._examiner, self._bricks, self._deep = examiner, examiner.bricks, deep
         self._offsets, self._unreadable = offsets, unreadable
+        self._moves: set[tuple[tuple[int, ...], str]] = set()
 
-    async def files(self, top: str, after: str = "") -> AsyncGenerator[Stretch, None]:
-        start = requests.ListPage(top=top, after=after, deep=self._deep)
-        async for window in windows(self._page, self._bricks.online, start):
-            triage = await asyncio.to_thread(
-                sort_out, self._bricks.sets, window.entries, self._deep
-            )
+    async def files(
+        self, top: str, after: str = "", *, below: bool = False
+    ) -> AsyncGenerator[Stretch, None]:
+        """Examine a path and its contents, or with `below` only its contents."""
+        async for window, triage in self._windows(top, top if below else after):
             within = await all_of(self._in_set(subvol, triage) for subvol in self._bricks.sets)
-            found = [pair for pairs in within for pair in pairs] + await self._across(triage)
-            cases = sorted(await self._examiner.confirmed(found), key=lambda c: position(c.place))
+            found = await self._places(triage, [exam for exams in within for exam in exams])
+            cases = [c for c in await self._examiner.confirmed(found) if self._is_news(c)]
+            cases = [case for case in cases if not self._is_below_misnamed(case.place)]
             yield Stretch(cases, window.end, triage.files, triage.size, window.fraction)
+
+    async def differing(self, top: str) -> AsyncIterator[str]:
+        """Yield the paths below a directory whose listings differ, from the top down."""
+        async for _, triage in self._windows(top, top):
+            paths = {*triage.spread, *(path for each in triage.differing for path in each)}
+            for path in sorted(paths, key=position):
+                yield path
+
+    async def healing(self, top: str) -> AsyncIterator[tuple[BrickSet, list[str]]]:
+        """Yield the paths that self-heal has yet to finish with, some at a time."""
+        async for _, triage in self._windows(top):
+            for subvol in self._bricks.sets:
+                paths = await self._still_differing(subvol, triage.differing[subvol.number])
+                exams = [await self._exam(subvol, path, contents=False) for path in paths]
+                if healing := [exam.path for exam in exams if exam and exam.outcome.healing]:
+                    yield subvol, healing
+
+    async def _windows(
+        self, top: str, after: str = ""
+    ) -> AsyncIterator[tuple[Window[model.Brick], Triage]]:
+        start, sets = requests.ListPage(top=top, after=after, deep=self._deep), self._bricks.sets
+        async for window in windows(self._page, self._bricks.online, start):
+            yield window, await asyncio.to_thread(sort_out, sets, window.entries, self._deep)
 
     async def _page(self, brick: model.Brick, wanted: requests.ListPage) -> requests.Page:
         page = await self._bricks.ask(brick, wanted, requests.Page)
@@ -76,19 +107,46 @@ class Walk:
         await self._bricks.pace(brick, files=len(page.entries), size=page.bytes_read)
         return page
 
-    async def _in_set(self, subvol: BrickSet, triage: Triage) -> list[tuple[Probe, Case]]:
-        large = triage.large[subvol.number]
+    def _is_news(self, case: Case) -> bool:
+        """Note misnamed directories. Each of them shows under both of its names."""
+        moves = {(v.bad, v.target) for v in case.judgement.verdicts if v.remedy == "move"}
+        is_news = not moves or not moves <= self._moves
+        self._moves |= moves
+        return is_news
+
+    def _is_below_misnamed(self, path: str) -> bool:
+        """Return whether a path is in a directory that must be renamed before it can be compared."""
+        tops = (top for _, target in self._moves for top in target.split("\0"))
+        return any(path != top and is_within(path, top) for top in tops)
+
+    def _options(self, path: str) -> Options:
+        advance = partial(self._offsets.__setitem__, path)
+        return Options(deep=self._deep, offset=self._offsets.get(path, 0), advance=advance)
+
+    async def _exam(self, subvol: BrickSet, path: str, *, contents: bool = True) -> FileExam | None:
+        def attempt() -> Awaitable[FileExam]:
+            return FileExam(self._bricks, subvol, path, self._options(path)).run(contents=contents)
+
+        return await self._examiner.patiently(path, attempt)
+
+    async def _in_set(self, subvol: BrickSet, triage: Triage) -> list[FileExam]:
+        """Return the exams that have found something in one set."""
         differing = await self._still_differing(subvol, triage.differing[subvol.number])
-        found = []
-        for path in dict.fromkeys((*differing, *large)):
-            options = Options(
-                deep=self._deep,
-                offset=self._offsets.get(path, 0),
-                advance=partial(self._offsets.__setitem__, path),
-            )
-            probe = self._examiner.within(subvol, path, options)
-            if case := await probe():
-                found.append((probe, case))
+        paths = dict.fromkeys((*differing, *triage.large[subvol.number]))
+        exams = [await self._exam(subvol, p) for p in paths if not self._is_below_misnamed(p)]
+        return [exam for exam in exams if exam and (exam.outcome.verdicts or exam.outcome.healing)]
+
+    async def _places(self, triage: Triage, exams: list[FileExam]) -> list[tuple[Probe, Case]]:
+        """Examine the suspect paths in all sets together, from the top down."""
+        done: dict[str, list[FileExam]] = {path: [] for path in await self._spread(triage)}
+        for exam in exams:
+            done.setdefault(exam.path, []).append(exam)
+        found, examiner = [], self._examiner
+        for path in sorted(done, key=position):
+            options = self._options(path)
+            first = partial(examiner.examine, path, options, done[path])
+            if (case := await examiner.patiently(path, first)) and not case.is_implied:
+                found.append((examiner.probe(path, options), case))
         return found
 
     async def _still_differing(self, subvol: BrickSet, paths: list[str]) -> list[str]:
@@ -96,7 +154,7 @@ class Walk:
         left = []
         for first in range(0, len(paths), LOOKS_AT_ONCE):
             some = paths[first : first + LOOKS_AT_ONCE]
-            request = requests.LookAt(paths=some, deep=self._deep)
+            request = requests.LookAt(paths=some, deep=True)
             try:
                 answers = await self._bricks.ask_set(subvol, request, list[Look])
             except requests.Impossible:
@@ -104,27 +162,35 @@ class Walk:
                 continue
             await all_of(self._bricks.pace(subvol.bricks[at], files=len(some)) for at in answers)
             for number, path in enumerate(some):
-                looks = below_same_parent({at: each[number] for at, each in answers.items()})
-                entries = {at: look.entry for at, look in looks.items() if look.entry}
-                if entries and not (
-                    look_alike(subvol.shape, entries, len(looks))
-                    and not self._is_large(entries.values())
-                ):
+                looks = {at: each[number] for at, each in answers.items()}
+                if not await self._is_sound(subvol, path, looks):
                     left.append(path)
         return left
 
-    def _is_large(self, entries: Iterable[Entry]) -> bool:
-        return self._deep and any(entry.size > RANGE_BYTES for entry in entries)
+    async def _is_sound(self, subvol: BrickSet, path: str, looks: dict[int, Look]) -> bool:
+        """Return whether a path is flawless on the bricks that have its directory, and they suffice."""
+        awaited = await self._bricks.awaited(subvol, path, looks)
+        placed = {at: look for at, look in looks.items() if look.parent and at not in awaited}
+        entries = {at: k.entry for at, k in looks.items() if k.entry and at not in awaited}
+        if not entries:
+            return True
+        lacking = len(placed) + len(awaited) < len(looks)
+        if lacking and len(placed) < subvol.shape.quorum():
+            return False
+        unread = (self._deep or lacking) and any(e.size > RANGE_BYTES for e in entries.values())
+        return (
+            entries.keys() == placed.keys()
+            and look_alike(subvol.shape, entries, len(placed))
+            and not unread
+        )
 
-    async def _across(self, triage: Triage) -> list[tuple[Probe, Case]]:
+    async def _spread(self, triage: Triage) -> list[str]:
+        """Return the paths about which the sets may disagree, and the shards that may be remnants."""
         if not self._bricks.is_whole:
             return []
         files = await self._bricks.resolve(list(triage.shards)) if triage.shards else {}
-        lost = (
-            path for gfid, paths in triage.shards.items() if gfid not in files for path in paths
-        )
-        probes = map(self._examiner.across, dict.fromkeys((*triage.spread, *lost)))
-        return [(probe, case) for probe in probes if (case := await probe())]
+        lost = (g for g in triage.shards if all(k.deleting for k in files.get(g, {}).values()))
+        return [*triage.spread, *(path for gfid in lost for path in triage.shards[gfid])]
 
     async def shards(self, path: str) -> AsyncIterator[Stretch]:
         """Examine the further shards of a file, which are stored in another directory."""
@@ -136,17 +202,22 @@ class Walk:
             for first in range(1, count + 1, LOOKS_AT_ONCE):
                 numbers = range(first, min(count + 1, first + LOOKS_AT_ONCE))
                 options = Options(deep=self._deep)
-                probes = (self._examiner.probes(f"/.shard/{gfid}.{n}", options) for n in numbers)
-                yield Stretch(await self._examiner.lasting(p for each in probes for p in each), "")
+                probes = (self._examiner.probe(f"/.shard/{gfid}.{n}", options) for n in numbers)
+                yield Stretch(await self._examiner.lasting(probes), "")
 
-    async def nameless(self, brick: model.Brick, after: str) -> AsyncIterator[Stretch]:
+    async def nameless(
+        self, brick: model.Brick, after: str, known: Collection[str]
+    ) -> AsyncIterator[Stretch]:
         """Find the files on a brick that have no name. A quick check reads only self-heal's list."""
-        subvol = next(each for each in self._bricks.sets if brick in each.bricks)
         while True:
             wanted = requests.ListNameless(after=after, everything=self._deep)
             found = await self._bricks.ask(brick, wanted, requests.Nameless)
             await self._bricks.pace(brick, files=found.examined // 4)
-            probes = (self._examiner.nameless(subvol, gfid) for gfid in found.gfids)
+            probes = (
+                self._examiner.probe(f"<gfid:{g}>", Options(deep=False))
+                for g in found.gfids
+                if g not in known
+            )
             yield Stretch(await self._examiner.lasting(probes), found.after)
             if not (after := found.after):
                 return
@@ -164,6 +235,8 @@ def sort_out(sets: list[BrickSet], listed: Mapping[model.Brick, list[Entry]], de
             first = spread.setdefault(path, {})[subvol.number] = next(iter(entries.values()))
             if not look_alike(subvol.shape, entries, len(subvol.online)):
                 triage.differing[subvol.number].append(path)
+            if any(entry.miscounted for entry in entries.values()):
+                triage.spread.append(path)
             if deep and stat.S_ISREG(first.mode):
                 triage.size += first.size * subvol.shape.fragments
                 if first.size > RANGE_BYTES:
@@ -175,7 +248,7 @@ def sort_out(sets: list[BrickSet], listed: Mapping[model.Brick, list[Entry]], de
         ordinary = len(entries) == 1 and not any(
             e.placement or e.is_directory for e in entries.values()
         )
-        if len(sets) > 1 and not ordinary and distribution.judge(xlators, entries):
+        if len(sets) > 1 and not ordinary and distribution.needs_look(xlators, entries):
             triage.spread.append(path)
     triage.files = len(spread)
     return triage

@@ -1,219 +1,296 @@
 """The changes that a repair makes directly on a brick's disk.
 
-Nothing is deleted. Whatever is removed or is about to be overwritten goes to a directory below
-.glusterfs/gd2-kept, whose file `index` has one line of JSON for each item.
+Each one first confirms that the name still leads to the inode that was examined. Whatever is
+removed or is about to be overwritten is kept (keeping.py). A directory is removed only when it is
+empty, so no change can take a file with it that the plan did not name.
 """
 
 from __future__ import annotations
 
 import contextlib
 import errno
-import json
 import os
 import stat
 import uuid
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Callable, Collection, Iterator
 
-from gd2raft.core.copies.entries import RANGE_BYTES, readable
-from gd2raft.core.volumes.brick_layout import KEPT
-from gd2raft.gluster.scan import digests, flags, handles
-from gd2raft.gluster.scan.requests import CHANGED, Busy, Change, Impossible, Setup
-from gd2raft.gluster.scan.tree import GFID, Tree, attribute, directory_link, gfid_of, status_of
+import msgspec
 
-TREE_ENTRIES_MAX = 2000
-"""The largest directory with gfids that can be set aside while clients wait for its lock."""
+from gd2raft.core.copies.entries import readable
+from gd2raft.gluster.scan import (
+    attributes,
+    digests,
+    directories,
+    flags,
+    handles,
+    links,
+    usage_counts,
+)
+from gd2raft.gluster.scan.attributes import AFR, BIT_ROT, LINK_TO
+from gd2raft.gluster.scan.directories import Refresh
+from gd2raft.gluster.scan.keeping import Keeper
+from gd2raft.gluster.scan.reader import Reader
+from gd2raft.gluster.scan.requests import CHANGED, Busy, Change, Impossible
+from gd2raft.gluster.scan.tree import GFID, GFID2PATH, Tree, gfid_of, status_of
+
 IN_USE = "a client has the file open; close it, for example by stopping its VM, and repair again"
+OLDER_PEER = "a repair requires gd2raft 1.0.0 on all peers of the volume"
+OF_ANOTHER_FILE = (GFID2PATH, "trusted.pgfid.", AFR, BIT_ROT, usage_counts.PREFIX)
+"""A file that was copied within a brick has these attributes of the original."""
+PROMOTED_MODE = 0o600
+"""A link file does not record the mode of its file."""
+
+
+class Place(msgspec.Struct, frozen=True):
+    """A name on the brick. `parent` is the gfid of its directory."""
+
+    change: Change
+    name: bytes
+    parent: str
+    keeper: Keeper
 
 
 class Changes:
-    def __init__(self, tree: Tree, setup: Setup) -> None:
-        self._tree, self._setup = tree, setup
+    def __init__(self, tree: Tree, reader: Reader, brick_pid: int, refresh: Refresh) -> None:
+        self._tree, self._reader, self._pid, self._refresh = tree, reader, brick_pid, refresh
+        self._at_name: dict[str, Callable[[Place], list[str] | None]] = {
+            "unprotect": self._unprotect,
+            "remove": self._remove,
+            "remove-shard": self._remove_shard,
+            "remove-copy": self._remove_copy,
+            "adopt": self._label,
+            "merge": self._label,
+            "label": self._label,
+            "link": self._link,
+            "relink": self._relink,
+            "name": self._name,
+            "create": self._create,
+            "attributes": self._attributes,
+            "promote": self._promote,
+            "unmark": self._unmark,
+        }
 
     def apply(self, change: Change) -> list[str]:
-        """Make a change, and return the paths that clients must now look up to recreate them."""
-        if change.action == "remove-nameless":
-            self._remove_nameless(change)
-            return []
-        with self._tree.parent_of(change.path) as (directory, base):
-            name = f"/proc/self/fd/{directory}/".encode() + base  # The working directory changes.
+        keeper = Keeper(self._tree, change)
+        if change.action == "keep-range":
+            with self._reader.file(change.path, change.gfid) as file:
+                keeper.range(file)
+        elif change.action == "remove-nameless":
+            self._remove_nameless(change, keeper)
+        elif change.action == "move":
+            old, new = change.path.split("\0")
+            directories.move(self._tree, keeper, old, new, change.gfid, self._refresh)
+        elif change.action not in self._at_name:
+            raise Impossible(OLDER_PEER)
+        else:
+            return self._apply_at_name(change, keeper)
+        return []
+
+    def _apply_at_name(self, change: Change, keeper: Keeper) -> list[str]:
+        with self._tree.located(change.path) as (directory, name):
             status = None if directory is None else status_of(name)
             if directory is None or (status.st_ino if status else 0) != change.inode:
                 raise Busy(CHANGED)
-            if change.action == "make-room":
-                return self._make_room(change, name, status)
-            if change.action == "unprotect":
-                self._note(change, "flags", {"flags": flags.protecting(name if status else b".")})
-                flags.unprotect(name if status else b".")
-                return []
-            assert status is not None
-            if change.action == "keep-range":
-                self._keep_range(change, name)
-            elif change.action == "keep-attributes":
-                self._note(change, "attributes", _attributes(name, status))
-            elif change.action == "link":
-                self._link(name, status, gfid_of(directory))
-            elif gfid_of(name) != change.gfid:
-                raise Busy(CHANGED)
-            else:
-                self._set_aside(change, [change.path], _own_handles(self._tree, name, change.gfid))
-        return []
+            place = Place(change, name, gfid_of(directory), keeper)
+            others = self._at_name[change.action](place)
+            os.fsync(directory)
+            if place.parent and change.path != "/":
+                self._refresh(place.parent, os.path.basename(name))
+        return others or []
 
-    def _kept(self, change: Change) -> bytes:
-        path = self._tree.path + f"/{KEPT}/{os.path.basename(change.kept)}".encode()
-        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
-        os.makedirs(path, 0o700, exist_ok=True)
-        return path
+    def _unprotect(self, place: Place) -> None:
+        name = place.name if place.change.inode else os.path.dirname(place.name) + b"/."
+        place.keeper.note("flags", flags=flags.protecting(name))
+        flags.unprotect(name)
 
-    def _note(self, change: Change, what: str, more: dict[str, Any]) -> None:
-        line = {"path": readable(change.path), "gfid": change.gfid, "kept": what, **more}
-        with open(self._kept(change) + b"/index", "a") as index:
-            index.write(json.dumps(line) + "\n")
-            index.flush()
-            os.fsync(index.fileno())
-
-    def _keep_range(self, change: Change, name: bytes) -> None:
-        """Copy a range to the same offset of a sparse file."""
-        with digests.reading(name) as file:
-            if file is None or not (data := os.pread(file, RANGE_BYTES, change.offset)):
-                return
-        target = f"{change.gfid}.ranges"
-        descriptor = os.open(
-            self._kept(change) + b"/" + target.encode(), os.O_WRONLY | os.O_CREAT, 0o600
-        )
-        with open(descriptor, "wb") as kept:
-            kept.seek(change.offset)
-            kept.write(data)
-            kept.flush()
-            os.fsync(descriptor)
-        self._note(change, "range", {"file": target, "offset": change.offset, "size": len(data)})
-
-    def _link(self, name: bytes, status: os.stat_result, parent_gfid: str) -> None:
-        gfid = gfid_of(name)
-        handle = self._tree.handle(gfid)
-        os.makedirs(os.path.dirname(handle), 0o700, exist_ok=True)
-        if not stat.S_ISDIR(status.st_mode):
-            self._require_closed(gfid, deleted_only=True)
-            os.link(name, handle, follow_symlinks=False)
+    def _remove(self, place: Place) -> None:
+        """Remove a name. Its file goes too, unless it has another name here or is `wanted` elsewhere."""
+        name, status, gfid = place.name, os.lstat(place.name), gfid_of(place.name)
+        is_directory, is_own = stat.S_ISDIR(status.st_mode), links.leads_to(self._tree, gfid, name)
+        if is_directory and os.listdir(name):
+            raise Impossible("the directory is not empty; repair what is in it first")
+        if (
+            not is_directory
+            and status.st_nlink > 1
+            and (status.st_nlink > 2 or place.change.wanted)
+        ):
+            place.keeper.note("name", last=False)  # A kept link would pin the file for ever.
+            os.unlink(name)
+            if is_own:
+                links.forget_name(self._tree.handle(gfid), place.parent, name)
             return
-        if old := status_of(handle):
-            if not stat.S_ISLNK(old.st_mode):
-                raise Impossible(f"{os.fsdecode(handle)} is not a symbolic link; move it away")
-            if (other := self._tree.directory_path(gfid)) and self._tree.gfid_at(other) == gfid:
-                raise Impossible(f"the directory {readable(other)} has the same gfid")
-            os.unlink(handle)
-        os.symlink(directory_link(parent_gfid, os.path.basename(name)), handle)
+        self._set_aside(place, [name, *[self._tree.handle(gfid)] * is_own])
+        if is_own:
+            links.unlist(self._tree, gfid)
 
-    def _make_room(self, change: Change, name: bytes, status: os.stat_result | None) -> list[str]:
-        """Clear the way for self-heal to create the file `gfid` under this name."""
-        if status is None:
-            self._require_closed(change.gfid, deleted_only=True)
-            return [change.path]
-        own, handle = gfid_of(name), self._tree.handle(change.gfid)
-        if own != change.gfid and self._leads_here(change, name, status):
-            self._note(change, "attributes", _attributes(name, status))
-            os.setxattr(name, GFID, uuid.UUID(change.gfid).bytes, follow_symlinks=False)
-            for stray in _handles_of_file(self._tree, status, own):
-                os.unlink(stray)
-            return []
-        if own != change.gfid:
-            self._set_aside(change, [change.path], _own_handles(self._tree, name, own))
-            return [change.path]
-        recorded = [path for path in self._tree.names_of(name) if self._tree.gfid_at(path) == own]
-        paths, linked = sorted({change.path, *recorded}), status_of(handle)
-        if status.st_nlink > len(paths) + bool(linked and linked.st_ino == status.st_ino):
+    def _remove_shard(self, place: Place) -> None:
+        """Remove a shard of a deleted file. A brick that is too full to keep it gets the space."""
+        name, gfid, status = place.name, gfid_of(place.name), os.lstat(place.name)
+        names = [name, *[self._tree.handle(gfid)] * links.leads_to(self._tree, gfid, name)]
+        if stat.S_ISREG(status.st_mode) and not digests.has_data(name):
+            _release_space(name)
+        try:
+            place.keeper.set_aside(names)
+        except OSError as error:
+            if error.errno != errno.ENOSPC or not place.change.expendable:
+                raise
+            for each in reversed(names):
+                os.unlink(each)
+        links.unlist(self._tree, gfid)
+
+    def _remove_copy(self, place: Place) -> list[str]:
+        """Remove a copy with all its names, so that it can be created again. Return those names."""
+        change, tree = place.change, self._tree
+        status, handle = os.lstat(place.name), tree.handle(change.gfid)
+        recorded = [p for p in tree.names_of(place.name) if tree.gfid_at(p) == change.gfid]
+        paths = sorted({change.path, *recorded})
+        if status.st_nlink > len(paths) + links.leads_to(tree, change.gfid, place.name):
             raise Impossible("the file has hard links whose names are unknown")
-        self._set_aside(change, paths, [handle] if linked else [])
-        return paths
+        with contextlib.ExitStack() as stack:
+            names = [stack.enter_context(tree.located(path))[1] for path in paths]
+            self._set_aside(place, [*names, *[handle] * bool(status_of(handle))])
+        self._refresh(change.gfid, b"")  # The brick process remembers a mark of bitrot detection.
+        return [path for path in paths if path != change.path]
 
-    def _leads_here(self, change: Change, name: bytes, status: os.stat_result) -> bool:
-        """Return whether the right gfid's handle is this file, so that only its label is wrong."""
-        if stat.S_ISDIR(status.st_mode):
-            return self._tree.directory_path(change.gfid) == change.path
-        handle = status_of(self._tree.handle(change.gfid))
-        return handle is not None and handle.st_ino == status.st_ino
-
-    def _remove_nameless(self, change: Change) -> None:
+    def _remove_nameless(self, change: Change, keeper: Keeper) -> None:
         if (found := handles.resolve(self._tree, change.gfid)) is not None:
             if found.named:
                 raise Busy("the file has a name again")
-            self._set_aside(change, [], [self._tree.handle(change.gfid)])
-        for index in handles.INDICES:
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{index}/{change.gfid}", dir_fd=self._tree.root)
+            inodes = [os.lstat(handle := self._tree.handle(change.gfid)).st_ino]
+            keeper.set_aside([handle], lambda: self._require_closed(inodes))
+        links.unlist(self._tree, change.gfid)
 
-    def _set_aside(self, change: Change, paths: list[str], links: list[bytes]) -> None:
-        """Move names and handles to the kept directory, or move nothing if a client uses them."""
-        place = uuid.uuid4().hex[:12]
-        os.mkdir(kept := self._kept(change) + b"/" + place.encode())
-        self._note(change, "file", {"directory": place})
-        with contextlib.ExitStack() as directories, contextlib.ExitStack() as undo:
-            sources: list[tuple[int | None, bytes]] = [(None, link) for link in links]
-            sources += [directories.enter_context(self._tree.parent_of(path)) for path in paths]
-            inodes = {os.lstat(name, dir_fd=directory).st_ino for directory, name in sources}
-            self._require_closed("", inodes)
-            for number, (directory, name) in enumerate(sources):
-                target = b"%s/%s" % (kept, os.path.basename(name))
-                target += b".%d" % number if status_of(target) else b""
-                os.rename(name, target, src_dir_fd=directory)
-                undo.callback(os.rename, target, name, dst_dir_fd=directory)
-                if change.action == "remove" and directory and gfid_of(target) != change.gfid:
-                    raise Busy("a client has just begun to use the file")
-            self._require_closed("", inodes)  # Opening a file takes no lock.
-            undo.pop_all()
+    def _set_aside(self, place: Place, names: list[bytes]) -> None:
+        inodes = [os.lstat(name).st_ino for name in names]
+        # Opening a file takes no lock, so it is confirmed again afterwards.
+        place.keeper.set_aside(names, lambda: self._require_closed(inodes))
 
-    def _require_closed(
-        self, gfid: str, inodes: set[int] | None = None, *, deleted_only: bool = False
-    ) -> None:
-        """Raise Busy if the brick has the file open, since its writes would miss the new copy."""
-        device = os.fstat(self._tree.root).st_dev
-        for link, status in _open_files(self._setup.pid):
-            if status.st_dev == device and status.st_ino in (inodes or ()):
-                raise Busy(IN_USE)
-            if deleted_only and status.st_dev == device and status.st_nlink == 0:
-                with contextlib.suppress(OSError):
-                    if os.getxattr(link, GFID) == uuid.UUID(gfid).bytes:
-                        raise Busy(IN_USE)
-
-
-def _open_files(pid: int) -> Iterator[tuple[str, os.stat_result]]:
-    for number in os.listdir(f"/proc/{pid}/fd"):
-        with contextlib.suppress(OSError):
-            yield f"/proc/{pid}/fd/{number}", os.stat(f"/proc/{pid}/fd/{number}")
-
-
-def _own_handles(tree: Tree, name: bytes, gfid: str) -> list[bytes]:
-    """Return the handles that must go with a name, including those of a directory's contents."""
-    found = _handles_of_file(tree, status := os.lstat(name), gfid)
-    for directory, subdirectories, files in os.walk(name) if stat.S_ISDIR(status.st_mode) else ():
-        for child in (os.path.join(directory, each) for each in (*subdirectories, *files)):
-            if (inner := gfid_of(child)) and not gfid:
-                raise Impossible("the directory contains files of the volume")
-            found += _handles_of_file(tree, os.lstat(child), inner)
-        if len(found) > TREE_ENTRIES_MAX:
-            raise Impossible(
-                f"the directory has more than {TREE_ENTRIES_MAX} files; rebuild the brick with "
-                "`gd2 volume reset-brick` instead"
+    def _label(self, place: Place) -> None:
+        """Give a file or a directory a gfid, whether it has none or a wrong one."""
+        name, gfid, old = place.name, place.change.gfid, gfid_of(place.name)
+        if not place.parent:
+            raise Impossible("its directory must be repaired first")
+        is_own = links.leads_to(self._tree, old, name)
+        if old:
+            place.keeper.attributes(name)
+        if place.change.action == "adopt" and not is_own:
+            attributes.remove(
+                name, (k for k in attributes.keys(name) if k.startswith(OF_ANOTHER_FILE))
             )
-    return found
+        if stat.S_ISDIR(os.lstat(name).st_mode):
+            directories.relabel(self._tree, name, place.parent, gfid)
+        else:
+            links.set_gfid(name, gfid)
+            self._link(place)
+            if is_own and old != gfid:
+                os.unlink(self._tree.handle(old))
+        if old:
+            self._refresh(old, b"")
+
+    def _link(self, place: Place) -> None:
+        name, gfid = place.name, gfid_of(place.name)
+        handle = links.free_handle(self._tree, gfid)
+        if stat.S_ISDIR(os.lstat(name).st_mode):
+            if (other := self._tree.home_of(gfid)) not in ("", place.change.path):
+                raise Impossible(f"the directory {readable(other)} has the same gfid")
+            if (old := status_of(handle)) and not stat.S_ISLNK(old.st_mode):
+                place.keeper.set_aside([handle])  # A copy that followed symbolic links leaves this.
+            links.point_handle(self._tree, gfid, place.parent, name)
+            return
+        if not links.leads_to(self._tree, gfid, name):
+            self._clear_handle(place, gfid)
+            os.link(name, handle, follow_symlinks=False)
+        links.record_name(name, place.parent, name)
+
+    def _clear_handle(self, place: Place, gfid: str) -> None:
+        self._require_no_deleted_copy(gfid)
+        if status_of(handle := self._tree.handle(gfid)):
+            self._set_aside(place, [handle])
+
+    def _relink(self, place: Place) -> None:
+        """Replace a name by a hard link to the file that clients read and write."""
+        handle = self._tree.handle(place.change.gfid)
+        os.link(handle, spare := links.spare_name(self._tree), follow_symlinks=False)
+        links.record_name(handle, place.parent, place.name)
+        place.keeper.set_aside([place.name], move=_link_to)
+        os.rename(spare, place.name)
+
+    def _name(self, place: Place) -> None:
+        handle = self._tree.handle(place.change.gfid)
+        os.link(handle, place.name, follow_symlinks=False)
+        links.record_name(handle, place.parent, place.name)
+
+    def _create(self, place: Place) -> None:
+        """Create a copy without data. It gets its name last, so no client sees it half made."""
+        change, wanted, tree = place.change, place.change.attributes, self._tree
+        assert wanted is not None
+        if stat.S_ISDIR(wanted.mode):
+            if other := tree.home_of(change.gfid):
+                raise Impossible(f"the directory {readable(other)} has the same gfid")
+            os.mkdir(spare := links.spare_name(tree), 0o700)
+        elif stat.S_ISLNK(wanted.mode):
+            os.symlink(wanted.link_target, spare := links.spare_name(tree))
+        else:
+            os.mknod(spare := links.spare_name(tree), stat.S_IFMT(wanted.mode), wanted.device)
+        attributes.write_new(spare, wanted, stale=change.stale)
+        links.set_gfid(spare, change.gfid)
+        if stat.S_ISDIR(wanted.mode):
+            links.point_handle(tree, change.gfid, place.parent, place.name)
+            os.rename(spare, place.name)
+            return
+        self._clear_handle(place, change.gfid)
+        os.rename(spare, links.free_handle(tree, change.gfid))
+        self._name(place)
+
+    def _attributes(self, place: Place) -> None:
+        assert place.change.attributes is not None
+        place.keeper.attributes(place.name)
+        attributes.write(place.name, place.change.attributes)
+
+    def _promote(self, place: Place) -> None:
+        place.keeper.attributes(place.name)
+        attributes.remove(place.name, [LINK_TO])
+        attributes.set_mode(place.name, PROMOTED_MODE)
+
+    def _unmark(self, place: Place) -> None:
+        """Clear the mark of bitrot detection. The brick process forgets it once the file is gone."""
+        name, gfid = place.name, place.change.gfid
+        self._require_closed([place.change.inode])
+        place.keeper.attributes(name)
+        attributes.remove(name, (key for key in attributes.keys(name) if key.startswith(BIT_ROT)))
+        os.unlink(handle := self._tree.handle(gfid))
+        try:
+            self._refresh(gfid, b"")
+        finally:
+            os.link(name, handle, follow_symlinks=False)
+
+    def _require_closed(self, inodes: Collection[int]) -> None:
+        """Raise Busy if the brick has the file open, since its writes would miss the new copy."""
+        if any(status.st_ino in inodes for _, status in self._open_files()):
+            raise Busy(IN_USE)
+
+    def _require_no_deleted_copy(self, gfid: str) -> None:
+        for link in (link for link, status in self._open_files() if status.st_nlink == 0):
+            with contextlib.suppress(OSError):
+                if os.getxattr(link, GFID) == uuid.UUID(gfid).bytes:
+                    raise Busy(IN_USE)
+
+    def _open_files(self) -> Iterator[tuple[str, os.stat_result]]:
+        device = os.fstat(self._tree.root).st_dev
+        for number in os.listdir(f"/proc/{self._pid}/fd"):
+            with contextlib.suppress(OSError):
+                if (status := os.stat(link := f"/proc/{self._pid}/fd/{number}")).st_dev == device:
+                    yield link, status
 
 
-def _handles_of_file(tree: Tree, status: os.stat_result, gfid: str) -> list[bytes]:
-    """Return a file's handle, unless it has none or needs it for another name."""
-    if not gfid or (handle := status_of(path := tree.handle(gfid))) is None:
-        return []
-    if not stat.S_ISDIR(status.st_mode):
-        return [path] if handle.st_ino == status.st_ino and status.st_nlink == 2 else []
-    try:
-        return [path] if os.stat(path).st_ino == status.st_ino else []
-    except OSError as error:
-        return [path] if error.errno == errno.ELOOP else []
+def _link_to(name: bytes, target: bytes) -> None:
+    """Keep a file without taking its name away, so that another can replace it in one step."""
+    os.link(name, target, follow_symlinks=False)
 
 
-def _attributes(name: bytes, status: os.stat_result) -> dict[str, Any]:
-    keys = os.listxattr(name, follow_symlinks=False)
-    return {
-        "mode": f"{stat.S_IMODE(status.st_mode):04o}",
-        "owner": f"{status.st_uid}:{status.st_gid}",
-        "xattrs": {key: attribute(name, key).hex() for key in keys},
-    }
+def _release_space(name: bytes) -> None:
+    """Free the space that was reserved for a file to which nothing was ever written."""
+    with open(os.open(name, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "wb") as file:
+        size = os.fstat(file.fileno()).st_size
+        file.truncate(0)
+        file.truncate(size)

@@ -16,8 +16,7 @@ from collections.abc import Iterator
 import xxhash
 
 from gd2raft.core.copies.contents import PLANE_BITS, PLANES, Piece
-from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE
-from gd2raft.gluster.scan.requests import Summed
+from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE, Summed
 from gd2raft.gluster.scan.tree import GONE, attribute
 
 ZERO_RUN = bytes(4)
@@ -73,6 +72,13 @@ def pieces(file: int, offset: int, ends: list[int], *, fragment: bool) -> list[P
 def _zeros(data: bytes) -> list[int]:
     chunks = (data[at : at + CHUNK_BYTES] for at in range(0, len(data), CHUNK_BYTES))
     return [len(ZERO_RUN) * chunk.count(ZERO_RUN) if any(chunk) else len(chunk) for chunk in chunks]
+
+
+def has_data(name: bytes) -> bool:
+    """Return whether a name is a regular file that is more than a hole."""
+    with contextlib.suppress(OSError), reading(name) as file:
+        return file is not None and os.lseek(file, 0, os.SEEK_DATA) >= 0
+    return False
 
 
 def is_hole(file: int, offset: int) -> bool:

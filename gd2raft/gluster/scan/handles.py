@@ -2,20 +2,30 @@
 
 from __future__ import annotations
 
+import contextlib
 import heapq
 import itertools
 import os
 import re
 import stat
+import time
 from collections.abc import Iterator
 
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
 from gd2raft.gluster.scan.requests import ListNameless, Nameless, Resolved
-from gd2raft.gluster.scan.tree import Tree, gfid_of, opened, sorted_names, status_of
+from gd2raft.gluster.scan.tree import (
+    Tree,
+    gfid_of,
+    opened,
+    recorded_entries,
+    sorted_names,
+    status_of,
+)
 
 INDICES = (INDEX, DIRTY_INDEX)
-BEING_DELETED = (".glusterfs/unlink", ".shard/.remove_me")
-"""These list deleted files that are still open, or whose shards are still being removed."""
+STILL_OPEN, LOSING_SHARDS = ".glusterfs/unlink", ".shard/.remove_me"
+"""These list deleted files that are still open, and those whose shards a client is to remove."""
+SEARCH_S = 20.0
 EXAMINED_MAX, FOUND_MAX = 5000, 200
 _GFID = re.compile(r"(?!00000000-0000)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -24,18 +34,44 @@ def is_indexed(tree: Tree, gfid: str) -> bool:
     return any(status_of(f"{index}/{gfid}", tree.root) for index in INDICES)
 
 
+def has_names(tree: Tree, gfid: str) -> bool:
+    """Return whether the brick has recorded which names of a directory need self-heal."""
+    return status_of(f".glusterfs/indices/entry-changes/{gfid}", tree.root) is not None
+
+
 def resolve(tree: Tree, gfid: str) -> Resolved | None:
     """Find a file by its gfid, and return None if the brick does not have it."""
     if (status := status_of(handle := tree.handle(gfid))) is None:
-        deleting = any(status_of(f"{place}/{gfid}", tree.root) for place in BEING_DELETED)
-        return Resolved(True) if deleting else None
+        if status_of(f"{STILL_OPEN}/{gfid}", tree.root):
+            return Resolved(True)
+        shards = status_of(f"{LOSING_SHARDS}/{gfid}", tree.root) and status_of(".shard", tree.root)
+        return Resolved(True, deleting=shards.st_mtime_ns) if shards else None
     try:
         is_directory = stat.S_ISLNK(status.st_mode) and not gfid_of(handle)
         paths = [tree.directory_path(gfid) or ""] if is_directory else tree.names_of(handle)
+        entries = recorded_entries(handle)
+        if is_directory:
+            entries = ["/".join(os.readlink(handle).decode("latin-1").split("/")[-2:])]
+        is_file = not is_directory and stat.S_IMODE(status.st_mode) != stat.S_ISVTX
     except FileNotFoundError:
         return None
     path = next((path for path in paths if path and tree.gfid_at(path) == gfid), "")
-    return Resolved(bool(path) or status.st_nlink > 1, path)
+    return Resolved(bool(path) or status.st_nlink > 1, path, tuple(entries), is_file)
+
+
+def mislabelled(tree: Tree) -> dict[int, str]:
+    """Return by inode the gfids of the links whose files have another gfid on them, or none.
+
+    On a large brick the search ends early.
+    """
+    deadline, found = time.monotonic() + SEARCH_S, {}
+    for gfid in itertools.takewhile(lambda _: time.monotonic() < deadline, _all_files(tree, "")):
+        with contextlib.suppress(FileNotFoundError):
+            if (status := os.lstat(handle := tree.handle(gfid))).st_nlink > 1 and gfid_of(
+                handle
+            ) != gfid:
+                found[status.st_ino] = gfid
+    return found
 
 
 def nameless(tree: Tree, wanted: ListNameless) -> Nameless:
@@ -49,13 +85,20 @@ def nameless(tree: Tree, wanted: ListNameless) -> Nameless:
         if (
             status
             and status.st_nlink == 1
-            and (stat.S_ISREG(status.st_mode) or is_indexed(tree, gfid))
+            and (not stat.S_ISLNK(status.st_mode) or _is_file_or_indexed(tree, gfid))
         ):
             resolved = resolve(tree, gfid)
             found += [gfid] if resolved and not resolved.named else []
         if examined >= EXAMINED_MAX or len(found) >= FOUND_MAX:
             return Nameless(found, gfid, examined)
     return Nameless(found, "", examined)
+
+
+def _is_file_or_indexed(tree: Tree, gfid: str) -> bool:
+    """Tell a user's symbolic link, which has a gfid on it, from the link of a directory."""
+    with contextlib.suppress(FileNotFoundError):
+        return bool(gfid_of(tree.handle(gfid))) or is_indexed(tree, gfid)
+    return False
 
 
 def _listed(root: int, path: str, after: str) -> Iterator[str]:

@@ -3,19 +3,31 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import stat
 import struct
 import time
 from collections.abc import Generator, Iterator
-from typing import Any
 
 import xxhash
+from msgspec.structs import replace
 
-from gd2raft.core.copies.entries import DIRTY, RANGE_BYTES, Entry, Fault, Look, Marks, readable
-from gd2raft.core.volumes.brick_layout import handle_of, is_internal
+from gd2raft.core.copies.entries import (
+    DATA,
+    DIRTY,
+    NAMES,
+    RANGE_BYTES,
+    Entry,
+    Fault,
+    Look,
+    Marks,
+    readable,
+)
+from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.gluster.scan import digests, flags, handles
+from gd2raft.gluster.scan import digests, flags, handles, usage_counts
+from gd2raft.gluster.scan.attributes import AFR, EC_CONFIG, LAYOUT, LINK_TO, is_compared
 from gd2raft.gluster.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 from gd2raft.gluster.scan.tree import (
     GONE,
@@ -23,7 +35,9 @@ from gd2raft.gluster.scan.tree import (
     attribute,
     directory_link,
     gfid_of,
+    is_hidden,
     opened,
+    recorded_entries,
     sorted_names,
     status_of,
 )
@@ -34,16 +48,8 @@ PAGE_READ_BYTES_MAX = 8 << 20
 PAGE_FILE_BYTES_MAX = 1 << 30
 """In a deep check, this also counts large files, because progress is stored after each page."""
 PAGE_S = 1.0
-AFR = "trusted.afr."
-LAYOUT, LINK_TO = "trusted.glusterfs.dht", "trusted.glusterfs.dht.linkto"
-COMPARED = (
-    "user.",
-    "system.posix_acl_",
-    "security.capability",
-    "security.NTACL",
-    "trusted.glusterfs.shard.",
-)
-"""The extended attributes that must be equal on all copies. Others are private to a brick."""
+RESERVE = 0.01
+"""The share of a brick that GlusterFS keeps free by default."""
 TRACES = ("trusted.gfid2path.", "trusted.glusterfs.", AFR, "trusted.ec.")
 
 Walk = Generator[Entry, None, None]
@@ -56,6 +62,10 @@ class Reader:
         self._next: ListPage | None = None
         self._fraction, self._bytes_read = 0.0, 0
         self._errors: list[str] = []
+
+    def close(self) -> None:
+        if self._walk is not None:
+            self._walk.close()
 
     def page(self, wanted: ListPage) -> Page:
         if self._walk is None or wanted != self._next:
@@ -86,7 +96,7 @@ class Reader:
                 return
             entry = self._entry(wanted.top, name, gfid_of(directory), wanted.deep)
             if entry is not None and not wanted.after:
-                yield entry
+                yield self._with_counts(entry)
             if entry is not None and entry.is_directory:
                 top = wanted.top.rstrip("/")
                 after = wanted.after[len(top) :].split("/")[1:]
@@ -107,25 +117,33 @@ class Reader:
                 if directory is None:
                     return
                 gfid, first = gfid_of(directory), after[0] if after else ""
-                if first and (path or not is_internal(first)):
+                if first and (path or not is_hidden(first)):
                     name, inner = first.encode("latin-1"), (span[0], 0.0)
                     yield from self._below(
                         directory, name, f"{path}/{first}", after[1:], deep, inner
                     )
                 for text, place, share in sorted_names(directory, first):
-                    if not path and is_internal(text):
+                    if not path and is_hidden(text):
                         continue
                     name, self._fraction = text.encode("latin-1"), span[0] + span[1] * place
                     os.fchdir(directory)
                     if (entry := self._listed(f"{path}/{text}", name, gfid, deep)) is None:
                         continue
+                    if entry.path == "/lost+found" and not entry.gfid:  # It is the file system's.
+                        continue
                     inner = (self._fraction, span[1] * share)
-                    yield entry
+                    yield self._with_counts(entry)
                     if entry.is_directory:
                         yield from self._below(directory, name, entry.path, [], deep, inner)
         except OSError as error:
             if error.errno not in GONE:
                 self._errors.append(f"{readable(path or '/')}: {error.strerror}")
+
+    def _with_counts(self, entry: Entry) -> Entry:
+        version = self._setup.usage_version if entry.is_directory else 0
+        if version and usage_counts.miscount(self._tree, entry.path, version):
+            return replace(entry, miscounted=True)
+        return entry
 
     def _listed(self, path: str, name: bytes, parent_gfid: str, deep: bool) -> Entry | None:
         try:
@@ -144,7 +162,7 @@ class Reader:
             if status.st_rdev:
                 attributes += f":{status.st_rdev}"
             for key in sorted(keys):
-                if key.startswith(COMPARED):
+                if is_compared(key):
                     attributes += f" {key!r}={attribute(name, key).hex()}"
                 elif key.startswith(AFR):
                     accuses = accuses or (key != AFR + DIRTY and any(attribute(name, key)))
@@ -164,6 +182,7 @@ class Reader:
                 placement,
                 fault or self._handle_fault(name, status, gfid, parent_gfid),
                 accuses,
+                attribute(name, EC_CONFIG).hex() if self._setup.dispersed else None,
             )
         except OSError as error:
             if error.errno not in GONE:
@@ -193,46 +212,122 @@ class Reader:
             return "" if file is None else digests.of_range(file, 0, fragment=self._setup.dispersed)
 
     def look(self, path: str, *, deep: bool) -> Look:
-        with self._tree.parent_of(path) as (directory, name):
+        with self._tree.located(path) as (directory, name):
             if directory is None:
-                return Look()
+                return Look(free=self._free())
             parent = ROOT_GFID if path == "/" else gfid_of(directory)
-            details = {}
-            if (entry := self._entry(path, name, parent, deep)) is not None:
-                try:
-                    details = self._details(name, entry)
-                except FileNotFoundError:
-                    entry = None
-            return Look(
-                entry=entry,
+            found = Look()
+            if entry := self._entry(path, os.path.basename(name), parent, deep):
+                with contextlib.suppress(FileNotFoundError):
+                    found = self._named(name, entry, parent, deep)
+            os.fchdir(directory)
+            return replace(
+                found,
                 parent=parent,
-                immutable=bool(flags.protecting(name if entry else b".")),
+                immutable=bool(flags.protecting(name if found.entry else b".")),
                 parent_version=attribute(directory, "trusted.ec.version")[:8].hex().lstrip("0"),
                 parent_marks=marks_of(b"."),
-                **details,
+                parent_indexed=self._is_listed(b".", parent),
+                free=self._free(),
             )
 
-    def _details(self, name: bytes, entry: Entry) -> dict[str, Any]:
+    def look_by_gfid(self, path: str, gfid: str, *, deep: bool) -> Look:
+        """Describe the file with this gfid as a copy of `path`, unless it is a directory."""
+        handle = self._tree.handle(gfid)
+        with contextlib.suppress(FileNotFoundError):
+            entry = self._entry(path, handle, "", deep)
+            # A link without a gfid counts only if a name leads to it. A directory's has none.
+            if entry and (entry.gfid == gfid or os.lstat(handle).st_nlink > 1):
+                found = self._details(handle, entry)
+                return replace(found, by_gfid=True, names=os.lstat(handle).st_nlink - 1)
+        return Look()
+
+    def _named(self, name: bytes, entry: Entry, parent: str, deep: bool) -> Look:
+        """Describe the file that clients reach through a name."""
+        found, fault = self._details(name, entry), entry.fault
+        marked: Fault = fault if fault == "bad-file" else ""
+        if marked:
+            fault = self._handle_fault(name, os.lstat(name), entry.gfid, parent)
+        if (fault or entry.is_directory) and entry.gfid and self._is_borrowed(entry):
+            own = replace(entry, gfid="", fault=marked, accuses=False)
+            return replace(found, entry=own, marks={}, indexed=False)
+        if fault == "other-handle":
+            handle = self._tree.handle(entry.gfid)
+            linked = self._entry(entry.path, handle, "", deep)
+            if linked is not None and linked.identity == entry.identity:
+                used = self._details(handle, replace(linked, fault=linked.fault or fault))
+                differs = (entry.size, entry.digest) != (linked.size, linked.digest)
+                newer = found.modified > used.modified and (differs or not entry.digest)
+                return replace(used, inode=found.inode, name_is_newer=newer)
+            return replace(found, entry=replace(entry, fault=marked or "no-handle"))
+        links = os.lstat(name).st_nlink
+        unlinked = fault == "no-handle" or not entry.gfid
+        if unlinked and not entry.is_directory and links > max(1, len(recorded_entries(name))):
+            return replace(found, former_gfid=self._mislabelled.get(found.inode, ""))
+        return replace(found, names=1 if entry.is_directory else max(1, links - 1))
+
+    @functools.cached_property
+    def _mislabelled(self) -> dict[int, str]:
+        return handles.mislabelled(self._tree)
+
+    def _is_borrowed(self, entry: Entry) -> bool:
+        """Return whether an entry has the gfid of another one on this brick, as after `cp -a`."""
+        if entry.is_directory:
+            return self._tree.home_of(entry.gfid) not in ("", entry.path)
+        handle = self._tree.handle(entry.gfid)
+        if (status := status_of(handle)) is None or status.st_nlink == 1:
+            return False
+        names = self._tree.names_of(handle)
+        return bool(names) and entry.path not in names
+
+    def _details(self, name: bytes, entry: Entry) -> Look:
         status, keys = os.lstat(name), os.listxattr(name, follow_symlinks=False)
         block = int.from_bytes(attribute(name, "trusted.glusterfs.shard.block-size")[:8])
-        size = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
-        return {
-            "marks": marks_of(name),
-            "indexed": bool(entry.gfid) and handles.is_indexed(self._tree, entry.gfid),
-            "served": any(key.startswith(TRACES) for key in keys),
-            "signed": "trusted.bit-rot.signature" in keys,
-            "owner": f"{stat.S_IMODE(status.st_mode):04o} {status.st_uid}:{status.st_gid}",
-            "inode": status.st_ino,
-            "modified": status.st_mtime,
-            "changed_ns": status.st_ctime_ns,
-            "shards": max(0, size - 1) // block if block else 0,
-        }
+        length = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
+        return Look(
+            entry=entry,
+            marks=marks_of(name),
+            indexed=self._is_listed(name, entry.gfid),
+            served=any(key.startswith(TRACES) for key in keys),
+            signed="trusted.bit-rot.signature" in keys,
+            owner=f"{stat.S_IMODE(status.st_mode):04o} {status.st_uid}:{status.st_gid}",
+            inode=status.st_ino,
+            modified=status.st_mtime,
+            changed_ns=status.st_ctime_ns,
+            shards=max(0, length - 1) // block if block else 0,
+            length=length,
+            allocated=status.st_blocks * 512 if digests.has_data(name) else 0,
+        )
+
+    def _is_listed(self, name: bytes, gfid: str) -> bool:
+        """Return whether self-heal has a file on its list, and knows enough to heal it."""
+        if not (gfid and handles.is_indexed(self._tree, gfid)):
+            return False
+        counts = [each for client, each in marks_of(name).items() if client != DIRTY]
+        by_record = any(c[NAMES] for c in counts) and not any(c[DATA] for c in counts)
+        return not (self._setup.granular and by_record) or handles.has_names(self._tree, gfid)
+
+    def _free(self) -> int:
+        disk = os.fstatvfs(self._tree.root)
+        return max(0, int((disk.f_bavail - disk.f_blocks * RESERVE) * disk.f_frsize))
+
+    @contextlib.contextmanager
+    def copy(self, path: str, gfid: str) -> Iterator[bytes]:
+        """Yield the name of the copy that a Look has described. Raises Busy if it is gone."""
+        handle = self._tree.handle(gfid)
+        if gfid and status_of(handle) and gfid_of(handle) == gfid:
+            yield handle
+            return
+        with self._tree.located(path) as (directory, name):
+            if directory is None or not status_of(name) or gfid not in ("", gfid_of(name)):
+                raise Busy(CHANGED)
+            yield name
 
     @contextlib.contextmanager
     def file(self, path: str, gfid: str) -> Iterator[int]:
-        """Open a regular file for reading. Raises Busy unless it has this gfid."""
-        with self._tree.parent_of(path) as (directory, name), digests.reading(name) as file:
-            if directory is None or file is None or gfid_of(file) != gfid:
+        """Open a copy of a regular file for reading."""
+        with self.copy(path, gfid) as name, digests.reading(name) as file:
+            if file is None:
                 raise Busy(CHANGED)
             yield file
 

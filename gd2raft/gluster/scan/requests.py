@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 import msgspec
 
 from gd2raft.core.copies.entries import Entry
@@ -13,12 +11,17 @@ CHANGED = "the file was renamed or replaced while it was being examined"
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """The brick that a worker serves. `login` and `pid` describe its process, if it has one."""
+    """The brick that a worker serves. `login` and `pid` describe its process, if it has one.
+
+    `granular` means that self-heal heals only those names of a directory that it has on record.
+    """
 
     path: str
     dispersed: bool = False
     login: Login | None = None
     pid: int = 0
+    usage_version: int = 0
+    granular: bool = False
 
 
 class Request(msgspec.Struct, frozen=True, kw_only=True, tag=True):
@@ -46,10 +49,11 @@ class Page(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LookAt(Request, frozen=True, kw_only=True):
-    """Returns a Look for each path."""
+    """Returns a Look for each path, or with `gfid` for that file, whatever its name is."""
 
     paths: list[str]
     deep: bool = False
+    gfid: str = ""
 
 
 class Digest(Request, frozen=True, kw_only=True):
@@ -83,12 +87,31 @@ class Sum(Request, frozen=True, kw_only=True):
     restart: bool
 
 
-class Summed(msgspec.Struct, frozen=True):
-    """`digest` is empty until the end. `matches` is None without a current bitrot signature."""
+class Read(Request, frozen=True, kw_only=True):
+    """Returns the bytes of one range of a file that has no gfid."""
 
-    digest: str = ""
-    matches: bool | None = None
-    bytes_read: int = 0
+    path: str
+    offset: int
+
+
+class Describe(Request, frozen=True, kw_only=True):
+    """Returns the Attributes of a copy."""
+
+    gfid: str
+    path: str
+
+
+class Attributes(msgspec.Struct, frozen=True, kw_only=True):
+    """What another brick needs to make a copy of a file, apart from its data."""
+
+    mode: int
+    uid: int
+    gid: int
+    size: int = 0
+    device: int = 0
+    times_ns: tuple[int, int] = (0, 0)
+    link_target: bytes = b""
+    extended: dict[str, bytes] = {}
 
 
 class Resolve(Request, frozen=True, kw_only=True):
@@ -98,10 +121,17 @@ class Resolve(Request, frozen=True, kw_only=True):
 
 
 class Resolved(msgspec.Struct, frozen=True):
-    """`path` is empty if it is unknown. A file that is not `named` exists only in .glusterfs."""
+    """`path` is empty if it is unknown. A file that is not `named` exists only in .glusterfs.
+
+    entries: The names that GlusterFS has recorded, each as its directory's gfid, a slash and a name.
+    deleting: While a client is to remove the file's shards, when their directory last changed.
+    """
 
     named: bool
     path: str = ""
+    entries: tuple[str, ...] = ()
+    is_file: bool = False
+    deleting: int = 0
 
 
 class ListNameless(Request, frozen=True, kw_only=True):
@@ -117,6 +147,13 @@ class Nameless(msgspec.Struct, frozen=True):
     gfids: list[str]
     after: str = ""
     examined: int = 0
+
+
+class Count(Request, frozen=True, kw_only=True):
+    """Returns by how much quota's counts of a directory are wrong, or "". `correct` corrects them."""
+
+    path: str
+    correct: bool = False
 
 
 class Acquire(Request, frozen=True, kw_only=True):
@@ -135,22 +172,27 @@ class Mark(Request, frozen=True, kw_only=True):
 
 
 class Change(Request, frozen=True, kw_only=True):
-    """Changes the brick's disk (see changes.py). `kept` names the directory for what it replaces."""
+    """Changes the brick's disk (see changes.py), and returns the other names of a removed file.
 
-    action: Literal[
-        "keep-range",
-        "keep-attributes",
-        "link",
-        "remove",
-        "make-room",
-        "remove-nameless",
-        "unprotect",
-    ]
+    kept: The directory for what it replaces. `last` and `owner` are recorded there.
+    inode: What `path` must lead to, or 0 if it must not exist.
+    stale: Whether a new copy waits for self-heal, instead of being complete.
+    wanted: Whether other bricks have a removed file under another name, so that its data stays.
+    expendable: Whether a shard may be deleted if the brick has no room to keep it.
+    """
+
+    action: str
     kept: str
     path: str = ""
     gfid: str = ""
     inode: int = 0
     offset: int = 0
+    last: bool = False
+    owner: str = ""
+    stale: bool = False
+    wanted: bool = False
+    expendable: bool = False
+    attributes: Attributes | None = None
 
 
 AnyRequest = (
@@ -159,8 +201,11 @@ AnyRequest = (
     | Digest
     | Cut
     | Sum
+    | Read
+    | Describe
     | Resolve
     | ListNameless
+    | Count
     | Acquire
     | Release
     | Mark

@@ -17,9 +17,14 @@ from gd2raft.gluster.inside_volume import inside
 NAMES_IN_MEMORY = 50_000
 """A larger directory is read several times, so that memory does not grow with its size."""
 DEPTH_MAX = 2048
-GFID = "trusted.gfid"
+GFID, GFID2PATH = "trusted.gfid", "trusted.gfid2path."
 GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_NOATIME
+
+
+def is_hidden(name: str) -> bool:
+    """Return whether a name in the root is never part of the volume. Users can have a lost+found."""
+    return is_internal(name) and name != "lost+found"
 
 
 def attribute(file: bytes | int, name: str) -> bytes:
@@ -48,7 +53,7 @@ def status_of(file: bytes | str, directory: int | None = None) -> os.stat_result
 
 
 @contextlib.contextmanager
-def opened(directory: int, name: bytes) -> Iterator[int | None]:
+def opened(directory: int | None, name: bytes) -> Iterator[int | None]:
     """Open a subdirectory, and yield None if there is none."""
     try:
         descriptor = os.open(name, _DIRECTORY, dir_fd=directory)
@@ -107,7 +112,7 @@ class Tree:
             yield self.root, b"."
             return
         *above, name = parts = path.encode("latin-1").split(b"/")[1:]
-        if {b"", b".", b".."}.intersection(parts) or is_internal(parts[0].decode("latin-1")):
+        if {b"", b".", b".."}.intersection(parts) or is_hidden(parts[0].decode("latin-1")):
             yield None, name
             return
         try:
@@ -140,16 +145,31 @@ class Tree:
     def names_of(self, file: bytes) -> list[str]:
         """Return the paths that GlusterFS has recorded on a file, which need not exist."""
         paths = []
-        for key in os.listxattr(file, follow_symlinks=False):
-            if key.startswith("trusted.gfid2path."):
-                parent, _, name = attribute(file, key).decode("latin-1").partition("/")
-                if len(parent) == len(ROOT_GFID) and (above := self.directory_path(parent)):
-                    paths.append(f"{above.rstrip('/')}/{name.rstrip(chr(0))}")
+        for parent, _, name in (entry.partition("/") for entry in recorded_entries(file)):
+            if len(parent) == len(ROOT_GFID) and (above := self.directory_path(parent)):
+                paths.append(f"{above.rstrip('/')}/{name}")
         return sorted(paths)
+
+    def home_of(self, gfid: str) -> str:
+        """Return the path of the directory with this gfid, or "" if its handle leads elsewhere."""
+        path = self.directory_path(gfid)
+        return path if path and self.gfid_at(path) == gfid else ""
+
+    @contextlib.contextmanager
+    def located(self, path: str) -> Iterator[tuple[int | None, bytes]]:
+        """Like parent_of, but yield a name that does not depend on the working directory."""
+        with self.parent_of(path) as (directory, name):
+            yield directory, f"/proc/self/fd/{directory}/".encode() + name
 
     def gfid_at(self, path: str) -> str:
         with self.parent_of(path) as (directory, name):
             return gfid_of(name) if directory is not None and status_of(name) else ""
+
+
+def recorded_entries(file: bytes) -> list[str]:
+    """Return the names on record for a file, each as its directory's gfid, a slash and a name."""
+    keys = (key for key in os.listxattr(file, follow_symlinks=False) if key.startswith(GFID2PATH))
+    return sorted(attribute(file, key).decode("latin-1").rstrip("\0") for key in keys)
 
 
 def directory_link(parent_gfid: str, name: bytes) -> bytes:

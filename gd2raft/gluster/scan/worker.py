@@ -1,6 +1,7 @@
 """The process that reads and repairs one brick. It answers one line of JSON with another.
 
-It exits when the daemon closes its input or stops asking. It also releases its locks on its own, so
+After an empty line it can serve another brick. It exits when the daemon closes its input or stops
+asking. It also releases its locks on its own, so
 that a daemon that hangs cannot keep clients waiting.
 """
 
@@ -12,13 +13,13 @@ import os
 import select
 import sys
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, BinaryIO
 
 import msgspec
 import psutil
 
-from gd2raft.core.copies.entries import RANGE_BYTES
-from gd2raft.gluster.scan import digests, handles, requests
+from gd2raft.core.copies.entries import RANGE_BYTES, Summed
+from gd2raft.gluster.scan import attributes, digests, handles, requests, usage_counts
 from gd2raft.gluster.scan.changes import Changes
 from gd2raft.gluster.scan.reader import Reader
 from gd2raft.gluster.scan.requests import Busy, Impossible, Reply, Setup
@@ -80,6 +81,12 @@ class Session:
             self.drop()
         self.deadline = 0.0
 
+    def refresh(self, gfid: str, name: bytes = b"") -> None:
+        """Make the brick process read a file, or a name in a directory, from the disk again."""
+        connection = self.connection()
+        with contextlib.suppress(OSError):
+            connection.wait(connection.brick.look_up(gfid, name))
+
     def drop(self) -> None:
         if self._connection is not None:
             self._connection.close()
@@ -93,9 +100,16 @@ class Session:
 class Worker:
     def __init__(self, setup: Setup) -> None:
         self._setup, self._tree = setup, Tree(setup.path)
-        self._reader, self._changes = Reader(self._tree, setup), Changes(self._tree, setup)
-        self._whole = digests.WholeFile()
+        self._reader, self._whole = Reader(self._tree, setup), digests.WholeFile()
         self.session = Session(setup)
+        self._changes = Changes(self._tree, self._reader, setup.pid, self.session.refresh)
+
+    def close(self) -> None:
+        """Leave the brick, without keeping a file or a directory of it open."""
+        self.session.drop()
+        self._reader.close()
+        self._tree.close()
+        os.chdir("/")
 
     def reply(self, request: requests.AnyRequest) -> Reply:
         try:
@@ -115,6 +129,8 @@ class Worker:
         match request:
             case requests.ListPage():
                 return self._reader.page(request)
+            case requests.LookAt(gfid=gfid, deep=deep) if gfid:
+                return [self._reader.look_by_gfid(path, gfid, deep=deep) for path in request.paths]
             case requests.LookAt():
                 return [self._reader.look(path, deep=request.deep) for path in request.paths]
             case requests.Digest():
@@ -125,11 +141,19 @@ class Worker:
                     return digests.pieces(file, request.offset, request.ends, fragment=fragment)
             case requests.Sum():
                 return self._sum(request)
+            case requests.Read():
+                with self._reader.file(request.path, "") as file:
+                    return os.pread(file, RANGE_BYTES, request.offset)
+            case requests.Describe():
+                with self._reader.copy(request.path, request.gfid) as name:
+                    return attributes.read(name)
             case requests.Resolve():
                 found = {gfid: handles.resolve(self._tree, gfid) for gfid in request.gfids}
                 return {gfid: each for gfid, each in found.items() if each is not None}
             case requests.ListNameless():
                 return handles.nameless(self._tree, request)
+            case requests.Count():
+                return self._count(request)
             case requests.Acquire():
                 self.session.acquire(request.lock)
             case requests.Release():
@@ -143,6 +167,19 @@ class Worker:
                 return self._changes.apply(request)
         return None
 
+    def _count(self, request: requests.Count) -> str:
+        version = self._setup.usage_version
+        if request.correct and version:
+            try:
+                usage_counts.recount(self._tree, self.session.connection(), request.path, version)
+            except OSError:
+                self.session.drop()
+                raise
+        elif found := usage_counts.miscount(self._tree, request.path, version):
+            error = found.recorded - found.right
+            return f"{error.size:+} bytes, {error.files:+} files, {error.directories:+} directories"
+        return ""
+
     def _digests(self, request: requests.Digest) -> requests.Digests:
         with self._reader.file(request.path, request.gfid) as file:
             offsets = range(
@@ -152,7 +189,7 @@ class Worker:
             values = [digests.of_range(file, at, fragment=self._setup.dispersed) for at in offsets]
             return requests.Digests(values, min(read, os.fstat(file).st_size))
 
-    def _sum(self, request: requests.Sum) -> requests.Summed:
+    def _sum(self, request: requests.Sum) -> Summed:
         if request.restart:
             self._whole = digests.WholeFile()
         with self._reader.file(request.path, request.gfid) as file:
@@ -164,19 +201,35 @@ def main() -> None:
         os.nice(NICENESS)
         psutil.Process().ionice(psutil.IOPRIO_CLASS_BE, IO_PRIORITY)
     sys.setrecursionlimit(DEPTH_MAX)
-    source, sink = sys.stdin.buffer, sys.stdout.buffer
-    worker = Worker(msgspec.json.decode(source.readline(), type=Setup))
-    decoder = msgspec.json.Decoder(requests.AnyRequest)
-    reply = Reply()
+    source = sys.stdin.buffer
+    while setup := _next_line(source):
+        worker = Worker(msgspec.json.decode(setup, type=Setup))
+        if not _serve(worker, source):
+            return
+        worker.close()
+        _send(Reply())
+
+
+def _serve(worker: Worker, source: BinaryIO) -> bool:
+    """Answer the requests about one brick. Return True if an empty line has ended them."""
+    decoder, reply = msgspec.json.Decoder(requests.AnyRequest), Reply()
     while True:
-        sink.write(msgspec.json.encode(reply) + b"\n")
-        sink.flush()
+        _send(reply)
         left_s = max(0.0, worker.session.deadline - time.monotonic())
         if worker.session.deadline and not select.select([source], [], [], left_s)[0]:
             worker.session.drop()
-        if not select.select([source], [], [], IDLE_S)[0] or not (line := source.readline()):
-            return
+        if not (line := _next_line(source)).strip():
+            return bool(line)
         reply = worker.reply(decoder.decode(line))
+
+
+def _next_line(source: BinaryIO) -> bytes:
+    return source.readline() if select.select([source], [], [], IDLE_S)[0] else b""
+
+
+def _send(reply: Reply) -> None:
+    sys.stdout.buffer.write(msgspec.json.encode(reply) + b"\n")
+    sys.stdout.buffer.flush()
 
 
 if __name__ == "__main__":

@@ -14,13 +14,40 @@ from gd2raft.gluster.scan.requests import Reply, Setup
 ANSWER_S = 100.0
 LINE_BYTES_MAX = 8 << 20
 EXIT_S = 5.0
+SPARE_S = 15.0
+"""How long a process without a brick is kept, because a repair often follows its check."""
+
+Process = asyncio.subprocess.Process
+
+
+class Spares:
+    """The processes that have finished with a brick. Starting one costs more than a small check."""
+
+    def __init__(self) -> None:
+        self._idle: dict[Process, asyncio.TimerHandle] = {}
+
+    def add(self, process: Process) -> None:
+        self._idle[process] = asyncio.get_running_loop().call_later(SPARE_S, self._expire, process)
+
+    def take(self) -> Process | None:
+        while self._idle:
+            process, timer = self._idle.popitem()
+            timer.cancel()
+            if process.returncode is None:
+                return process
+        return None
+
+    def _expire(self, process: Process) -> None:
+        del self._idle[process]
+        if process.stdin is not None:
+            process.stdin.close()
 
 
 class Worker:
     """One worker process, which is started again whenever it has exited."""
 
-    def __init__(self, setup: Setup) -> None:
-        self.setup = setup
+    def __init__(self, setup: Setup, spares: Spares) -> None:
+        self.setup, self._spares = setup, spares
         self._process: asyncio.subprocess.Process | None = None
         self._turn = asyncio.Lock()
 
@@ -48,7 +75,7 @@ class Worker:
                     self._hang_up()
 
     async def _start(self) -> None:
-        self._process = await asyncio.create_subprocess_exec(
+        self._process = self._spares.take() or await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "gd2raft.gluster.scan.worker"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -70,7 +97,13 @@ class Worker:
             process.stdin.close()
 
     async def close(self) -> None:
-        """Stop the process, which keeps the brick's file system from being unmounted."""
+        """Make the process leave the brick, whose file system cannot be unmounted until then."""
+        if self._process is not None and not self._turn.locked():
+            with contextlib.suppress(TimeoutError, OSError, EOFError):
+                async with self._turn, asyncio.timeout(EXIT_S):
+                    await self._exchange(b"")
+                    self._spares.add(self._process)
+                    self._process = None
         process = self._process
         self._hang_up()
         if process is not None:

@@ -177,7 +177,7 @@ class Vandal:
         voters = [brick for brick in bricks if not (data and brick.arbiter)]
         if len(voters) > (self.fragments + 1 if kind == "fragment" else 2):
             return Expected(kind, path, frozenset({victim.name}))
-        good = next(brick.name for brick in voters if brick != victim)
+        good = ",".join([brick.name for brick in voters if brick != victim][: self.fragments])
         named = [victim] if kind == "missing" else voters
         return Expected(kind, path, frozenset(brick.name for brick in named), good)
 
@@ -279,9 +279,7 @@ class Vandal:
     def gfid(self) -> Expected:
         victim = self._victim("/d/gfid")
         os.setxattr(victim / "/d/gfid", "trusted.gfid", self.random.randbytes(16))
-        if self.copies == 1:  # Without another copy, the new gfid merely lacks its link.
-            return Expected("gfid-link", "/d/gfid", frozenset({victim.name}))
-        return self._outvoted("gfid", "/d/gfid", victim)
+        return Expected("gfid", "/d/gfid", frozenset({victim.name}))  # Its link is the proof.
 
     def orphan(self) -> Expected:
         bricks, victim = self._set_of("/d/orphan"), self._victim("/d/orphan")
@@ -301,8 +299,7 @@ class Vandal:
 
     def foreign(self) -> Expected:
         ((victim := self._victim("/d/sound")) / "/d/foreign").write_bytes(b"written to the brick")
-        choice = victim.name if self.copies == 1 else None
-        return Expected("foreign", "/d/foreign", frozenset({victim.name}), choice)
+        return Expected("foreign", "/d/foreign", frozenset({victim.name}))
 
     def lacking(self) -> Expected:
         for brick in (bricks := self.random.choice(self.sets)):
@@ -318,7 +315,8 @@ class Vandal:
         self._plant(bricks := self.random.choice(self.sets), "/d/stale_link", stat.S_ISVTX)
         for brick in bricks:
             os.setxattr(brick / "/d/stale_link", "trusted.glusterfs.dht.linkto", b"elsewhere\0")
-        return Expected("link-file", "/d/stale_link", frozenset(brick.name for brick in bricks))
+        lacking = next(each[0].name for each in self.sets if each != bricks)
+        return Expected("lost", "/d/stale_link", frozenset(b.name for b in bricks), lacking)
 
     def mismatched_link(self) -> Expected:
         """Give a link file another gfid than its file has, preferably one that clients use."""

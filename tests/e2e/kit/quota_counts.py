@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from gd2raft.gluster.scan import quota_counts
+from gd2raft.gluster.scan import usage_counts
 from gd2raft.gluster.scan.connection import Connection
 from gd2raft.gluster.scan.tree import Tree
 from gd2raft.sunrpc.brick_access import Login
@@ -63,14 +63,14 @@ class Counted:
         limit = self.pool[0].get(f"/v1/quota/{self.name}/limit", path=path)[0]
         return int(limit["used-bytes"])
 
-    def miscounts(self) -> dict[tuple[int, str], quota_counts.Miscount]:
+    def miscounts(self) -> dict[tuple[int, str], usage_counts.Miscount]:
         """Return what is wrong, by the number of the brick and the path."""
         found = {}
         for number, brick in enumerate(self.bricks):
             with _tree(brick) as tree:
                 for directory in _directories(brick):
                     path = "/" + "/".join(directory.relative_to(brick).parts)
-                    if wrong := quota_counts.miscount(tree, path, 1):
+                    if wrong := usage_counts.miscount(tree, path, 1):
                         found[number, path] = wrong
         return found
 
@@ -79,7 +79,7 @@ class Counted:
         with self.pool[0].machine.network():
             connection = Connection(login, 20)
         with contextlib.closing(connection), _tree(self.bricks[number]) as tree:
-            quota_counts.recount(tree, connection, path, 1)
+            usage_counts.recount(tree, connection, path, 1)
 
     def wait_until_right(self) -> None:
         """Compare every total with the files below it, without the code under test."""
@@ -131,7 +131,7 @@ def _directories(top: Path) -> Iterator[Path]:
 
 
 def _usage(directory: Path) -> tuple[int, ...]:
-    if str(directory).endswith(quota_counts.DRIFTING):
+    if str(directory).endswith(usage_counts.DRIFTING):
         return struct.unpack(">qqq", os.getxattr(directory, SIZE))
     parts = [(0, 0, 1)]
     for child in {child.lstat().st_ino: child for child in _children(directory)}.values():

@@ -4,7 +4,7 @@ import { part } from "./api.js";
 import { h } from "./dom.js";
 import { ago, clock, count, size } from "./format.js";
 import { may } from "./me.js";
-import { act, action, bar, card, loading, prose, status, table, wrapped } from "./parts.js";
+import { act, action, bar, card, dialog, loading, prose, status, table, wrapped } from "./parts.js";
 
 const SHOWN = 10;
 const STATES = { consistent: ["ok", "consistent"], inconsistent: ["bad", "damaged"], incomplete: ["warn", "incomplete"], running: ["", "running"], "never-checked": ["", "never checked"] };
@@ -48,10 +48,28 @@ function buttons(volume, check) {
   return [
     action("Quick check", { title: `Check ${volume.name}`, verb: "Check", text: "This compares the names and attributes of all files, and changes nothing.", run: () => act(path(volume, "check")) }),
     action("Deep check", { title: `Check the contents of ${volume.name}`, verb: "Check", text: "This reads all data at up to 64 MiB/s per brick, and changes nothing.", run: () => act(path(volume, "check"), { deep: true }) }),
-    may("admin") && check["repairable-count"] > 0 && action("Repair", {
-      title: `Repair ${count(check["repairable-count"], "problem")} of ${volume.name}`, verb: "Repair",
-      text: `Each is repaired as the list describes. Whatever is replaced is kept on its brick for ${check["kept-days"]} days.`,
-      run: () => act(path(volume, "repair")),
-    }),
+    may("admin") && check["repairable-count"] > 0 && h("button", { type: "button", onclick: () => repair(volume) }, "Repair"),
   ];
+}
+
+// Show every action of the plan. The daemon refuses the repair if the plan has changed meanwhile.
+async function repair(volume) {
+  const title = `Repair ${volume.name}`;
+  let plan;
+  try { plan = await act(path(volume, "repair/plan")); } catch (error) {
+    dialog({ title, text: `The plan could not be loaded: ${error.message}`, verb: "Try again", run: () => repair(volume) });
+    return;
+  }
+  const item = (file, text) => h("li", {}, h("strong", {}, wrapped(file)), text && h("div", { class: "quiet" }, prose(text)));
+  const list = (head, items) => items.length > 0 && [h("p", {}, head), h("ul", { class: "plan" }, items)];
+  dialog({
+    title, verb: "Repair", danger: plan["given-up"].length > 0,
+    text: `The repair performs ${count(plan.actions.length, "action")} and no others. What it replaces with a better copy is kept on its brick for ${plan["kept-days"]} days.`,
+    fields: [
+      h("ul", { class: "plan" }, plan.actions.map((each) => item(each.path, each.text))),
+      list("It gives up data that exists nowhere else, and keeps it until you purge it:", plan["given-up"].map((file) => item(file))),
+      list("These problems stay open:", plan.open.slice(0, SHOWN).map((each) => item(each.path, each.plan))),
+    ],
+    run: () => act(path(volume, "repair"), { "check-id": plan.check }),
+  });
 }

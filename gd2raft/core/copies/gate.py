@@ -1,0 +1,180 @@
+"""The gate through which every action passes. It states what an action takes out of the volume.
+
+The rules propose actions from whatever evidence they have. The gate looks only at what an action
+would replace and at what would remain, so a rule that is wrong cannot lose a file. An action that
+gives something up needs an administrator's choice.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.core.copies import data, names
+from gd2raft.core.copies.entries import RANGE_BYTES, Look
+from gd2raft.core.copies.evidence import File, SetEvidence
+from gd2raft.core.copies.verdicts import Loss, Verdict
+
+SHORTER = "A repair would shorten the file, and a power cut can shorten several copies alike."
+ZEROS = "A repair would replace data with zeros, which a power cut can leave in several copies."
+ONLY_COPY = "A repair would remove something that exists nowhere else."
+NEWER = "A repair would replace a copy that was written later than the others."
+NO_ROOM = "A brick has too little free space for the repair."
+NO_SOURCE = "The copy cannot serve as the file."
+RISKS: dict[Loss, str] = {"name": ONLY_COPY, "file": ONLY_COPY}
+
+
+def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[Verdict]:
+    """Yield an action with its loss, or without its remedy if it must not run.
+
+    `file` is the file that keeps the name.
+    """
+    if not proposed.remedy:
+        yield proposed
+        return
+    loss, risk, basis = _loss(found, file, proposed)
+    if loss:
+        proposed = replace(proposed, loss=loss, basis=_digest(basis))
+    if refusal := _refusal(found, file, proposed) or ("" if proposed.chosen else risk):
+        yield _withdrawn(found, file, proposed, refusal)
+    elif file is None or _has_room(found, file, proposed):
+        yield proposed
+    elif proposed.remedy == "rebuild" and proposed.kind == "bad-file":
+        yield from _in_place(found, file, proposed)
+    else:
+        yield replace(proposed, remedy="", doubt=NO_ROOM, question="")
+
+
+def _withdrawn(found: SetEvidence, file: File | None, proposed: Verdict, why: str) -> Verdict:
+    bad = proposed.bad
+    if proposed.remedy == "remove" and proposed.question == "names":
+        bad = names.problem(found).bad
+    elif why in (SHORTER, ZEROS, NEWER) and file is not None:
+        bad = tuple(sorted({*proposed.bad, *proposed.good}))
+    return replace(proposed, bad=bad, remedy="", doubt=why, loss="", basis="")
+
+
+def _refusal(found: SetEvidence, file: File | None, proposed: Verdict) -> str:
+    """Return why not even a choice permits an action, or why a doubt needs one."""
+    shape = found.shape
+    if proposed.remedy == "remove" and proposed.directory:
+        # A check lists the contents of a directory one by one only if a minority has it.
+        return ONLY_COPY if len(proposed.bad) >= shape.quorum() else ""
+    if proposed.remedy in ("adopt", "import") and file is not None:
+        in_pieces = any(look.shards for look in file.copies.values())
+        several = proposed.remedy == "import" and len(proposed.bad) > 1 and not proposed.chosen
+        return NO_SOURCE if in_pieces or several else ""
+    # With redundancy 1, no lost fragment could ever be rebuilt from verified data.
+    avoidable = len(shape.clients) > shape.fragments + 1
+    unverified = proposed.doubt == data.UNVERIFIED and avoidable and not proposed.chosen
+    return data.UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
+
+
+def _loss(found: SetEvidence, file: File | None, action: Verdict) -> tuple[Loss, str, object]:
+    """Return what an action gives up, why that needs a choice if it does, and what identifies it."""
+    if action.remedy == "remove":
+        order = ("", "name", "file").index
+        loss = max((_removal(found, file, at) for at in action.bad), key=order)
+        return loss, RISKS.get(loss, ""), [_state(found.looks[at]) for at in action.bad]
+    if file is None:
+        return "", "", None
+    if action.remedy in ("data", "rebuild"):
+        risk = _overwriting(found, file, action)
+        differs = found.shape.is_dispersed or not data.equal_to(
+            found.shape, file, action.good[0]
+        ).issuperset(set(action.bad) - {found.shape.arbiter})
+        basis = file.contents and sorted(file.contents.digests.items()), sorted(file.vote.differing)
+        return "version" if risk or (action.chosen and differs) else "", risk, basis
+    if action.remedy == "attributes" and _hides_data(found, file, action):
+        return "version", SHORTER, [file.copies[at].length for at in action.bad]
+    unwitnessed = data.holders(found.shape, file).keys() <= set(action.bad)
+    if (
+        action.remedy == "relink"
+        and unwitnessed
+        and any(file.copies[at].name_is_newer for at in action.bad)
+    ):
+        return "version", NEWER, [_state(file.copies[at]) for at in action.bad]
+    return "", "", None
+
+
+def _removal(found: SetEvidence, kept: File | None, at: int) -> Loss:
+    """Return what is lost if a brick's entry goes, while the name leads to `kept` or to nothing."""
+    shape, look, file = found.shape, found.looks[at], found.named_at(at)
+    assert file is not None and look.entry is not None
+    if file.is_pointer:
+        return ""
+    if file.is_directory:
+        return "file"
+    lives_on = look.names > 1 or any(k.names for n, k in file.copies.items() if n not in file.named)
+    if kept is None:
+        return "name" if lives_on else "file"
+    if lives_on or names.same_data(shape, kept, file):
+        return ""
+    raw = file.is_foreign and look.entry.size and not look.entry.encoding
+    readable = len(data.holders(shape, file)) >= shape.fragments
+    return "file" if raw or readable or not file.is_regular else ""
+
+
+def _overwriting(found: SetEvidence, file: File, action: Verdict) -> str:
+    entries, source = data.holders(found.shape, file), action.good[0]
+    losers = [at for at in action.bad if at in entries]
+    if found.shape.is_dispersed:
+        if any(data.is_ahead(entries[at], entries[source]) for at in losers):
+            return NEWER
+    elif file.is_regular and any(entries[at].size > entries[source].size for at in losers):
+        return SHORTER
+    return ZEROS if any((source, at) in file.vote.zeros for at in losers) else ""
+
+
+def _hides_data(found: SetEvidence, file: File, action: Verdict) -> bool:
+    """Return whether new attributes would make a file shorter for clients, or a link file."""
+    source, entries = action.good[0], file.entries
+    return any(
+        file.copies[at].length > file.copies[source].length
+        or (entries[source].is_link_file and not entries[at].is_link_file and entries[at].size > 0)
+        for at in action.bad
+        if at != found.shape.arbiter
+    )
+
+
+def room_needed(found: SetEvidence, file: File, action: Verdict, at: int) -> int:
+    """Return how many more bytes a brick holds after an action, including what is kept."""
+    if action.remedy not in ("create", "rebuild", "data") or not file.is_regular:
+        return 0
+    if at == found.shape.arbiter:
+        return 0
+    source = file.copies[action.good[0]].allocated
+    if action.remedy != "data":
+        return source
+    own, ranges = file.copies[at].allocated, file.contents.ranges if file.contents else 0
+    return min(own, ranges * RANGE_BYTES) + max(0, source - own)
+
+
+def _has_room(found: SetEvidence, file: File, action: Verdict) -> bool:
+    rooms = ((at, found.looks[at].free) for at in action.bad)
+    return all(free is None or room_needed(found, file, action, at) <= free for at, free in rooms)
+
+
+def _in_place(found: SetEvidence, file: File, action: Verdict) -> Iterator[Verdict]:
+    """Repair a marked copy where it is, because its brick cannot hold it twice."""
+    bad = action.bad
+    if not found.shape.is_dispersed:
+        bad = tuple(sorted(set(bad) - data.equal_to(found.shape, file, action.good[0])))
+    healing = replace(action, remedy="data", bad=bad)
+    if found.shape.is_dispersed or not _has_room(found, file, healing):
+        yield replace(action, remedy="", doubt=NO_ROOM, question="")
+        return
+    yield from [healing] * bool(bad)
+    yield replace(action, remedy="unmark", loss="", basis="")
+
+
+def _state(look: Look) -> tuple[object, ...]:
+    if look.entry is None or look.entry.is_directory:
+        return (look.inode,)
+    return look.inode, look.entry.size, look.modified, look.entry.digest
+
+
+def _digest(basis: object) -> str:
+    return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

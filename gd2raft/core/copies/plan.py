@@ -1,0 +1,312 @@
+"""The plan of a repair: which actions it performs, in which order, and what stays open.
+
+A check stores the actions of each path for every choice that an administrator could make. The plan
+is a pure function of that list and of the request, so the repair computes the same one that was
+shown. Before it acts, it judges the path again and requires that the plan `covers` the result.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+import posixpath
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core.copies.entries import is_within, position, readable
+from gd2raft.core.copies.evidence import Evidence
+from gd2raft.core.copies.judge import judge
+from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
+
+CHOICES_MAX = 20
+MERGED = "files with different names do not conflict"
+NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
+AFTER_DIRECTORY = "Its directory must be repaired first."
+AFTER_CONTENTS = "The problems in this directory must be repaired first."
+AFTER_CHECK = (
+    "A shard is removed only after a complete check of the whole volume, and when no other problem "
+    "could hide its file."
+)
+NOT_PROVEN = "A schedule repairs only what is proven."
+NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
+
+
+class Option(msgspec.Struct, frozen=True):
+    choice: Choice
+    actions: tuple[Verdict, ...]
+
+    @property
+    def is_additive(self) -> bool:
+        return all(action.remedy in ADDITIVE for action in self.actions)
+
+
+class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A path with problems. `place` is the path on the bricks, and `path` is the user's file.
+
+    actions: What a repair does without a choice. `is_open` means that this leaves a problem.
+    options: What it does with each choice that makes a difference.
+    gfids: Those of the files that the bricks have at this path.
+    unproven: What the next check must know about the data (see data.unproven).
+    hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
+    failed: Whether a repair has already tried it in vain, or skipped it.
+    """
+
+    place: str
+    path: str
+    actions: tuple[Verdict, ...] = ()
+    is_open: bool = False
+    options: tuple[Option, ...] = ()
+    gfids: tuple[str, ...] = ()
+    unproven: tuple[str, ...] = ()
+    hides_shards: bool = False
+    failed: bool = False
+
+    @property
+    def merges(self) -> bool:
+        return any(action.remedy == "merge" for action in self.actions)
+
+    def kept(self) -> Site:
+        """Return the site with the option that keeps everything, as in a merged directory."""
+        option = next((each for each in self.options if each.is_additive), None)
+        if not self.is_open or option is None:
+            return self
+        actions = tuple(replace(a, proof=MERGED) if a.chosen else a for a in option.actions)
+        return replace(self, actions=actions, is_open=False, options=())
+
+
+class Wish(msgspec.Struct, frozen=True, kw_only=True):
+    """The request. `whole` says whether the check has seen the whole volume."""
+
+    paths: tuple[str, ...] = ()
+    source: frozenset[int] = frozenset()
+    proven_only: bool = False
+    whole: bool = False
+
+    def includes(self, path: str, place: str) -> bool:
+        names = (path, readable(place))
+        return not self.paths or any(is_within(n, top) for n in names for top in self.paths)
+
+    def names(self, site: Site) -> bool:
+        return site.path in self.paths or readable(site.place) in self.paths
+
+
+class Step(msgspec.Struct, frozen=True):
+    site: Site
+    actions: tuple[Verdict, ...]
+    choice: Choice = Choice()
+
+    def does(self, *remedies: str, directory: bool = False) -> bool:
+        return any(a.remedy in remedies and a.directory >= directory for a in self.actions)
+
+
+class Plan(msgspec.Struct, frozen=True):
+    """`postponed` says by place why something that could be repaired is not."""
+
+    steps: list[Step]
+    postponed: dict[str, str]
+
+
+def options_of(evidence: Evidence) -> tuple[Option, ...]:
+    """Judge a path with every possible choice, and return those that change the actions."""
+    plain, options = judge(evidence), []
+    for bricks in _choices(evidence, plain.verdicts):
+        choice = Choice(bricks, overrides=not plain.is_open)
+        chosen, first = judge(evidence, choice), min(bricks) // evidence.width * evidence.width
+        own = range(first, first + evidence.width)
+        settles = not any(not v.remedy and v.bad and v.bad[0] in own for v in chosen.verdicts)
+        if settles and _effect(chosen.actions) != _effect(plain.actions):
+            options.append(Option(choice, chosen.actions))
+    return tuple(options)
+
+
+def _choices(evidence: Evidence, verdicts: Collection[Verdict]) -> Iterator[frozenset[int]]:
+    width, shape = evidence.width, evidence.sets[0].shape
+    undecided = any(not v.remedy and v.question == "data" for v in verdicts)
+    anywhere = any(v.question == "sets" for v in verdicts) and len(evidence.looks) <= CHOICES_MAX
+    for number, found in enumerate(evidence.sets):
+        bricks = (
+            range(number * width, (number + 1) * width) if found.files or anywhere else range(0)
+        )
+        yield from (frozenset({brick}) for brick in bricks)
+        if shape.is_dispersed and undecided and math.comb(width, shape.fragments) <= CHOICES_MAX:
+            yield from map(frozenset, itertools.combinations(bricks, shape.fragments))
+
+
+def _effect(actions: Iterable[Verdict]) -> set[tuple[str, tuple[int, ...]]]:
+    return {(action.remedy, action.bad) for action in actions}
+
+
+def make(sites: Sequence[Site], wish: Wish) -> Plan:
+    wanted = [site for site in sites if wish.includes(site.path, site.place)]
+    undecided = {site.path for site in sites if site.is_open}
+    steps, postponed = dict[str, Step](), dict[str, str]()
+    for site in sorted(wanted, key=lambda each: position(each.place)):
+        above = steps.get(posixpath.dirname(site.place))
+        emptied = above is not None and above.does("remove", directory=True)
+        step, why = _step(site, wish, emptied=emptied, overrides=site.path not in undecided)
+        if step.actions and wish.proven_only and not all(a.is_proven for a in step.actions):
+            postponed[site.place] = NOT_PROVEN
+        elif step.actions:
+            steps[site.place] = step
+        if why:
+            postponed[site.place] = why
+    steps |= _directories_above(sites, steps, wish)
+    for place, why in _waiting(sites, steps, wish):
+        step, postponed[place] = steps.pop(place), why
+        if why == AFTER_CONTENTS and len(parts := _parts(step)) > 1:
+            steps[place] = parts[0]
+    return Plan(_in_order(part for step in steps.values() for part in _parts(step)), postponed)
+
+
+def _parts(step: Step) -> list[Step]:
+    """Split a step. Self-heal may follow a directory's marks only after its files are repaired."""
+    last = tuple(action for action in step.actions if is_deferred(action))
+    first = tuple(action for action in step.actions if action not in last)
+    return [replace(step, actions=actions) for actions in (first, last) if actions]
+
+
+def is_deferred(action: Verdict) -> bool:
+    return action.directory and action.remedy == "index"
+
+
+def _step(site: Site, wish: Wish, *, emptied: bool, overrides: bool) -> tuple[Step, str]:
+    """Apply the choice to a site.
+
+    It overrides a proof only for a file that is named and has no problem that needs a choice.
+    """
+    plain = Step(site, site.actions)
+    fitting = [option for option in site.options if option.choice.bricks <= wish.source]
+    option = max(fitting, key=lambda each: len(each.choice.bricks), default=None)
+    if option is None or not (site.is_open or emptied or (overrides and wish.names(site))):
+        return plain, ""
+    if _gives_up_for_absence(option) and not (emptied or wish.names(site)):
+        kept = site.kept()  # Files with different names do not conflict.
+        return Step(site, kept.actions), NOT_NAMED if kept.is_open else ""
+    return Step(site, option.actions, option.choice), ""
+
+
+def _directories_above(
+    sites: Sequence[Site], steps: dict[str, Step], wish: Wish
+) -> dict[str, Step]:
+    """Return the steps that restore the directories which lead to the named paths."""
+    needed = {
+        p for s in steps.values() if s.does(*NEEDS_DIRECTORY) for p in ancestors(s.site.place)
+    }
+    above = {}
+    for site in (s for s in sites if s.place in needed and not wish.includes(s.path, s.place)):
+        chosen = any(o.is_additive and o.choice.bricks <= wish.source for o in site.options)
+        step = Step(site, site.kept().actions if chosen else site.actions)
+        if step.does("create", "adopt", "merge", "move") and not wish.proven_only:
+            above[site.place] = step
+    return above
+
+
+def _gives_up_for_absence(option: Option) -> bool:
+    """Return whether a choice removes a file only because the chosen brick lacks it."""
+    lost = (action for action in option.actions if action.loss in ("name", "file"))
+    return any(not action.good and action.kind != "duplicate" for action in lost)
+
+
+def _waiting(
+    sites: Sequence[Site], steps: dict[str, Step], wish: Wish
+) -> Iterator[tuple[str, str]]:
+    """Yield the steps that depend on something that this plan does not do. Remove each at once."""
+    moved = {
+        p
+        for s in steps.values()
+        for a in s.actions
+        if a.remedy == "move"
+        for p in a.target.split("\0")
+    }
+    left = {site.place: site for site in sites if not _settles(steps.get(site.place), site)}
+    hidden = not wish.whole or any(site.hides_shards for site in sites)
+    lacking = {place for place, site in left.items() if _is_lacking(site)}
+    for place, step in list(steps.items()):
+        above = set(ancestors(place))
+        in_moved = not step.does("move") and (place in moved or above & moved)
+        if in_moved or (above & lacking and step.does(*NEEDS_DIRECTORY)):
+            yield place, AFTER_DIRECTORY
+        elif hidden and any(action.kind == "shard" for action in step.actions):
+            yield place, AFTER_CHECK
+    unrepaired = {
+        p for s in sites if not _settles(steps.get(s.place), s) for p in ancestors(s.place)
+    }
+    for place, step in list(steps.items()):
+        if place in unrepaired and step.does("index", "remove", directory=True):
+            yield place, AFTER_CONTENTS
+
+
+def _settles(step: Step | None, site: Site) -> bool:
+    return step is not None and (not site.is_open or step.actions != site.actions)
+
+
+def _is_lacking(site: Site) -> bool:
+    """Return whether a site is a directory that some bricks lack or have with another gfid."""
+    actions = (*site.actions, *(action for option in site.options for action in option.actions))
+    return any(a.directory and a.remedy in ("create", "adopt", "merge") for a in actions) and not (
+        site.merges and site.is_open
+    )
+
+
+def ancestors(place: str) -> Iterator[str]:
+    while place.startswith("/") and place != "/":
+        yield (place := posixpath.dirname(place))
+
+
+def _in_order(steps: Iterable[Step]) -> list[Step]:
+    """Order steps so that nothing is replaced before everything has been added.
+
+    Directories are created from the top, and emptied from the bottom.
+    """
+
+    def rank(step: Step) -> int:
+        if step.does("move"):
+            return 0
+        if step.does("remove", "index", directory=True):
+            return 4
+        if any(action.directory for action in step.actions):
+            return 1
+        return 2 if all(action.remedy in ADDITIVE for action in step.actions) else 3
+
+    ordered = sorted(steps, key=rank)
+    return [s for s in ordered if rank(s) < 4] + [s for s in reversed(ordered) if rank(s) == 4]
+
+
+def covers(planned: Collection[Verdict], actions: Iterable[Verdict]) -> bool:
+    """Return whether the actions do nothing that the plan did not show."""
+    return all(
+        any(brick in shown.bad and _includes(shown, action) for shown in planned)
+        for action in actions
+        for brick in action.bad
+        if action.remedy != "recount"  # It belongs to every change of a directory's contents.
+    )
+
+
+def _includes(shown: Verdict, action: Verdict) -> bool:
+    if action.loss and (action.loss, action.basis) != (shown.loss, shown.basis):
+        return False
+    if shown.doubt != action.doubt and action.doubt and not shown.chosen:
+        return False
+    if shown.remedy == action.remedy:
+        same_source = not (shown.good and action.good) or not set(shown.good).isdisjoint(
+            action.good
+        )
+        same_file = not shown.gfid or shown.gfid == action.gfid
+        return same_source and same_file and shown.target == action.target
+    return action.remedy in CONTINUATIONS.get(shown.remedy, ())
+
+
+CONTINUATIONS = {
+    "create": ("name", "link", "attributes", "data", "index"),
+    "rebuild": ("create", "name", "link", "attributes", "data", "index"),
+    "name": ("create",),
+    "data": ("index",),
+    "attributes": ("index",),
+    "align": ("index",),
+    "adopt": ("link", "merge"),
+    "merge": ("link",),
+    "label": ("link",),
+}
+"""What can remain to be done on a brick after an action that was interrupted."""

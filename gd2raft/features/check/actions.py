@@ -1,0 +1,172 @@
+"""Carries out the actions for one path. The caller holds the set's lock and has confirmed them.
+
+Names, links and attributes are written directly, because a lookup would follow old marks and can
+delete a name. Self-heal copies the data.
+"""
+
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+from gd2raft.core.copies import data, marks
+from gd2raft.core.copies.entries import DATA, METADATA, NAMES
+from gd2raft.core.copies.evidence import File
+from gd2raft.core.copies.verdicts import Verdict
+from gd2raft.features.check import heal_marks
+from gd2raft.features.check.bricks import Bricks
+from gd2raft.features.check.file_exam import FileExam
+from gd2raft.features.check.heal_marks import Deltas
+from gd2raft.gluster.scan import requests
+from gd2raft.gluster.scan.requests import Attributes, Impossible
+
+NO_DIRECTORY = "its directory must be repaired first"
+
+
+class Actor:
+    """Acts in one set. The verdicts number the bricks within that set.
+
+    kept: The directory on the bricks that receives whatever is replaced.
+    owner: The user's file, if the path is one of its shards.
+    fills: Whether self-heal fills a directory that is created.
+    """
+
+    def __init__(
+        self, bricks: Bricks, exam: FileExam, kept: str, owner: str, *, fills: bool
+    ) -> None:
+        self._bricks, self._exam, self._kept = bricks, exam, kept
+        self._owner, self._fills = owner, fills
+        self._subvol, self._shape = exam.subvol, exam.subvol.shape
+
+    async def keep_ranges(self, action: Verdict) -> None:
+        """Save the ranges that an action overwrites. This needs no lock."""
+        file = self._file(action)
+        offsets = sorted(self._exam.offsets.get(file.identity, ()))
+        for at in action.bad:
+            for offset in offsets if at != self._shape.arbiter else ():
+                await self._change(
+                    at, "keep-range", action, gfid=file.entries[at].gfid, offset=offset
+                )
+
+    async def act(self, action: Verdict) -> None:
+        found = self._exam.found
+        if action.remedy in ("adopt", "merge", "name", "create"):
+            parents = {look.parent for look in found.looks.values()}
+            if len(parents) > 1 or "" in parents:
+                raise Impossible(NO_DIRECTORY)
+        match action.remedy:
+            case "remove":
+                await self._remove(action)
+            case "attributes":
+                await self._attributes(action)
+            case "data":
+                await self._outdate(action)
+            case "rebuild":
+                await self._rebuild(action)
+            case "create":
+                await self._create(action, action.bad)
+            case "align":
+                file = self._file(action)
+                await self._mark(file, heal_marks.aligning(file, action))
+            case "index":
+                file = self._file(action)
+                await self._mark(file, heal_marks.listing(self._shape, file))
+            case _:
+                gfid = action.gfid or self._new_gfid()
+                for at in action.bad:
+                    gone = {"inode": 0} if action.remedy == "name" else {}
+                    await self._change(at, action.remedy, action, gfid=gfid, **gone)
+
+    def _new_gfid(self) -> str:
+        """Return the gfid for an adopted entry, which is the same in all sets and after a restart."""
+        return str(
+            uuid.uuid5(
+                uuid.NAMESPACE_URL, f"{self._bricks.volume.id}/{self._kept}{self._exam.path}"
+            )
+        )
+
+    def _file(self, action: Verdict) -> File:
+        files = self._exam.found.files
+        return next(
+            f
+            for f in files
+            if (
+                f.is_directory if action.directory else f.gfid == action.gfid and not f.is_directory
+            )
+        )
+
+    async def _change(self, at: int, verb: str, action: Verdict, **fields: Any) -> list[str]:
+        usual: dict[str, Any] = {
+            "path": self._exam.path,
+            "inode": self._exam.found.looks[at].inode,
+            "last": bool(action.loss),
+            "locked": self._subvol.has_locks and verb != "keep-range",
+        }
+        change = requests.Change(action=verb, kept=self._kept, owner=self._owner, **usual | fields)
+        return await self._bricks.ask(self._subvol.bricks[at], change, list[str])
+
+    async def _describe(self, file: File, action: Verdict) -> Attributes:
+        at = action.good[0]
+        request = requests.Describe(gfid=file.entries[at].gfid, path=self._exam.path)
+        return await self._bricks.ask(self._subvol.bricks[at], request, Attributes)
+
+    async def _mark(self, file: File, changes: list[tuple[int, Deltas]]) -> None:
+        for at, deltas in changes:
+            if deltas:
+                mark = requests.Mark(gfid=file.entries[at].gfid, deltas=deltas, locked=True)
+                await self._bricks.ask(self._subvol.bricks[at], mark, type(None))
+
+    async def _remove(self, action: Verdict) -> None:
+        for at in action.bad:
+            file = self._exam.found.named_at(at)
+            assert file is not None
+            if action.kind == "shard":
+                await self._change(
+                    at, "remove-shard", action, gfid=file.gfid, expendable=bool(action.doubt)
+                )
+                continue
+            wanted = any(look.names for n, look in file.copies.items() if n not in file.named)
+            # What was no file on its own, such as a single fragment, is not known to be worthless.
+            last = bool(action.loss) or (self._shape.is_dispersed and not file.is_pointer)
+            await self._change(at, "remove", action, gfid=file.gfid, wanted=wanted, last=last)
+
+    async def _attributes(self, action: Verdict) -> None:
+        wanted = await self._describe(file := self._file(action), action)
+        for at in action.bad:
+            await self._change(at, "attributes", action, gfid=action.gfid, attributes=wanted)
+        if not self._shape.is_dispersed and marks.accused(self._shape, file, METADATA):
+            await self._mark(file, heal_marks.outdating(self._shape, file, action, METADATA))
+
+    async def _outdate(self, action: Verdict) -> None:
+        file = self._file(action)
+        if heal_marks.can_outdate(self._shape, file, action):
+            await self._mark(file, heal_marks.outdating(self._shape, file, action, DATA))
+        else:
+            await self._rebuild(action)
+
+    async def _rebuild(self, action: Verdict) -> None:
+        for at in action.bad:
+            other_names = await self._change(at, "remove-copy", action, gfid=action.gfid)
+            await self._create(action, (at,))
+            for path in other_names:
+                await self._change(at, "name", action, gfid=action.gfid, path=path, inode=0)
+
+    async def _create(self, action: Verdict, bricks: tuple[int, ...]) -> None:
+        """Create empty copies. A replica is marked first, so it never looks complete."""
+        wanted, shape = await self._describe(file := self._file(action), action), self._shape
+        stale = self._fills if file.is_directory else file.is_regular and wanted.size > 0
+        # With granular entry heal, only the data counter makes self-heal read a whole directory.
+        counters = (DATA, METADATA, NAMES) if file.is_directory else (DATA,)
+        empty = [at for at in bricks if stale and (file.is_directory or at != shape.arbiter)]
+        accusations = heal_marks.accusing(shape, action.good, empty, counters)
+        if not shape.is_dispersed:
+            if file.is_regular and data.stale(shape, file) >= set(action.good):
+                await self._mark(file, heal_marks.acquitting(shape, file, action.good, DATA))
+            await self._mark(file, accusations)
+        gfid = file.entries[action.good[0]].gfid
+        for at in bricks:
+            await self._change(
+                at, "create", action, gfid=gfid, inode=0, attributes=wanted, stale=stale
+            )
+        if shape.is_dispersed:
+            await self._mark(file, accusations)

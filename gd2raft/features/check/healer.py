@@ -1,0 +1,87 @@
+"""Lets GlusterFS copy what a repair has marked, and waits for it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Iterable
+
+from gd2raft.features.check import lookups
+from gd2raft.features.check.bricks import BrickSet
+from gd2raft.features.check.examiner import Examiner
+from gd2raft.features.check.file_exam import FileExam, Options
+from gd2raft.features.check.walk import Walk
+from gd2raft.gluster.scan.requests import Busy
+from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
+
+HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20
+"""Self-heal gets this long for a file, plus the time that its size takes at this rate."""
+POLL_S = (0.05, 5.0)
+
+
+class Healer:
+    """`owes_lookup` has the paths for which the distribute layer may need a link file."""
+
+    def __init__(self, examiner: Examiner) -> None:
+        self._examiner, self._bricks = examiner, examiner.bricks
+        self.owes_lookup: set[str] = set()
+
+    async def spread(self, *paths: str) -> None:
+        """Let the distribute layer create what is missing for these paths."""
+        await self._look_up(f"{self._bricks.volume.name}-dht", paths)
+
+    async def create_link_files(self) -> None:
+        if self.owes_lookup:
+            await self.spread(*sorted(self.owes_lookup))
+            self.owes_lookup.clear()
+
+    async def _look_up(self, xlator: str, paths: Iterable[str]) -> None:
+        await lookups.look_up(self._bricks.context, self._bricks.volume, xlator, paths)
+
+    async def _start(self, subvol: BrickSet, paths: Iterable[str]) -> None:
+        """Start self-heal for these paths.
+
+        A pass of the self-heal daemon would also rebuild the short fragments of every other file on
+        its list, without verifying them. So dispersed files are healed one by one.
+        """
+        if subvol.shape.is_dispersed:
+            await self._look_up(subvol.xlator, paths)
+            return
+        sets = {brick.peer_id: [subvol.number] for brick in subvol.bricks}
+        wanted, context = HealWanted(type="index", sets=sets), self._bricks.context
+        await HEAL_LAUNCH.send(context, self._bricks.volume, wanted, peers=list(sets))
+
+    async def until_healed(self, exams: Iterable[FileExam], patience_s: float = HEAL_S) -> bool:
+        """Return whether self-heal has finished with a path in time."""
+        healing = [exam for exam in exams if exam.outcome.healing]
+        return all([await self._until_healed(exam, patience_s) for exam in healing])
+
+    async def _until_healed(self, exam: FileExam, patience_s: float) -> bool:
+        size = max((k.entry.size for k in exam.found.looks.values() if k.entry), default=0)
+        deadline, pause_s = time.monotonic() + patience_s + size / HEAL_BYTES_PER_S, POLL_S[0]
+        while time.monotonic() < deadline:
+            await self._start(exam.subvol, [exam.path])
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, POLL_S[1])
+            with contextlib.suppress(Busy):
+                again = FileExam(self._bricks, exam.subvol, exam.path, Options(deep=False))
+                if not (await again.run(contents=False)).outcome.healing:
+                    return True
+        return False
+
+    async def until_filled(self, top: str) -> None:
+        """Wait while self-heal makes progress with the contents of a directory."""
+        walk = Walk(self._examiner, deep=False, offsets={}, unreadable=lambda text: None)
+        before: set[str] = set()
+        changed_at, pause_s = time.monotonic(), POLL_S[0]
+        while time.monotonic() < changed_at + HEAL_S:
+            healing: set[str] = set()
+            async for subvol, paths in walk.healing(top):
+                healing = healing or set(paths)
+                await self._start(subvol, paths)
+            if not healing:
+                return
+            if healing != before:
+                before, changed_at = healing, time.monotonic()
+            await asyncio.sleep(pause_s := min(2 * pause_s, POLL_S[1]))

@@ -1,0 +1,162 @@
+"""The stage of a run that repairs. It has three phases, and a restart continues within a phase.
+
+The first carries out the plan. The second tries once more what has failed, because a later step may
+have cleared the way, and lists what is left. The third examines what the check could not see.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.core.copies import plan
+from gd2raft.core.copies.entries import is_within, readable
+from gd2raft.core.copies.plan import Step
+from gd2raft.features.check import cases, plans
+from gd2raft.features.check.bricks import Bricks, BrickSet
+from gd2raft.features.check.cases import Case, Finding
+from gd2raft.features.check.commands import GFID_PATH
+from gd2raft.features.check.examiner import Examiner
+from gd2raft.features.check.healer import Healer
+from gd2raft.features.check.ledger import Ledger
+from gd2raft.features.check.repairer import DEEP, Repairer
+from gd2raft.features.check.walk import Walk
+
+HEAL_PATIENCE_S = 15.0
+"""How long a repair waits in all for the files that the check had left to self-heal."""
+
+
+class RepairStage:
+    def __init__(self, ledger: Ledger, examiner: Examiner) -> None:
+        self._ledger, self._examiner, run = ledger, examiner, ledger.run
+        assert run.earlier is not None
+        self._earlier = run.earlier
+        self._wish = plans.wish(
+            examiner.bricks.volume, run.earlier, run.paths, run.source, run.proven_only
+        )
+        self._plan = plan.make([g[0].site for g in ledger.earlier if g[0].site], self._wish)
+        self._steps: dict[str, list[int]] = {}
+        for number, step in enumerate(self._plan.steps):
+            self._steps.setdefault(step.site.place, []).append(number)
+        self._gfids = {a.gfid for step in self._plan.steps for a in step.actions} - {""}
+        self._healer = Healer(examiner)
+        kept, listed = (
+            f"{int(run.progress.started)}-{run.id[:8]}",
+            {g[0].place for g in ledger.earlier},
+        )
+        self._repairer = Repairer(examiner, self._healer, kept, listed)
+        self._succeeded: set[int] = set()
+        for step in self._plan.steps:
+            examiner.merged.update(
+                path for path, _ in _uncovered(step) if step.does("merge", "move")
+            )
+
+    async def proceed(self) -> None:
+        phases = (self._carry_out, self._list_what_is_left, self._look_behind)
+        while (phase := self._ledger.run.phase) < len(phases):
+            await phases[phase]()
+            self._ledger.run = replace(self._ledger.run, phase=phase + 1, item=0, after="")
+
+    async def _carry_out(self) -> None:
+        ledger, steps = self._ledger, self._plan.steps
+        while (item := ledger.run.item) < len(steps):
+            step = steps[item]
+            ready = await self._is_reachable(step.site.place) and not self._waits(step, item)
+            if ready and not await self._repairer.carry_out(step):
+                self._succeeded.add(item)
+            ledger.update(files=ledger.run.progress.files + 1, fraction=(item + 1) / len(steps))
+            ledger.add([], item=item + 1)
+        await self._repairer.recount(steps)
+
+    def _waits(self, step: Step, number: int) -> bool:
+        """Return whether self-heal would be let into a directory in which a step has failed."""
+        earlier = (
+            enumerate(self._plan.steps[:number]) if any(map(plan.is_deferred, step.actions)) else ()
+        )
+        failed = (each.site.place for n, each in earlier if n not in self._succeeded)
+        return any(is_within(place, step.site.place) for place in failed)
+
+    async def _list_what_is_left(self) -> None:
+        ledger = self._ledger
+        while (item := ledger.run.item) < len(ledger.earlier):
+            group = ledger.earlier[item]
+            left, found = (
+                await self._left_of(group) if self._may_have_changed(group) else (group, [])
+            )
+            if not any(case.healing for case in found):
+                ledger.update(
+                    repaired=ledger.run.progress.repaired + max(0, len(group) - len(left))
+                )
+            ledger.add(left, found, item=item + 1)
+
+    def _may_have_changed(self, group: list[Finding]) -> bool:
+        """Return whether a place is within the request, or is another name of a repaired file."""
+        site = group[0].site
+        if site is not None and not self._gfids.isdisjoint(site.gfids):
+            return True
+        wanted = self._wish.includes(group[0].problem.path, group[0].place)
+        return group[0].place in self._steps or (wanted and (bool(self._steps) or site is None))
+
+    async def _left_of(self, group: list[Finding]) -> tuple[list[Finding], list[Case]]:
+        place, examiner, failure = group[0].place, self._examiner, ""
+        if not await self._is_reachable(place):
+            return group, []
+        for number in (n for n in self._steps.get(place, ()) if n not in self._succeeded):
+            if not failure and not self._waits(step := self._plan.steps[number], number):
+                failure = await self._repairer.carry_out(step)
+                await self._repairer.recount([step])
+        if place in self._repairer.sound:
+            return [], []
+        found = await examiner.lasting(
+            [examiner.probe(place, DEEP)], [each.stamp for each in group]
+        )
+        left = [finding for case in found for finding in await examiner.describe(case)]
+        if readable(place) in self._ledger.skipped and not left:
+            return group, []
+        return [cases.as_failed(each, failure) if failure else each for each in left], found
+
+    async def _look_behind(self) -> None:
+        """Examine the directories that were restored, and the files that waited for self-heal."""
+        ledger, examiner = self._ledger, self._examiner
+        tops = dict(pair for step in self._plan.steps for pair in _uncovered(step))
+        for top, deep in tops.items():
+            if not any(
+                is_within(top, other) and other != top and tops[other] >= deep for other in tops
+            ):
+                await self._healer.until_filled(top)
+                walk = Walk(examiner, deep=deep, offsets={}, unreadable=ledger.note_gap)
+                async for stretch in walk.files(top):
+                    await ledger.record(examiner, stretch.cases)
+        deadline = time.monotonic() + HEAL_PATIENCE_S
+        for place in self._earlier.healing:
+            if self._wish.includes(readable(place), place) and place not in self._steps:
+                probe = examiner.probe(place, DEEP)
+                if (case := await probe()) and time.monotonic() < deadline:
+                    await self._healer.until_healed(case.exams, deadline - time.monotonic())
+                await ledger.record(examiner, await examiner.lasting([probe]) if case else [])
+
+    async def _is_reachable(self, place: str) -> bool:
+        """Return whether a path exists only in sets that have all their bricks online."""
+        bricks = self._examiner.bricks
+        if bricks.is_whole or GFID_PATH.fullmatch(place):
+            return bricks.is_whole
+        return {subvol.is_whole for subvol in await sets_with(bricks, place)} == {True}
+
+
+def _uncovered(step: Step) -> Iterator[tuple[str, bool]]:
+    """Yield the paths that a step makes comparable, and whether their contents are yet unread."""
+    for action in step.actions:
+        if action.target:
+            yield action.target.rpartition("\0")[2], True
+        elif action.directory and action.remedy in ("create", "adopt", "merge", "index", "spread"):
+            yield step.site.place, False
+
+
+async def sets_with(bricks: Bricks, path: str) -> list[BrickSet]:
+    return [
+        subvol
+        for subvol in bricks.sets
+        if any(look.entry for look in (await bricks.look(subvol, path, deep=False)).values())
+    ]
