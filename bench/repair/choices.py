@@ -24,7 +24,9 @@ def choices(truth: Truth, state: State, problems: Sequence[Problem]) -> list[Cho
         if not good and truth.path_of(path) in truth.tree and _is_duplicate(truth, state, path):
             good = [brick for brick in state if _is_true(truth, state, brick, path)]
         good.sort(key=lambda brick: (not _has_true_gfid(truth, state, brick, path), brick.arbiter))
-        found += [Choice(path, brick.name) for brick in good[:1]]
+        wanted = max(problem.sources_wanted for problem in problems if problem.path == path)
+        if len(good) >= wanted:
+            found.append(Choice(path, ",".join(brick.name for brick in good[:wanted])))
         if not good and truth.path_of(path) not in truth.tree:
             lacking = [brick for brick in state if _is_true(truth, state, brick, path)]
             found.append(Choice(path, lacking[0].name if lacking else ""))

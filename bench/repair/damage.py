@@ -338,16 +338,23 @@ def write_tree(hit: Hit) -> None:
 def copy_file(hit: Hit) -> None:
     """Do what `cp -a` does, which also copies the gfid."""
     path = _new_name(hit, bricks.parent_of(hit.place))
-    edits.create(hit.brick / path, bricks.read_node(hit.file))
-    _adopt(hit, path)
+    edits.create(hit.brick / path, node := bricks.read_node(hit.file))
+    if not _is_first_block(node):
+        _adopt(hit, path)
+
+
+def _is_first_block(node: bricks.Node) -> bool:
+    return max(node.sizes) > node.content.size
 
 
 def copy_directory(hit: Hit) -> None:
-    new = f"{hit.place}.copy"
+    """The copies are new files. A fragment, a first block or an arbiter's copy is no true file."""
+    new, is_whole = f"{hit.place}.copy", not (hit.truth.layout.data_bricks or hit.brick.arbiter)
     for place in edits.subtree(hit.brick, hit.place):
         copy = new + place.removeprefix(hit.place)
-        edits.create(hit.brick / copy, bricks.read_node(hit.brick / place))
-    hit.truth.aliases[new] = hit.place
+        edits.create(hit.brick / copy, node := bricks.read_node(hit.brick / place))
+        if is_whole and not (node.is_link_file or _is_first_block(node)):
+            _adopt(hit, copy)
 
 
 def copy_without_hard_links(hit: Hit) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from typing import NamedTuple
-from urllib.parse import urlencode
 
 from bench.repair.bricks import is_within
 from bench.rig.ours import Json, RestFailed
@@ -35,6 +34,11 @@ class Problem(NamedTuple):
     @property
     def wants_choice(self) -> bool:
         return "--source" in self.advice
+
+    @property
+    def sources_wanted(self) -> int:
+        """The number of bricks that the advice asks for, which can be several for fragments."""
+        return 1 + self.advice.count(",BRICK")
 
 
 class Action(NamedTuple):
@@ -80,11 +84,10 @@ class Repairs:
     def plan(self, choice: Choice | None = None) -> Plan:
         paths, source = ([choice.path], choice.source) if choice else ([], "")
         request = {"paths": paths, "source": source, "rate-limit": 0}
-        query = urlencode(
-            [*(("path", path) for path in paths), *[("source", source)] * bool(source)]
-        )
         try:
-            shown = self._call("GET", f"{self._url}/repair?{query}")
+            shown = self._call(
+                "POST", f"{self._url}/repair/plan", {"paths": paths, "source": source}
+            )
         except RestFailed as error:
             if error.status not in (404, 405):
                 raise

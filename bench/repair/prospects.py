@@ -136,6 +136,9 @@ def reason_for_choice(truth: Truth, damaged: State, prospects: Prospects, shown:
         return "it exists only on a minority"
     nodes = [(name, node) for image in state.values() for name, node in image.names.items()]
     gfids = {node.gfid for name, node in nodes if name == path}
+    aliases = (alias for alias in truth.aliases if is_within(shown, alias))
+    if any(_has_several_gfids(damaged, alias, truth.aliases[alias]) for alias in aliases):
+        return "nothing ties this name to the true directory, so it exists only on a minority"
     for name, node in nodes:
         if name in prospects.strays and (is_within(name, path) or node.gfid in gfids):
             return f"{name} exists only on a minority"
@@ -148,6 +151,13 @@ def reason_for_choice(truth: Truth, damaged: State, prospects: Prospects, shown:
         return "a duplicate exists only on a minority of its set"
     reasons = (_reason(truth, copies) for each in paths for copies in Copies.of(truth, state, each))
     return next(filter(None, reasons), "")
+
+
+def _has_several_gfids(state: State, *paths: str) -> bool:
+    return (
+        len({image.names[p].gfid for image in state.values() for p in paths if p in image.names})
+        > 1
+    )
 
 
 def _reason(truth: Truth, copies: Copies) -> str:

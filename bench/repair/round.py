@@ -71,6 +71,7 @@ class Round:
         stale = self._bitrot[0] and not self._bitrot[1]
         tree, sound = bricks.read_tree(model), volume.state()
         truth = Truth(volume.name, volume.layout, tree, sound, earlier, history.changes, stale)
+        truth.is_crawled = self._bitrot[2] or any(self._quota)
         if wrong := list(verdicts.disagreements(truth, sound)):
             raise NotDone(f"the bricks differed before any fault: {wrong[0]}")
         if unknown := assess(truth, sound).undecidable:

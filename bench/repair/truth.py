@@ -23,6 +23,8 @@ class Truth:
     """The bricks before the later changes of the history."""
     changes: list[Change] = field(default_factory=list)
     signatures_are_stale: bool = False
+    is_crawled: bool = False
+    """Whether a crawler of bitrot detection or quota may run. Its lookups give foreign files a gfid."""
     foreign: set[str] = field(default_factory=set)
     """The paths of `tree` that were written directly into a brick."""
     aliases: dict[str, str] = field(default_factory=dict)

@@ -42,6 +42,9 @@ def unplanned_changes(
         gfids |= {_gfid_in(name) for action in own for name in (action.place, action.path)}
         for place, old, new in _changes(brick, before, after):
             linked = any(n.gfid and n.gfid in gfids and not n.is_directory for n in (old, new) if n)
+            crawled = truth.is_crawled and old and new and not old.gfid
+            if crawled and old and new and old.differences(new) == ["gfid"]:
+                continue
             if place not in places and not linked:
                 yield f"{place} {_describe(old, new)} on {brick}, which no plan showed"
 
@@ -120,7 +123,7 @@ def mount_errors(
     for name, node in seen.items():
         path = truth.canonical(name)
         if (true := truth.tree.get(path)) is None:
-            if path not in prospects.strays:
+            if path not in prospects.strays and not _has_lost_its_name(truth, prospects, node):
                 yield f"the mount shows {name}, which should not exist"
             continue
         if node.content != true.content and not prospects.excuses(path, DATA):
@@ -128,3 +131,9 @@ def mount_errors(
             yield f"the mount shows wrong data in {name} ({sizes})"
         if node.attributes != true.attributes and not prospects.excuses(path, ATTRIBUTES):
             yield f"the mount shows {name} with {node.attributes} instead of {true.attributes}"
+
+
+def _has_lost_its_name(truth: Truth, prospects: Prospects, node: Node) -> bool:
+    """Return whether this is a true file whose name nobody can know, so that any name will do."""
+    lost = (true for path, true in truth.tree.items() if prospects.excuses(path, NAME))
+    return any(not true.is_directory and true.content == node.content for true in lost)
