@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import msgspec
+from check_kit import finish_repairs, store_check
 from msgspec.structs import replace
 from rest_kit import OTHER, PEER, MemoryApi, found_peer
 
@@ -37,7 +38,7 @@ class Events:
         self.api = api
         self.daemons: dict[str, dict[str, Any]] = {"n1": {"id": PEER}, "n2": {"id": OTHER}}
         api.find = self.find
-        api.on_events = self.end_aborted
+        api.on_events = self.follow
         for found in map(self.find, ("n1", "n2", "n3", "n4")):
             api.put(model.peer_key(found.id), found.record("", {}))
             api.pids[found.id] = 0
@@ -46,6 +47,10 @@ class Events:
     def find(self, address: str) -> FoundPeer:
         host = model.host_of(address)
         return replace(found_peer(host), **{"steps": STEPS, **self.daemons.get(host, {})})
+
+    def follow(self, events: Sequence[kv.Event]) -> None:
+        self.end_aborted(events)
+        finish_repairs(self.api, events)
 
     def end_aborted(self, events: Sequence[kv.Event]) -> None:
         """Finish aborted transactions as the leader does, because `gd2 transaction abort` waits for
@@ -137,6 +142,12 @@ class Events:
         suspect = Suspect(volume="v", rollback=Rollback(lacks=Generation(), held=True))
         bricks = {brick.id: suspect for brick in volume.bricks() if brick.peer_id == peer_id}
         self.api.put(suspect_copies.key_of(peer_id), suspect_copies.Suspects(bricks=bricks))
+
+    def damaged(self, host: str) -> None:
+        """Store a check that has found a wrong copy on the peer's brick of volume v."""
+        volume = self.api.view().volume("v")
+        brick = next(b for b in volume.bricks() if b.peer_id == self.id_of(host))
+        store_check(self.api, volume, brick)
 
     def joining(self, still: bool) -> None:
         volume = self.api.view().volume("v")

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import pytest
-from rest_kit import Rest
+from check_kit import store_check
+from msgspec.structs import replace
+from rest_kit import OTHER, Rest
 from volumes_kit import V1, code_of, good, started
+
+from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import marks
 
 pytestmark = pytest.mark.fast
 
@@ -43,6 +49,80 @@ def test_a_repair_checks_first_if_no_problem_is_known(rest: Rest) -> None:
 def test_a_bad_repair_is_refused(rest: Rest, body: dict[str, Any], code: str) -> None:
     started(rest)
     assert code_of(rest, "POST", f"{V1}/repair", body)[1] == code
+
+
+def checked(rest: Rest) -> str:
+    """Store a check that has found the first brick damaged, and return the check's id."""
+    volume = rest.api.view().volume("v1")
+    return rest.do(lambda: store_check(rest.api, volume, next(iter(volume.bricks()))))
+
+
+def plan_of(rest: Rest, **body: Any) -> Any:
+    return good(rest, "POST", f"{V1}/repair/plan", f"{ROUTE}/repair/plan", body)
+
+
+def test_the_plan_lists_the_actions_of_the_latest_check_and_changes_nothing(rest: Rest) -> None:
+    started(rest)
+    empty = plan_of(rest)
+    assert (empty["check"], empty["actions"], empty["given-up"], empty["open"]) == ("", [], [], [])
+    check, revision = checked(rest), rest.api.revision()
+    plan = plan_of(rest)
+    (action,) = plan["actions"]
+    assert (plan["volume"], plan["check"], plan["given-up"], plan["open"]) == ("v1", check, [], [])
+    assert (action["path"], action["action"], action["bricks"]) == ("/file", "data", ["node1:/b1"])
+    assert "node1:/b1" in action["text"] and not action["gives-up"]
+    assert plan_of(rest, paths=["/other"])["actions"] == []
+    assert rest.api.revision() == revision
+
+
+@pytest.mark.parametrize(
+    ("body", "refusal"),
+    [
+        ({"paths": ["relative"]}, (400, "bad-path")),
+        ({"paths": ["/a/../../etc"]}, (400, "bad-path")),
+        ({"paths": [f"/{number}" for number in range(201)]}, (400, "bad-path")),
+        ({"source": "node1:/b1"}, (400, "bad-path")),
+        ({"paths": ["/a"], "source": "node1:/no/brick"}, (404, "brick-not-found")),
+        ({"paths": ["/a"], "source": "stranger:/b1"}, (404, "brick-not-found")),
+    ],
+)
+def test_a_plan_for_a_bad_path_or_source_is_refused(
+    rest: Rest, body: dict[str, Any], refusal: tuple[int, str]
+) -> None:
+    started(rest)
+    assert code_of(rest, "POST", f"{V1}/repair/plan", body) == refusal
+
+
+def test_a_repair_with_the_id_of_an_earlier_check_is_refused(rest: Rest) -> None:
+    started(rest)
+    outdated, latest = checked(rest), checked(rest)
+    assert code_of(rest, "POST", f"{V1}/repair", {"check-id": outdated}) == (400, "bad-check")
+    report = good(rest, "POST", f"{V1}/repair", f"{ROUTE}/repair", {"check-id": latest}, 202)
+    assert report["action"] == "repair"
+
+
+def run_release_0_9_0(rest: Rest, peer_id: str) -> None:
+    """Put the pool in the middle of an upgrade, which only this peer has yet to get."""
+    view = rest.api.view()
+    for peer in view.peers():
+        steps = ("feature-level=6", "version=0.9.0") if peer.id == peer_id else marks("1.0.0")
+        rest.do(partial(rest.api.put, model.peer_key(peer.id), replace(peer, steps=steps)))
+    rest.do(lambda: rest.api.put(model.CLUSTER, replace(view.cluster(), feature_level=6)))
+
+
+def test_a_repair_is_refused_while_a_peer_of_the_volume_is_old(rest: Rest) -> None:
+    started(rest)
+    run_release_0_9_0(rest, rest.api.view().volume("v1").peer_ids()[-1])
+    assert code_of(rest, "POST", f"{V1}/repair", {"check-id": checked(rest)}) == (400, "old-peer")
+    assert code_of(rest, "POST", f"{V1}/repair") == (400, "old-peer")
+
+
+def test_an_old_peer_outside_the_volume_does_not_prevent_a_repair(rest: Rest) -> None:
+    started(rest)
+    assert OTHER not in rest.api.view().volume("v1").peer_ids()
+    run_release_0_9_0(rest, OTHER)
+    body = {"check-id": checked(rest)}
+    assert good(rest, "POST", f"{V1}/repair", f"{ROUTE}/repair", body, 202)["action"] == "repair"
 
 
 def test_a_schedule_is_set_shown_and_removed(rest: Rest) -> None:
