@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from kit.damage import sets_of
 from kit.https import asked
 from kit.peer import Peer
 from kit.pool import Mount, Pool, open_pool
@@ -51,6 +52,7 @@ def test_every_part_of_a_feature_works(
         admission_warns_and_the_amendment_cleans_up(pool)
         pool.made("born", peers=(0,), started=False, metadata={"label": "new"})
         assert label_of(pool[0], "born") == b"new"
+        a_brick_that_is_labelled_as_damaged_is_no_good_copy(pool)
 
 
 def the_command_replies_in_its_own_shape(pool: Pool) -> None:
@@ -148,6 +150,18 @@ def admission_warns_and_the_amendment_cleans_up(pool: Pool) -> None:
     assert answer.headers["X-Gluster-Warning"] == "volume v1 has the same label"
     pool.remove("v1")
     assert pool[0].gluster("system::", "execute", "labels").out == "v2: archive\n"
+
+
+def a_brick_that_is_labelled_as_damaged_is_no_good_copy(pool: Pool) -> None:
+    pool.made("pair", peers=(0, 1), replica=2)
+    pool.online("pair")
+    good, bad = (brick.name for brick in sets_of(pool, "pair")[0])
+    remove = "-y", "volume", "remove-brick", "pair", "replica", "1", good, "force"
+    pool[0].must("POST", "/v1/volumes/pair/label", {"label": f"damaged={bad}"})
+    refused = pool[0].gd2(*remove)
+    assert refused.code == 1 and f"{bad} is labelled as damaged" in refused.prose, refused
+    pool[0].must("POST", "/v1/volumes/pair/label", {"label": "repaired"})
+    pool[0].gd2_done(*remove)
 
 
 @pytest.mark.real

@@ -10,6 +10,7 @@ FEATURE = Feature(
     amend={"volume-delete": command.delete_label},
     follow_ups={"volume-create": command.label_from_metadata},
     health=[records.UNLABELLED],
+    damage=[records.MARKED_AS_DAMAGED],
     pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
     routes=api.ROUTES,

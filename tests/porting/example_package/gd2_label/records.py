@@ -1,11 +1,12 @@
-"""The stored labels, and the health check that reads them."""
+"""The stored labels, and the health check and the source of damage that read them."""
 
 from collections.abc import Iterator
 
 from gd2raft.core import model
-from gd2raft.core.findings import About, Code, Finding, Severity
+from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.volumes.known_damage import Damage, DamageSource
 
 
 class Label(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -49,3 +50,14 @@ UNLABELLED = HealthCheck(
     ),
     find_unlabelled,
 )
+
+
+def find_damaged(view: model.View, volume: model.Volume) -> Iterator[Damage]:
+    """Yield the brick that an administrator has marked with the label `damaged=PEER:/path`."""
+    label = find(view, volume.name)
+    for brick in volume.bricks():
+        if label and label.text == f"damaged={brick_name(view, brick)}":
+            yield Damage(brick.id, "is labelled as damaged", "repair it and change the label")
+
+
+MARKED_AS_DAMAGED = DamageSource(find_damaged)
