@@ -56,20 +56,24 @@ function buttons(volume, check) {
 async function repair(volume) {
   const title = `Repair ${volume.name}`;
   let plan;
-  try { plan = await act(path(volume, "repair/plan")); } catch (error) {
+  try { plan = (await act(path(volume, "repair/plan"))).data; } catch (error) {
     dialog({ title, text: `The plan could not be loaded: ${error.message}`, verb: "Try again", run: () => repair(volume) });
     return;
   }
-  const item = (file, text) => h("li", {}, h("strong", {}, wrapped(file)), text && h("div", { class: "quiet" }, prose(text)));
+  const item = (file, texts = []) => h("li", {}, h("strong", {}, wrapped(file)), texts.map((text) => h("div", { class: "quiet" }, prose(text))));
   const list = (head, items) => items.length > 0 && [h("p", {}, head), h("ul", { class: "plan" }, items)];
-  dialog({
+  const files = [...Map.groupBy(plan.actions, (each) => each.path)];
+  const box = dialog({
     title, verb: "Repair", danger: plan["given-up"].length > 0,
     text: `The repair performs ${count(plan.actions.length, "action")} and no others. What it replaces with a better copy is kept on its brick for ${plan["kept-days"]} days.`,
     fields: [
-      h("ul", { class: "plan" }, plan.actions.map((each) => item(each.path, each.text))),
+      // This list comes first, because the button stays visible while the end of a long plan does not.
       list("It gives up data that exists nowhere else, and keeps it until you purge it:", plan["given-up"].map((file) => item(file))),
-      list("These problems stay open:", plan.open.slice(0, SHOWN).map((each) => item(each.path, each.plan))),
+      list("These are the actions for each file:", files.map(([file, actions]) => item(file, actions.map((each) => each.text)))),
+      list("These problems stay open:", plan.open.slice(0, SHOWN).map((each) => item(each.path, [each.plan]))),
+      plan.open.length > SHOWN && h("p", { class: "quiet" }, prose(`\`gd2 volume check ${volume.name} status\` also lists the other ${count(plan.open.length - SHOWN, "problem")}`)),
     ],
     run: () => act(path(volume, "repair"), { "check-id": plan.check }),
   });
+  box.scrollTop = 0; // Focusing the first button has scrolled a long plan.
 }
