@@ -13,8 +13,10 @@ Program = list[Path | str]
 
 @functools.cache
 def unpacked(directory: Path, release: Release) -> Program:
+    sources = directory / f"release-{release}"
     try:
-        found = release.sources(directory / f"release-{release}")
+        found = release.sources(sources)
     except NoHistory as error:
         pytest.skip(str(error))
-    return ["/usr/bin/env", *(f"{k}={v}" for k, v in found.items())]
+    # A worker that starts as `python -m` imports from its working directory before PYTHONPATH.
+    return ["/usr/bin/env", f"--chdir={sources}", *(f"{k}={v}" for k, v in found.items())]
