@@ -189,7 +189,8 @@ def repair(session: Session, words: Parsed) -> None:
         _start(session, name, "repair", body, words)  # The daemon explains its refusal.
         return
     plan = _plan(session, name, body)
-    if not plan["actions"] or not {each["path"] for each in plan["actions"]}.issuperset(paths):
+    planned = {each["path"] for each in plan["actions"]}
+    if not (planned and (planned.issuperset(paths) if paths else plan["current"])):
         check_body = {"deep": bool(paths), "paths": paths, **_rate(words)}
         session.inquire("volumes", name, "check", body=check_body)
         until_check_ends(session, "volumes", name, "check")

@@ -13,6 +13,10 @@ from gd2cli.times import ago
 
 Report = dict[str, Any]
 OPEN_SHOWN = 20
+LOSSES = {
+    False: "The repair gives up data that exists nowhere else, and keeps it until you purge it:",
+    True: "The repair may delete these shards of deleted files for good, because a brick is full:",
+}
 STYLES = {"consistent": "good", "inconsistent": "bad", "incomplete": "warn"}
 
 
@@ -82,11 +86,13 @@ def plan_text(plan: Report, paint: Paint) -> str:
         blocks += ["These problems stay open:", problems_text(left, paint)]
     if not plan["actions"]:
         return "\n\n".join([*blocks, "There is nothing that a repair would do."])
-    if plan["given-up"]:
-        head = "The repair gives up data that exists nowhere else, and keeps it until you purge it:"
-        blocks.append("\n".join([paint("bad", head), *(f"  {clean(p)}" for p in plan["given-up"])]))
-    else:
-        summary += " It gives nothing up."
+    for deletes, head in LOSSES.items():
+        lost = (a for a in plan["actions"] if a["gives-up"] and a["may-delete"] == deletes)
+        if lines := dict.fromkeys(
+            clean(f"  {a['path']} on {', '.join(a['bricks'])}") for a in lost
+        ):
+            blocks.append("\n".join([paint("bad", head), *lines]))
+    summary += "" if plan["given-up"] else " It gives nothing up."
     kept = f"What it replaces with a better copy is kept on its brick for {plan['kept-days']} days."
     return "\n\n".join([*blocks, f"{summary} {kept}"])
 

@@ -56,6 +56,12 @@ def test_marks_that_self_heal_does_not_know_are_no_proof_against_a_majority() ->
     assert result(REPLICA, [BAD, GOOD.but(accuses=(0,)), GOOD]) == [("data", (0,))]
 
 
+def test_marks_of_a_directory_that_self_heal_does_not_know_never_remove_a_name() -> None:
+    unlisted = {"parent_marks": {"c1": (0, 0, 1)}, "parent_indexed": False}
+    assert result(PAIR, [GOOD, None], **unlisted) == [("create", (1,))]
+    assert result(PAIR, [None, GOOD], **unlisted) == ("missing", "")
+
+
 def test_the_last_copy_of_a_file_is_not_removed_by_the_bricks_that_lack_it() -> None:
     assert result(REPLICA, [GOOD, None, None]) == ("missing", "")
     assert result(REPLICA, [GOOD, None, None], 0) == [("create", (1, 2))]

@@ -101,10 +101,6 @@ def test_damage_that_release_0_9_0_found_is_repaired_after_the_upgrade(old_pool:
         assert through_fresh_mount(pool, name) == original
 
 
-@pytest.mark.xfail(
-    strict=True,
-    reason="Only the leader's plan refuses the repair, and gd2 stops earlier at an empty plan.",
-)
 def test_an_upgraded_peer_refuses_a_repair_while_release_0_9_0_leads(old_pool: Pool) -> None:
     pool = old_pool
     vandal, _ = filled(pool, "replica3")

@@ -230,7 +230,10 @@ def test_damage_that_an_older_daemon_has_found_counts_in_a_mixed_pool(
     until(upgraded_peer_leads, "an upgraded peer leads")
     mixed.whole()
     refused(mixed, replace("mixed", b), a)
-    assert run(mixed, "repair", "mixed")["result"] == "consistent"
+    assert "requires gd2raft 1.0.0" in mixed[1].gd2("-y", "volume", "repair", "mixed").prose
+    damage.flip(a / "f0", 100)
+    os.removexattr(a / "f0", "trusted.bit-rot.bad-file")
+    assert run(mixed, "check", "mixed", "--deep")["result"] == "consistent"
     until(lambda: ok_to_stop(mixed, 1)["ok"], "the older daemon understands the newer ones")
     volume(mixed, f"remove-brick mixed replica 1 {b.name} force")
     assert through_fresh_mount(mixed, "mixed") == original

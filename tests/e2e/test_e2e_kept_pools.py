@@ -99,7 +99,7 @@ def test_what_release_0_9_0_kept_is_listed_restored_and_purged(
         pool.whole()
         if peer is pool[0]:
             mixed = peer.gd2_done("--json", "volume", "kept", "v").json
-            assert mixed["count"] == 3 and "1.0.0" in mixed["incomplete"][1]
+            assert mixed["count"] == 3 and "1.0.0" in mixed["incomplete"][1], mixed
             assert "upgrade" in peer.gd2("volume", "kept", "v", "restore", "/docs").err
             until(lambda: "KEPT_COPIES" in kept.findings(pool[0]), "health counts the copies")
     pool[0].gd2_done("cluster", "upgrade", "finish")

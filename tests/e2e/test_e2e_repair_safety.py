@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 import os
 import shutil
@@ -208,14 +209,15 @@ def test_directories_that_two_servers_created_apart_keep_the_files_of_both(pool:
         pool[away].kill_process(pid)
         mount = pool.mount("v")
         (mount.path / "p/d/inner").mkdir(parents=True)
-        for path in (f"p/d/{name}", f"p/d/inner/{name}"):
+        for path in (f"p/d/{name}", f"p/d/inner/{name}", "p/d/same"):
             (mount.path / path).write_text(name)
         mount.detach()
         root.with_name("away").rename(root)
         pool[away].must("POST", "/v1/volumes/v/start", {"force-start-bricks": True})
     pool.online("v")
-    wanted = damage.contents_of(bricks[0].root) | damage.contents_of(bricks[1].root)
+    wanted = damage.contents_of(bricks[1].root) | damage.contents_of(bricks[0].root)
     pool[0].gd2_done("volume", "heal", "v", "enable")
+    assert [each["path"] for each in run(pool, "repair", "v")["problems"]] == ["/p/d/same"]
     assert run(pool, "repair", "v", "/p/d", "--source", bricks[0].name)["problems"] == []
     pool[0].gd2_done("volume", "heal", "v", "--wait")
     assert_whole(pool, vandal, wanted)
@@ -239,6 +241,32 @@ def test_sets_that_disagree_about_a_directory_keep_all_its_files(pool: Pool, lay
     handle.symlink_to(target)
     assert listed(run(pool, "repair", "v")) == []
     assert_whole(pool, vandal, original)
+
+
+def test_a_directory_that_clients_have_created_under_both_its_names_becomes_one(pool: Pool) -> None:
+    files = {
+        f"{top}/{inner}{n}": 3000 for top in ("a", "c") for inner in ("", "sub/") for n in range(6)
+    }
+    vandal, original = filled(pool, "sharded-2x3", files)
+    for brick, (old, new) in itertools.product(vandal.sets[1], ("ab", "cd")):
+        (brick / old).rename(brick / new)
+        handle = brick.handle(damage.gfid_of(brick / new))
+        target = handle.readlink().with_name(new)
+        handle.unlink()
+        handle.symlink_to(target)
+    pool[0].gd2_done("-y", "volume", "stop", "v")
+    pool[0].gd2_done("volume", "start", "v")
+    pool.online("v")
+    mount = pool.mount("v")
+    for name in "abc":
+        os.listdir(mount.path / name)
+    settle(vandal, mount)
+    assert listed(run(pool, "repair", "v")) == []
+    found = through_fresh_mount(pool, "v")
+    former = {"b": "a", "d": "c"}
+    assert {former.get(n[0], n[0]) + n[1:]: each for n, each in found.items()} == original
+    assert len(found) == len(original) and len({name[0] for name in found}) == 2
+    assert_whole(pool, vandal, found)
 
 
 @pytest.mark.parametrize(

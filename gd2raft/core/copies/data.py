@@ -22,6 +22,10 @@ from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
 UNVERIFIED = (
     "The data could not be verified, because only as many fragments are left as a read needs."
 )
+IRREVERSIBLE = (
+    "A wrong choice cannot be undone, because a kept fragment alone is not the file. "
+    "Read the file from these bricks first."
+)
 CONTRADICTED = "Most copies agree, but marks or bitrot signatures say that they are the wrong ones."
 SPREAD = "Most copies agree, but they did not at an earlier check, so self-heal may have spread bad data."
 UNSIGNED = "The only remaining copy does not match its bitrot signature."
@@ -172,8 +176,8 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
         size = usual.size
     current = entries.keys() - stale(shape, file) - vote.unreadable
     whole = frozenset(at for at in current if entries[at].size == size)
-    if len(chosen) == shape.fragments and chosen <= whole:
-        return Ruling(chosen, CHOSEN)
+    if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
+        return Ruling(chosen, CHOSEN, IRREVERSIBLE)
     if vote.undecided and len(whole) == shape.fragments and chosen & whole:
         return Ruling(whole, CHOSEN, UNVERIFIED)  # The end of a short one may predate an append.
     good = whole & witnesses - vote.wrong
@@ -204,8 +208,8 @@ def _same_size(shape: SetShape, file: File) -> frozenset[int]:
 def _of_mixed_versions(shape: SetShape, file: File, chosen: frozenset[int]) -> Ruling:
     """Judge fragments of which too few have the same version. Their data may fit nevertheless."""
     whole, vote = _same_size(shape, file) - file.vote.unreadable, file.vote
-    if len(chosen) == shape.fragments and chosen <= whole:
-        return Ruling(chosen, CHOSEN, UNVERIFIED)
+    if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
+        return Ruling(chosen, CHOSEN, IRREVERSIBLE)
     if vote.undecided or len(good := whole - vote.wrong) < shape.fragments:
         return Ruling()
     if len(good) > shape.fragments or not file.entries[min(good)].size:

@@ -50,12 +50,13 @@ def moves(evidence: Evidence) -> Iterator[Verdict]:
             for brick, entry in copies.items()
             if entry.gfid == gfid
         }
-        actual = {**here, **recorded}
-        wrong = {brick: home for brick, home in actual.items() if not _same(home, right)}
-        for old in sorted({home.path for home in wrong.values()}):
-            bad = [brick for brick, home in wrong.items() if home.path == old]
+        actual = [*here.items(), *recorded.items()]  # A brick can have it under both names.
+        wrong = {(brick, home.path) for brick, home in actual if not _same(home, right)}
+        good = {brick for brick, home in actual if _same(home, right)}
+        for old in sorted({path for _, path in wrong}):
+            bad = [brick for brick, path in wrong if path == old]
             detail = f"the same directory is called {readable(old)} and {readable(right.path)}"
-            good, target = actual.keys() - wrong.keys(), f"{old}\0{right.path}"
+            target = f"{old}\0{right.path}"
             yield verdict(
                 "renamed", detail, bad, "move", good, gfid=gfid, directory=True, target=target
             )

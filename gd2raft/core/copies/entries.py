@@ -26,6 +26,7 @@ DIRTY = "dirty"
 _SHARD = re.compile(r"/\.shard/([0-9a-f-]{36})\.([0-9]+)")
 
 Fault = Literal["", "no-handle", "other-handle", "bad-file"]
+Twin = Literal["", "empty", "filled"]
 Marks = dict[str, tuple[int, int, int]]
 
 
@@ -91,6 +92,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     by_gfid: Whether the file was found through its link in .glusterfs instead of its name.
     names: How many names the file has on this brick.
     former_gfid: The gfid under which a file with a wrong gfid is still linked.
+    twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     allocated, free: The bytes that the file occupies, and those left on the brick.
     """
@@ -114,6 +116,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     by_gfid: bool = False
     names: int = 1
     former_gfid: str = ""
+    twin: Twin = ""
     name_is_newer: bool = False
     allocated: int = 0
     free: int | None = None

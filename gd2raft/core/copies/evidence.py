@@ -134,6 +134,17 @@ def holds_data(look: Look) -> bool:
     return bool(look.entry and look.entry.size and look.allocated)
 
 
+def without_stray_twins(shape: SetShape, looks: Mapping[int, Look]) -> dict[int, Look]:
+    """Treat an empty second name of a directory as a copy, unless a client can have created it."""
+    stray = sum(bool(look.twin) for look in looks.values()) < shape.quorum()
+    return {
+        at: replace(look, entry=replace(look.entry, gfid="", fault=""), twin="")
+        if stray and look.entry and look.twin == "empty"
+        else look
+        for at, look in looks.items()
+    }
+
+
 def gfids_to_find(looks: Mapping[int, Look]) -> list[str]:
     """Return the gfids of the files that some bricks may have under another name or none."""
     files = [look for look in looks.values() if look.entry and not look.entry.is_directory]

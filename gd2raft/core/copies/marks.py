@@ -68,14 +68,10 @@ def self_heal_settles(shape: SetShape, looks: Mapping[int, Look]) -> bool:
     """Return whether self-heal is going to settle what a name stands for."""
     if (stale := stale_names(shape, looks)) is None:
         return False
+    if not any(look.parent and look.parent_indexed for look in looks.values()):
+        return False
     identities = {at: look.entry.identity for at, look in looks.items() if look.entry}
-    conflict = len(set(identities.values())) > 1
     foreign = not any(gfid for _, gfid in identities.values())
     if foreign and (shape.is_dispersed or stale.isdisjoint(identities)):
         return False  # Self-heal does not copy a file that has no gfid.
-    if any(look.parent and look.parent_indexed for look in looks.values()):
-        return bool(stale) or not conflict
-    # The repair of the directory puts it on the list, which must not remove anything unseen.
-    lacking = looks.keys() - identities.keys()
-    has_gfids = all(gfid for _, gfid in identities.values())
-    return not shape.is_dispersed and has_gfids and not conflict and lacking <= stale
+    return bool(stale) or len(set(identities.values())) <= 1

@@ -7,6 +7,7 @@ from functools import partial
 
 import msgspec
 
+from gd2raft.core.copies import marks
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
@@ -46,6 +47,15 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         backers = frozenset[int]().union(*equal)
         if len(backers) >= shape.quorum() or backers == found.looks.keys():
             return Naming(file, majority(shape, len(backers)))
+    lacking, stale = found.looks.keys() - files[0].named, marks.stale_names(shape, found.looks)
+    if (
+        len(files) == 1
+        and stale
+        and lacking <= stale
+        and len(lacking) < shape.quorum()
+        and not shape.is_dispersed
+    ):
+        return Naming(files[0], "the marks of its directory say that the others have missed it")
     if around.has_file and all(file.is_pointer for file in files):
         return Naming(None, "the link file holds no data")
     if len(files) == 1 and files[0].is_directory and around.has_directory:

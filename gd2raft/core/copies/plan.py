@@ -30,6 +30,7 @@ AFTER_CHECK = (
     "could hide its file."
 )
 NOT_PROVEN = "A schedule repairs only what is proven."
+NO_EFFECT = "The chosen brick has no copy that could settle this."
 NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
 
 
@@ -180,7 +181,7 @@ def _step(site: Site, wish: Wish, *, emptied: bool, overrides: bool) -> tuple[St
     fitting = [option for option in site.options if option.choice.bricks <= wish.source]
     option = max(fitting, key=lambda each: len(each.choice.bricks), default=None)
     if option is None or not (site.is_open or emptied or (overrides and wish.names(site))):
-        return plain, ""
+        return plain, NO_EFFECT if site.is_open and wish.source and not site.actions else ""
     if _gives_up_for_absence(option) and not (emptied or wish.names(site)):
         kept = site.kept()  # Files with different names do not conflict.
         return Step(site, kept.actions), NOT_NAMED if kept.is_open else ""

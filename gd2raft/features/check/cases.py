@@ -44,6 +44,10 @@ class Case(msgspec.Struct, kw_only=True):
         return self.judgement.healing
 
     @property
+    def is_directory(self) -> bool:
+        return any(file.is_directory for exam in self.exams for file in exam.found.files)
+
+    @property
     def is_implied(self) -> bool:
         """Whether the copies are sound, and lacking only because their directory is lacking."""
         if self.evidence is None or self.healing or self.judgement.is_open:

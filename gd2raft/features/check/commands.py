@@ -96,7 +96,7 @@ def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
             hint=f"run `gd2 volume set {volume.name} {option} on`",
             code="shd-off",
         )
-    _require_planning_peers(view, volume)
+    require_planning_peers(view, volume)
     source = source_of(view, volume, request.source, request.paths)
     run = replace(
         _new_run(view, volume, request, ids), source=source, proven_only=request.proven_only
@@ -119,7 +119,7 @@ def can_repair(view: model.View, volume: model.Volume) -> bool:
     return feature_levels.possible_level(peers) >= feature_levels.FEATURES["repair-plans"]
 
 
-def _require_planning_peers(view: View, volume: model.Volume) -> None:
+def require_planning_peers(view: model.View, volume: model.Volume) -> None:
     if not can_repair(view, volume):
         feature_levels.require(
             view,

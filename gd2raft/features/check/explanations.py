@@ -69,6 +69,8 @@ def of_action(action: Verdict, names: Sequence[str]) -> str:
     text = REMNANT if action.loss == "remnant" else ACTIONS[action.remedy]
     if action.remedy == "create" and action.directory:
         text = text.replace("Copy it", "Copy the directory and what is in it")
+    elif action.remedy == "remove" and action.chosen:
+        text = text.replace("{proof}", "you chose another brick")
     elif action.remedy == "name" and action.target:
         text = "Give it the name {old} on {bad}."
     text = text.format(

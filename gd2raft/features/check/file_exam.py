@@ -24,6 +24,7 @@ from gd2raft.core.copies.evidence import (
     SetEvidence,
     files_of,
     gfids_to_find,
+    without_stray_twins,
 )
 from gd2raft.core.copies.within_set import Outcome
 from gd2raft.features.check.bricks import Bricks, BrickSet
@@ -106,6 +107,7 @@ class FileExam:
 
     async def _take(self, looks: dict[int, Look]) -> None:
         looks = {at: look for at, look in looks.items() if at not in self.found.awaited}
+        looks = without_stray_twins(self.subvol.shape, looks)
         by_gfid = {
             gfid: await self._bricks.look(self.subvol, self.path, deep=True, gfid=gfid, only=looks)
             for gfid in gfids_to_find(looks)

@@ -7,6 +7,7 @@ import contextlib
 import time
 from collections.abc import Iterable
 
+from gd2raft.core.copies.plan import ancestors
 from gd2raft.features.check import lookups
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.examiner import Examiner
@@ -17,13 +18,19 @@ from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
 
 HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20
 """Self-heal gets this long for a file, plus the time that its size takes at this rate."""
+BLOCKED_S = 3.0
+"""Self-heal cannot finish a directory while a name in it waits for a choice."""
 POLL_S = (0.05, 5.0)
 
 
 class Healer:
-    """`owes_lookup` has the paths for which the distribute layer may need a link file."""
+    """`owes_lookup` has the paths for which the distribute layer may need a link file.
 
-    def __init__(self, examiner: Examiner) -> None:
+    `unsettled` has the places whose problems the repair leaves open.
+    """
+
+    def __init__(self, examiner: Examiner, unsettled: Iterable[str]) -> None:
+        self._blocked = {path for place in unsettled for path in ancestors(place)}
         self._examiner, self._bricks = examiner, examiner.bricks
         self.owes_lookup: set[str] = set()
 
@@ -59,6 +66,7 @@ class Healer:
 
     async def _until_healed(self, exam: FileExam, patience_s: float) -> bool:
         size = max((k.entry.size for k in exam.found.looks.values() if k.entry), default=0)
+        patience_s = min(patience_s, BLOCKED_S) if exam.path in self._blocked else patience_s
         deadline, pause_s = time.monotonic() + patience_s + size / HEAL_BYTES_PER_S, POLL_S[0]
         while time.monotonic() < deadline:
             await self._start(exam.subvol, [exam.path])
@@ -75,7 +83,7 @@ class Healer:
         walk = Walk(self._examiner, deep=False, offsets={}, unreadable=lambda text: None)
         before: set[str] = set()
         changed_at, pause_s = time.monotonic(), POLL_S[0]
-        while time.monotonic() < changed_at + HEAL_S:
+        while time.monotonic() < changed_at + (BLOCKED_S if top in self._blocked else HEAL_S):
             healing: set[str] = set()
             async for subvol, paths in walk.healing(top):
                 healing = healing or set(paths)

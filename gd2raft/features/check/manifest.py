@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
+from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
     after_crash,
     commands,
@@ -21,11 +23,19 @@ from gd2raft.features.check import (
     upkeep,
 )
 
+
+async def _refuse_older_peers(context: FeatureContext, request: commands.VolumeRepair) -> None:
+    """Refuse on the receiving peer too, because an older leader's plan would accept the repair."""
+    if volume := (view := context.view()).volume(request.volume):
+        commands.require_planning_peers(view, volume)
+
+
 FEATURE = Feature(
     name="check",
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
     amend={"volume-delete": commands.delete_volume, "bitrot-enable": signatures.note_enabling},
+    admission=(Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),),
     health=monitoring.CHECKS,
     damage=(damaged_bricks.SOURCE,),
     pool_file=(pool_file.SECTION,),

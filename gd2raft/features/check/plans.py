@@ -9,8 +9,10 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import readable
+from gd2raft.core.copies.judge import FULL
 from gd2raft.core.copies.plan import Step, Wish
 from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
@@ -22,14 +24,18 @@ UNPLANNED = "Check the volume again, because the last check has stored no plan f
 
 
 class RepairAction(
-    Shape, frozen=True, kw_only=True, rename={"old_path": "from", "gives_up": "gives-up"}
+    Shape,
+    frozen=True,
+    kw_only=True,
+    rename={"old_path": "from", "gives_up": "gives-up", "may_delete": "may-delete"},
 ):
     """One action of a repair, which changes the `bricks`.
 
     `path` is the user's file, and `place` is its path on the bricks, which differs for a shard.
     `below` means that the action also copies or moves what is in this directory, and `from` is the
     name that a directory loses. `gives-up` means that something leaves the volume which exists
-    nowhere else. `retry` means that a repair has already tried or skipped this place.
+    nowhere else, and `may-delete` that a brick is too full to be sure to keep it. `retry` means
+    that a repair has already tried or skipped this place.
     """
 
     path: str
@@ -40,6 +46,7 @@ class RepairAction(
     below: bool
     old_path: str
     gives_up: bool
+    may_delete: bool
     retry: bool
     text: str
 
@@ -48,12 +55,14 @@ class RepairPlan(Shape, frozen=True, kw_only=True):
     """What a repair will do, in order, and the problems that it leaves `open`.
 
     `check` identifies the check that the plan comes from. Pass it to the repair as `check-id`.
+    `current` means that this check covered the volume, and that no other damage is known since.
     `given-up` has the paths of all actions that give something up. The rest of what a repair
     replaces is kept for `kept-days`.
     """
 
     volume: str
     check: str
+    current: bool = False
     actions: list[RepairAction]
     given_up: list[str]
     open: list[CheckProblem]
@@ -68,6 +77,15 @@ def wish(
     return Wish(paths=paths, source=frozenset(chosen), proven_only=proven_only, whole=check.whole)
 
 
+def is_current(
+    view: model.View, volume: model.Volume, check: Earlier, findings: Sequence[Finding]
+) -> bool:
+    """Return whether a check lists everything that health could have sent an administrator for."""
+    stored = (each for peer in volume.peer_ids() for each in conditions.stored(view, peer).found)
+    broken = any(c.code == conditions.LINKS_BROKEN and c.volume == volume.name for c in stored)
+    return check.whole and (not broken or any(f.problem.kind == "gfid-link" for f in findings))
+
+
 def shown(
     view: model.View, volume: model.Volume, check: str, findings: Sequence[Finding], wanted: Wish
 ) -> RepairPlan:
@@ -80,7 +98,13 @@ def shown(
     for finding in (f for f in findings if wanted.includes(f.problem.path, f.place)):
         step, problem = steps.get(finding.place), finding.problem
         if why := made.postponed.get(finding.place) or UNPLANNED * (finding.place not in sites):
-            left.append(replace(problem, repairable=False, plan=why))
+            left.append(
+                replace(
+                    problem,
+                    repairable=False,
+                    plan=f"{why} {problem.plan}" if why == plan.NO_EFFECT else why,
+                )
+            )
         elif step is None or (
             not problem.repairable and set(step.actions) <= set(step.site.actions)
         ):
@@ -105,6 +129,7 @@ def _actions(step: Step, names: Sequence[str]) -> Iterator[RepairAction]:
             and action.remedy in ("move", "merge", "create", "adopt", "index"),
             old_path=old if moved else "",
             gives_up=bool(action.loss),
+            may_delete=action.doubt == FULL,
             retry=step.site.failed,
             text=explanations.of_action(action, names),
         )

@@ -41,7 +41,9 @@ class RepairStage:
         for number, step in enumerate(self._plan.steps):
             self._steps.setdefault(step.site.place, []).append(number)
         self._gfids = {a.gfid for step in self._plan.steps for a in step.actions} - {""}
-        self._healer = Healer(examiner)
+        self._healer = Healer(
+            examiner, (g[0].place for g in ledger.earlier if g[0].place not in self._steps)
+        )
         kept, listed = (
             f"{int(run.progress.started)}-{run.id[:8]}",
             {g[0].place for g in ledger.earlier},
@@ -85,7 +87,7 @@ class RepairStage:
             left, found = (
                 await self._left_of(group) if self._may_have_changed(group) else (group, [])
             )
-            if not any(case.healing for case in found):
+            if not any(case.healing and not case.is_directory for case in found):
                 ledger.update(
                     repaired=ledger.run.progress.repaired + max(0, len(group) - len(left))
                 )

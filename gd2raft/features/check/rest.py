@@ -144,6 +144,7 @@ async def get_plan(call: Call) -> Reply:
     request = await call.parsed(RepairPlanRequest)
     await call.api.linearizable(call.limits.catch_up_s)
     volume = lookup.volume(view := call.view(), call.fields["volume"])
+    commands.require_planning_peers(view, volume)
     paths = commands.paths_of(request.paths)
     source = commands.source_of(view, volume, request.source, paths)
     run = records.run_of(view, volume.name)
@@ -152,7 +153,8 @@ async def get_plan(call: Call) -> Reply:
     check = run.as_earlier()
     findings = await problem_lists.fetch(call, volume, check.peer_id, check.id, check.progress)
     wish = plans.wish(volume, check, paths, source, proven_only=False)
-    return Reply(body=await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish))
+    shown = await asyncio.to_thread(plans.shown, view, volume, check.id, findings, wish)
+    return Reply(body=replace(shown, current=plans.is_current(view, volume, check, findings)))
 
 
 @ROUTES.read(f"GET {commands.PATH}-schedule", "check-schedule-get", CheckScheduleInfo)

@@ -16,10 +16,9 @@ from collections.abc import Callable, Collection, Iterator
 
 import msgspec
 
-from gd2raft.core.copies.entries import readable
+from gd2raft.core.copies.entries import RANGE_BYTES, readable
 from gd2raft.gluster.scan import (
     attributes,
-    digests,
     directories,
     flags,
     handles,
@@ -127,8 +126,8 @@ class Changes:
         """Remove a shard of a deleted file. A brick that is too full to keep it gets the space."""
         name, gfid, status = place.name, gfid_of(place.name), os.lstat(place.name)
         names = [name, *[self._tree.handle(gfid)] * links.leads_to(self._tree, gfid, name)]
-        if stat.S_ISREG(status.st_mode) and not digests.has_data(name):
-            _release_space(name)
+        if stat.S_ISREG(status.st_mode):
+            _release_zeros(name)
         try:
             place.keeper.set_aside(names)
         except OSError as error:
@@ -178,7 +177,7 @@ class Changes:
                 name, (k for k in attributes.keys(name) if k.startswith(OF_ANOTHER_FILE))
             )
         if stat.S_ISDIR(os.lstat(name).st_mode):
-            directories.relabel(self._tree, name, place.parent, gfid)
+            directories.relabel(self._tree, name, place.parent, gfid, self._refresh)
         else:
             links.set_gfid(name, gfid)
             self._link(place)
@@ -288,9 +287,12 @@ def _link_to(name: bytes, target: bytes) -> None:
     os.link(name, target, follow_symlinks=False)
 
 
-def _release_space(name: bytes) -> None:
-    """Free the space that was reserved for a file to which nothing was ever written."""
-    with open(os.open(name, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "wb") as file:
-        size = os.fstat(file.fileno()).st_size
+def _release_zeros(name: bytes) -> None:
+    """Turn a file that has only zeros into a hole, such as one that was allocated in advance."""
+    with open(os.open(name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK), "r+b") as file:
+        while data := file.read(RANGE_BYTES):
+            if data.count(0) < len(data):
+                return
+        size = file.tell()
         file.truncate(0)
         file.truncate(size)

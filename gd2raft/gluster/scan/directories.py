@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+import uuid
 from collections.abc import Callable, Iterator
 
 from gd2raft.core.copies.entries import readable
@@ -26,7 +27,7 @@ def _entered(name: bytes) -> Iterator[tuple[bytes, list[bytes]]]:
         yield path, os.listdir(path)
 
 
-def relabel(tree: Tree, name: bytes, parent: str, gfid: str) -> None:
+def relabel(tree: Tree, name: bytes, parent: str, gfid: str, refresh: Refresh) -> None:
     """Change a directory's gfid. Every entry in it names that gfid as its parent."""
     old = gfid_of(name)
     if (other := tree.home_of(gfid)) and not links.leads_to(tree, gfid, name):
@@ -40,6 +41,12 @@ def relabel(tree: Tree, name: bytes, parent: str, gfid: str) -> None:
     if is_own:
         os.unlink(tree.handle(old))
         links.unlist(tree, old)
+    if old:  # The brick process ties a name to its former gfid until it finds the name missing.
+        os.rename(name, aside := _aside(name))
+        try:
+            refresh(parent, os.path.basename(name))
+        finally:
+            os.rename(aside, name)
 
 
 def move(tree: Tree, keeper: Keeper, old: str, new: str, gfid: str, refresh: Refresh) -> None:
@@ -67,8 +74,13 @@ def move(tree: Tree, keeper: Keeper, old: str, new: str, gfid: str, refresh: Ref
             refresh(directory, os.path.basename(name))
 
 
+def _aside(name: bytes) -> bytes:
+    """Return a free name beside another. A check reports a directory that a crash leaves there."""
+    return os.path.dirname(name) + b"/.gd2-moving-" + uuid.uuid4().hex[:8].encode()
+
+
 def _exchange(one: bytes, other: bytes) -> None:
-    os.rename(other, spare := other + b".gd2-moving")
+    os.rename(other, spare := _aside(other))
     os.rename(one, other)
     os.rename(spare, one)
 
@@ -79,6 +91,12 @@ def _is_directory(name: bytes) -> bool:
 
 def _is_pointer(name: bytes) -> bool:
     return os.lstat(name).st_mode == stat.S_IFREG | stat.S_ISVTX and not digests.has_data(name)
+
+
+def _drop_pointer(tree: Tree, name: bytes) -> None:
+    if links.leads_to(tree, gfid := gfid_of(name), name) and os.lstat(name).st_nlink == 2:
+        os.unlink(tree.handle(gfid))
+    os.unlink(name)
 
 
 def _require_no_collision(source: bytes, target: bytes, shown: str) -> None:
@@ -104,7 +122,7 @@ def _pour(tree: Tree, source: bytes, target: bytes, gfid: str) -> None:
                     links.set_gfid(other, inner)
                 continue
             if name in others:
-                os.unlink(one if (dropped := _is_pointer(one)) else other)
+                _drop_pointer(tree, one if (dropped := _is_pointer(one)) else other)
                 if dropped:
                     continue
             os.rename(one, other)

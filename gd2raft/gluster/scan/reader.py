@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import os
 import stat
 import struct
@@ -22,6 +23,7 @@ from gd2raft.core.copies.entries import (
     Fault,
     Look,
     Marks,
+    Twin,
     readable,
 )
 from gd2raft.core.volumes.brick_layout import handle_of
@@ -249,6 +251,8 @@ class Reader:
         if marked:
             fault = self._handle_fault(name, os.lstat(name), entry.gfid, parent)
         if (fault or entry.is_directory) and entry.gfid and self._is_borrowed(entry):
+            if entry.is_directory and (twin := self._twin(entry, parent)):
+                return replace(found, entry=replace(entry, fault="no-handle"), twin=twin)
             own = replace(entry, gfid="", fault=marked, accuses=False)
             return replace(found, entry=own, marks={}, indexed=False)
         if fault == "other-handle":
@@ -269,6 +273,20 @@ class Reader:
     @functools.cached_property
     def _mislabelled(self) -> dict[int, str]:
         return handles.mislabelled(self._tree)
+
+    def _twin(self, entry: Entry, parent: str) -> Twin:
+        """Tell a directory that clients have created under a second name from a copy of it.
+
+        After half a rename, a lookup creates each name in the sets that lack it. The files in such a
+        directory are the volume's own, whereas those in a copy are copies too.
+        """
+        found = handles.resolve(self._tree, entry.gfid)
+        if found is None or f"{parent}/{entry.path.rpartition('/')[2]}" in found.entries:
+            return ""  # The directory above is the copy.
+        with contextlib.closing(self._from_top(ListPage(top=entry.path))) as below:
+            files = (each for each in itertools.islice(below, PAGE_ENTRIES_MAX) if each.gfid)
+            first = next((each for each in files if not each.is_directory), None)
+        return "empty" if first is None else "" if first.fault else "filled"
 
     def _is_borrowed(self, entry: Entry) -> bool:
         """Return whether an entry has the gfid of another one on this brick, as after `cp -a`."""

@@ -76,7 +76,7 @@ class Worker:
 
     async def _start(self) -> None:
         self._process = self._spares.take() or await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "gd2raft.gluster.scan.worker"),
+            *(sys.executable, "-P", "-m", "gd2raft.gluster.scan.worker"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             limit=LINE_BYTES_MAX,

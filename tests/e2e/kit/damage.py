@@ -161,7 +161,11 @@ class Vandal:
             methods += [self.lacking, self.holed, self.stale_link, self.mismatched_link]
         if sharded:
             methods += [self.orphaned_shard, *[self.missing_shard] * (self.copies > 1)]
-        return [method() for method in methods] + (self.bitrot() if self.copies > 1 else [])
+        found = [method() for method in methods] + (self.bitrot() if self.copies > 1 else [])
+        # A choice can give a directory up, so everything in it is listed too.
+        lost = [each for each in found if each.path == "/lost_directory" and each.choice]
+        inner = ("/lost_directory/inner", "/lost_directory/inner/file")
+        return found + [each._replace(path=path) for each in lost for path in inner]
 
     def _set_of(self, path: str) -> list[Brick]:
         def holds(file: Path) -> bool:

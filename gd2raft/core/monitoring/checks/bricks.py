@@ -87,6 +87,8 @@ BRICK_FULL = Code(
     "First look for files on that disk that are outside the brick's directory, and move them "
     "away. Otherwise enlarge the file system, or add bricks and run "
     "`gd2 volume rebalance VOLUME start`. Delete the volume's own files only through a mount. "
+    "If `rm` fails for lack of space, run `truncate -s 0` on the file first. On a sharded volume, "
+    "`gd2 volume repair VOLUME --wait` finds the shards that deleted files have left. "
     "Then check the free space of each brick.",
     "gd2 volume status {volume} detail",
     events=Events("BRICK_NEARLY_FULL", "BRICK_HAS_SPACE"),

@@ -62,13 +62,15 @@ async function repair(volume) {
   }
   const item = (file, texts = []) => h("li", {}, h("strong", {}, wrapped(file)), texts.map((text) => h("div", { class: "quiet" }, prose(text))));
   const list = (head, items) => items.length > 0 && [h("p", {}, head), h("ul", { class: "plan" }, items)];
+  const lost = (deletes) => [...new Set(plan.actions.filter((each) => each["gives-up"] && each["may-delete"] === deletes).map((each) => each.path))].map((file) => item(file));
   const files = [...Map.groupBy(plan.actions, (each) => each.path)];
   const box = dialog({
     title, verb: "Repair", danger: plan["given-up"].length > 0,
     text: `The repair performs ${count(plan.actions.length, "action")} and no others. What it replaces with a better copy is kept on its brick for ${plan["kept-days"]} days.`,
     fields: [
       // This list comes first, because the button stays visible while the end of a long plan does not.
-      list("It gives up data that exists nowhere else, and keeps it until you purge it:", plan["given-up"].map((file) => item(file))),
+      list("It gives up data that exists nowhere else, and keeps it until you purge it:", lost(false)),
+      list("It may delete these shards of deleted files for good, because a brick is full:", lost(true)),
       list("These are the actions for each file:", files.map(([file, actions]) => item(file, actions.map((each) => each.text)))),
       list("These problems stay open:", plan.open.slice(0, SHOWN).map((each) => item(each.path, [each.plan]))),
       plan.open.length > SHOWN && h("p", { class: "quiet" }, prose(`\`gd2 volume check ${volume.name} status\` also lists the other ${count(plan.open.length - SHOWN, "problem")}`)),
