@@ -25,12 +25,14 @@ from copies_kit import (
 )
 
 from gd2raft.core.copies import distribution, plan
+from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.data import CONTRADICTED
 from gd2raft.core.copies.entries import Entry, SetShape
 from gd2raft.core.copies.evidence import Evidence, Home
 from gd2raft.core.copies.gate import ONLY_COPY
 from gd2raft.core.copies.judge import judge
-from gd2raft.core.copies.plan import Site, Wish
+from gd2raft.core.copies.plan import Wish
+from gd2raft.core.copies.sites import Site, options_of
 from gd2raft.core.copies.verdicts import Choice
 from gd2raft.gluster.scan import tree
 
@@ -150,7 +152,7 @@ def site(place: str, bricks: Any, path: str = "") -> Site:
         path=path or place,
         actions=plain.actions,
         is_open=plain.is_open,
-        options=plan.options_of(found),
+        options=options_of(found),
     )
 
 
@@ -203,10 +205,10 @@ def test_the_repair_of_a_file_includes_the_directories_that_it_needs() -> None:
 
 def test_a_plan_does_not_cover_what_has_changed_since() -> None:
     shown = judged(REPLICA, [BAD, GOOD, GOOD]).actions
-    assert plan.covers(shown, judged(REPLICA, [Copy(b"x" * 9), GOOD, GOOD]).actions)
-    assert not plan.covers(shown, judged(REPLICA, [GOOD, GOOD, BAD]).actions)
+    assert covers(shown, judged(REPLICA, [Copy(b"x" * 9), GOOD, GOOD]).actions)
+    assert not covers(shown, judged(REPLICA, [GOOD, GOOD, BAD]).actions)
     chosen = judged(REPLICA, [GOOD, None, None], 1).actions
-    assert not plan.covers(chosen, judged(REPLICA, [BAD, None, None], 1).actions)
+    assert not covers(chosen, judged(REPLICA, [BAD, None, None], 1).actions)
 
 
 def test_the_shard_of_a_deleted_file_is_removed_even_if_it_waits_for_self_heal() -> None:

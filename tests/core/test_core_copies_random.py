@@ -27,9 +27,9 @@ from copies_kit import (
 )
 from searches import draws
 
-from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.judge import judge
+from gd2raft.core.copies.sites import options_of
 from gd2raft.core.copies.verdicts import Choice, Verdict
 
 pytestmark = pytest.mark.fast
@@ -159,7 +159,7 @@ def strangers(shape: SetShape, bricks: Bricks) -> set[bytes]:
 def check(trial: Round) -> str:
     shape, before = trial.shape, trial.bricks
     found = trial.evidence(before)
-    plain, options = judge(found), plan.options_of(found)
+    plain, options = judge(found), options_of(found)
     assert not any(action.loss or action.chosen for action in plain.actions)
     for choice, actions in [(Choice(), plain.actions), *((o.choice, o.actions) for o in options)]:
         after, named = trial.after(actions), any(action.loss for action in actions)

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Iterator
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import SetShape
-from gd2raft.core.copies.plan import Option
+from gd2raft.core.copies.sites import Option
 from gd2raft.core.copies.verdicts import CHOSEN, Choice, Verdict, verdict
 
 STUCK = "the file has no name on any brick, so it can be neither healed nor deleted"

@@ -1,27 +1,21 @@
 """The plan of a repair: which actions it performs, in which order, and what stays open.
 
-A check stores the actions of each path for every choice that an administrator could make. The plan
-is a pure function of that list and of the request, so the repair computes the same one that was
-shown. Before it acts, it judges the path again and requires that the plan `covers` the result.
+The plan is a pure function of a check's list of sites and of the request, so the repair computes
+the same one that was shown.
 """
 
 from __future__ import annotations
 
-import itertools
-import math
 import posixpath
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import is_within, position, readable
-from gd2raft.core.copies.evidence import Evidence
-from gd2raft.core.copies.judge import judge
+from gd2raft.core.copies.sites import Option, Site
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
 
-CHOICES_MAX = 20
-MERGED = "files with different names do not conflict"
 NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
 AFTER_DIRECTORY = "Its directory must be repaired first."
 AFTER_CONTENTS = "The problems in this directory must be repaired first."
@@ -32,49 +26,6 @@ AFTER_CHECK = (
 NOT_PROVEN = "A schedule repairs only what is proven."
 NO_EFFECT = "The chosen brick has no copy that could settle this."
 NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
-
-
-class Option(msgspec.Struct, frozen=True):
-    choice: Choice
-    actions: tuple[Verdict, ...]
-
-    @property
-    def is_additive(self) -> bool:
-        return all(action.remedy in ADDITIVE for action in self.actions)
-
-
-class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A path with problems. `place` is the path on the bricks, and `path` is the user's file.
-
-    actions: What a repair does without a choice. `is_open` means that this leaves a problem.
-    options: What it does with each choice that makes a difference.
-    gfids: Those of the files that the bricks have at this path.
-    unproven: What the next check must know about the data (see data.unproven).
-    hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
-    failed: Whether a repair has already tried it in vain, or skipped it.
-    """
-
-    place: str
-    path: str
-    actions: tuple[Verdict, ...] = ()
-    is_open: bool = False
-    options: tuple[Option, ...] = ()
-    gfids: tuple[str, ...] = ()
-    unproven: tuple[str, ...] = ()
-    hides_shards: bool = False
-    failed: bool = False
-
-    @property
-    def merges(self) -> bool:
-        return any(action.remedy == "merge" for action in self.actions)
-
-    def kept(self) -> Site:
-        """Return the site with the option that keeps everything, as in a merged directory."""
-        option = next((each for each in self.options if each.is_additive), None)
-        if not self.is_open or option is None:
-            return self
-        actions = tuple(replace(a, proof=MERGED) if a.chosen else a for a in option.actions)
-        return replace(self, actions=actions, is_open=False, options=())
 
 
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,36 +58,6 @@ class Plan(msgspec.Struct, frozen=True):
 
     steps: list[Step]
     postponed: dict[str, str]
-
-
-def options_of(evidence: Evidence) -> tuple[Option, ...]:
-    """Judge a path with every possible choice, and return those that change the actions."""
-    plain, options = judge(evidence), []
-    for bricks in _choices(evidence, plain.verdicts):
-        choice = Choice(bricks, overrides=not plain.is_open)
-        chosen, first = judge(evidence, choice), min(bricks) // evidence.width * evidence.width
-        own = range(first, first + evidence.width)
-        settles = not any(not v.remedy and v.bad and v.bad[0] in own for v in chosen.verdicts)
-        if settles and _effect(chosen.actions) != _effect(plain.actions):
-            options.append(Option(choice, chosen.actions))
-    return tuple(options)
-
-
-def _choices(evidence: Evidence, verdicts: Collection[Verdict]) -> Iterator[frozenset[int]]:
-    width, shape = evidence.width, evidence.sets[0].shape
-    undecided = any(not v.remedy and v.question == "data" for v in verdicts)
-    anywhere = any(v.question == "sets" for v in verdicts) and len(evidence.looks) <= CHOICES_MAX
-    for number, found in enumerate(evidence.sets):
-        bricks = (
-            range(number * width, (number + 1) * width) if found.files or anywhere else range(0)
-        )
-        yield from (frozenset({brick}) for brick in bricks)
-        if shape.is_dispersed and undecided and math.comb(width, shape.fragments) <= CHOICES_MAX:
-            yield from map(frozenset, itertools.combinations(bricks, shape.fragments))
-
-
-def _effect(actions: Iterable[Verdict]) -> set[tuple[str, tuple[int, ...]]]:
-    return {(action.remedy, action.bad) for action in actions}
 
 
 def make(sites: Sequence[Site], wish: Wish) -> Plan:
@@ -214,13 +135,8 @@ def _waiting(
     sites: Sequence[Site], steps: dict[str, Step], wish: Wish
 ) -> Iterator[tuple[str, str]]:
     """Yield the steps that depend on something that this plan does not do. Remove each at once."""
-    moved = {
-        p
-        for s in steps.values()
-        for a in s.actions
-        if a.remedy == "move"
-        for p in a.target.split("\0")
-    }
+    moves = (a for step in steps.values() for a in step.actions if a.remedy == "move")
+    moved = {path for move in moves for path in move.paths}
     left = {site.place: site for site in sites if not _settles(steps.get(site.place), site)}
     hidden = not wish.whole or any(site.hides_shards for site in sites)
     lacking = {place for place, site in left.items() if _is_lacking(site)}
@@ -246,9 +162,8 @@ def _settles(step: Step | None, site: Site) -> bool:
 def _is_lacking(site: Site) -> bool:
     """Return whether a site is a directory that some bricks lack or have with another gfid."""
     actions = (*site.actions, *(action for option in site.options for action in option.actions))
-    return any(a.directory and a.remedy in ("create", "adopt", "merge") for a in actions) and not (
-        site.merges and site.is_open
-    )
+    restoring = any(a.directory and a.remedy in ("create", "adopt", "merge") for a in actions)
+    return restoring and not (site.merges and site.is_open)  # A merge waits for no choice.
 
 
 def ancestors(place: str) -> Iterator[str]:
@@ -273,41 +188,3 @@ def _in_order(steps: Iterable[Step]) -> list[Step]:
 
     ordered = sorted(steps, key=rank)
     return [s for s in ordered if rank(s) < 4] + [s for s in reversed(ordered) if rank(s) == 4]
-
-
-def covers(planned: Collection[Verdict], actions: Iterable[Verdict]) -> bool:
-    """Return whether the actions do nothing that the plan did not show."""
-    return all(
-        any(brick in shown.bad and _includes(shown, action) for shown in planned)
-        for action in actions
-        for brick in action.bad
-        if action.remedy != "recount"  # It belongs to every change of a directory's contents.
-    )
-
-
-def _includes(shown: Verdict, action: Verdict) -> bool:
-    if action.loss and (action.loss, action.basis) != (shown.loss, shown.basis):
-        return False
-    if shown.doubt != action.doubt and action.doubt and not shown.chosen:
-        return False
-    if shown.remedy == action.remedy:
-        same_source = not (shown.good and action.good) or not set(shown.good).isdisjoint(
-            action.good
-        )
-        same_file = not shown.gfid or shown.gfid == action.gfid
-        return same_source and same_file and shown.target == action.target
-    return action.remedy in CONTINUATIONS.get(shown.remedy, ())
-
-
-CONTINUATIONS = {
-    "create": ("name", "link", "attributes", "data", "index"),
-    "rebuild": ("create", "name", "link", "attributes", "data", "index"),
-    "name": ("create",),
-    "data": ("index",),
-    "attributes": ("index",),
-    "align": ("index",),
-    "adopt": ("link", "merge"),
-    "merge": ("link",),
-    "label": ("link",),
-}
-"""What can remain to be done on a brick after an action that was interrupted."""

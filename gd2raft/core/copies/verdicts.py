@@ -48,6 +48,7 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
     doubt: What the proof lacks, whether or not that prevents the repair.
     chosen: Whether the action rests on a choice instead of a proof.
     basis: Identifies what is given up, so that a choice never applies to anything newer.
+    target: See `paths`.
     """
 
     kind: str
@@ -66,9 +67,14 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
     target: str = ""
 
     @property
+    def paths(self) -> list[str]:
+        """The name that the action gives, after the former name of a directory that it moves."""
+        return self.target.split("\0") if self.target else []
+
+    @property
     def is_proven(self) -> bool:
         """Whether the action needs nobody's judgement, so that a schedule may carry it out."""
-        judged = self.remedy in ("move", "merge", "adopt", "import")
+        judged = self.remedy in ("move", "merge", "adopt", "import") or self.kind == "orphan"
         return not (judged or self.chosen or self.loss or self.doubt)
 
 

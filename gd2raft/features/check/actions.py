@@ -127,9 +127,7 @@ class Actor:
                 continue
             wanted = any(look.names for n, look in file.copies.items() if n not in file.named)
             # What was no file on its own, such as a single fragment, is not known to be worthless.
-            last = bool(action.loss) or (
-                self._shape.is_dispersed and not file.is_pointer and action.good != action.bad
-            )
+            last = bool(action.loss) or (self._shape.is_dispersed and not file.is_pointer)
             await self._change(at, "remove", action, gfid=file.gfid, wanted=wanted, last=last)
 
     async def _attributes(self, action: Verdict) -> None:

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import data, plan
+from gd2raft.core.copies import data
 from gd2raft.core.copies.evidence import Evidence
 from gd2raft.core.copies.judge import Judgement
-from gd2raft.core.copies.plan import Option, Site
+from gd2raft.core.copies.sites import Option, Site, options_of
 from gd2raft.core.copies.verdicts import ADDITIVE, Verdict
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
 from gd2raft.features.check import explanations
@@ -112,7 +112,7 @@ def _site(case: Case, path: str) -> Site:
         path=path,
         actions=case.judgement.actions,
         is_open=case.judgement.is_open,
-        options=plan.options_of(case.evidence) if case.evidence else case.options,
+        options=options_of(case.evidence) if case.evidence else case.options,
         gfids=tuple(
             sorted({g for k in looks if k.entry for g in (k.entry.gfid, k.former_gfid) if g})
         ),

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from gd2raft.core.copies import gate
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.copies.judge import OFFLINE
-from gd2raft.core.copies.plan import Site
+from gd2raft.core.copies.sites import Site
 from gd2raft.core.copies.verdicts import Verdict
 
 ACTIONS = {

@@ -150,8 +150,8 @@ class RepairStage:
 def _uncovered(step: Step) -> Iterator[tuple[str, bool]]:
     """Yield the paths that a step makes comparable, and whether their contents are yet unread."""
     for action in step.actions:
-        if action.target:
-            yield action.target.rpartition("\0")[2], True
+        if action.paths:
+            yield action.paths[-1], True
         elif action.directory and action.remedy in ("create", "adopt", "merge", "index", "spread"):
             yield step.site.place, False
 

@@ -15,9 +15,11 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from gd2raft.core.copies import plan
+from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.entries import is_within, position, readable
 from gd2raft.core.copies.judge import Judgement, judge
-from gd2raft.core.copies.plan import Site, Step
+from gd2raft.core.copies.plan import Step
+from gd2raft.core.copies.sites import Site
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
 from gd2raft.features.check import importing
 from gd2raft.features.check.actions import Actor
@@ -62,9 +64,7 @@ class Repairer:
 
     async def recount(self, steps: Iterable[Step]) -> None:
         """Correct quota's counts of the directories that these steps concern, from the bottom up."""
-        places = (
-            {pair for step in steps for pair in _counted_in(step)} if self._bricks.has_quota else ()
-        )
+        places = {pair for step in steps if self._bricks.has_quota for pair in _counted_in(step)}
         for path, brick in sorted(places, key=lambda pair: position(pair[0]), reverse=True):
             with contextlib.suppress(Busy, Impossible):  # What is still wrong is listed afterwards.
                 await self._bricks.ask(
@@ -83,10 +83,9 @@ class Repairer:
                     return ""
                 if case is None:
                     self.sound.add(step.site.place)
-                if case is None or not actions or not plan.covers(step.actions, actions):
-                    return (
-                        SKIPPED if case and not done and _is_different(case, step, actions) else ""
-                    )
+                if case is None or not actions or not covers(step.actions, actions):
+                    changed = case and not done and _is_different(case, step, actions)
+                    return SKIPPED if changed else ""
                 if done.count(actions) > 1:
                     break
                 await self._perform(case, step, choice, actions, fills=fills)
@@ -116,9 +115,7 @@ class Repairer:
             await self._in_set(case, exam, actor, choice, own)
         if not direct:  # A lookup lets self-heal act, so the sets must agree with themselves first.
             await self._healer.spread(path)
-        elif any(action.remedy in ("remove", "adopt") for action in direct) and len(direct) < len(
-            actions
-        ):
+        elif len(direct) < len(actions) and any(a.remedy in ("remove", "adopt") for a in direct):
             self._healer.owes_lookup.add(path)
 
     async def _in_set(
@@ -149,7 +146,7 @@ class Repairer:
         width, number = self._bricks.width, exam.subvol.number
         own = (a for a in judge(evidence, choice).actions if a.bad[0] // width == number)
         now = [_within_set(action, width) for action in own]
-        if not plan.covers(now, actions) or {a.good for a in actions} - {a.good for a in now}:
+        if not covers(now, actions) or {a.good for a in actions} - {a.good for a in now}:
             raise Busy("clients kept changing the file")
 
     async def _outside(self, case: Case, action: Verdict) -> None:
@@ -159,8 +156,8 @@ class Repairer:
         for number, bricks in itertools.groupby(action.bad, lambda brick: brick // width):
             subvol = self._bricks.sets[number]
             async with contextlib.AsyncExitStack() as stack:
-                if action.target:
-                    path = action.target.rpartition("\0")[2]
+                if action.paths:
+                    path = action.paths[-1]
                     await stack.enter_async_context(
                         self._bricks.locked_path(subvol, path, deep=False)
                     )
@@ -185,9 +182,8 @@ class Repairer:
         does not stop when the disk is full.
         """
         top, doubts, size = step.site.place, list[str](), 0
-        if step.does("adopt", "merge", "remove") or any(
-            p != top and is_within(p, top) for p in self._listed
-        ):
+        has_problems = any(place != top and is_within(place, top) for place in self._listed)
+        if has_problems or step.does("adopt", "merge", "remove"):
             return False
         walk = Walk(self._examiner, deep=True, offsets={}, unreadable=doubts.append)
         async with contextlib.aclosing(walk.files(top, below=True)) as stretches:
@@ -207,9 +203,7 @@ class Repairer:
             if case is not None and case.evidence is not None:
                 choice = replace(step.choice, overrides=False)
                 actions = judge(case.evidence, choice).actions
-                if actions and all(
-                    action.remedy in ADDITIVE and not action.loss for action in actions
-                ):
+                if actions and all(a.remedy in ADDITIVE and not a.loss for a in actions):
                     inner = Step(Site(place=path, path=readable(path)), actions, choice)
                     await self._rounds(inner, fills=False, waits=False)
         await self._healer.until_filled(step.site.place)
@@ -232,9 +226,7 @@ def _actions(case: Case, step: Step) -> tuple[Choice, tuple[Verdict, ...]]:
     for shown in step.actions if judgement.is_open else ():
         if shown.remedy in ("create", "name") and shown.good:
             choice = Choice(frozenset(shown.good[:1]))
-            if (actions := due(judge(case.evidence, choice))) and plan.covers(
-                step.actions, actions
-            ):
+            if (actions := due(judge(case.evidence, choice))) and covers(step.actions, actions):
                 return choice, actions
     return step.choice, due(judgement)
 
@@ -252,7 +244,7 @@ def _is_different(case: Case, step: Step, actions: Sequence[Verdict]) -> bool:
 
 def _counted_in(step: Step) -> Iterator[tuple[str, int]]:
     for action in step.actions:
-        paths = action.target.split("\0") if action.target else [step.site.place]
+        paths = action.paths or [step.site.place]
         own = paths if action.directory or action.remedy == "recount" else []
         parents = [posixpath.dirname(path) for path in paths if action.remedy != "recount"]
         yield from itertools.product(filter(None, [*own, *parents]), action.bad)
