@@ -134,6 +134,11 @@ def test_a_link_file_that_holds_data_is_a_possible_last_copy() -> None:
     assert outcome(judge(two_sets(pointer.but(placement="s0"), GOOD)))[0] == ("remove", (0, 1))
 
 
+def test_only_an_exact_duplicate_in_another_set_is_removed_without_a_choice() -> None:
+    assert outcome(judge(two_sets(GOOD, GOOD)))[0] == ("remove", (2, 3))
+    assert outcome(judge(two_sets(GOOD, BAD))) == ("duplicate", "")
+
+
 def test_a_foreign_file_is_not_adopted_beside_another_file_of_its_name() -> None:
     assert not judge(two_sets(FOREIGN, GOOD)).actions
 

@@ -109,7 +109,9 @@ def test_a_stale_fragment_is_not_handed_to_self_heal_if_the_others_disagree() ->
 
 def test_a_fragment_that_records_a_later_write_is_not_outvoted() -> None:
     bricks = [sound(EC21, seed=3)[0].but(version=2), *sound(EC21)[1:]]
-    assert result(EC21, bricks) == ("unhealed", NEWER)
+    assert not judged(EC21, bricks).actions
+    assert result(EC42, [sound(EC42, seed=3)[0].but(version=2), *sound(EC42)[1:]])[1] == NEWER
+    assert result(EC21, [sound(EC21)[0].but(version=2), *sound(EC21)[1:]]) == [("data", (0,))]
 
 
 def test_fragments_with_different_versions_are_aligned_if_their_data_fits() -> None:

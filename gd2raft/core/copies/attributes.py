@@ -47,6 +47,10 @@ def rule(shape: SetShape, file: File, chosen: Collection[int] = ()) -> Ruling:
     voters = {at: value for at, value in values.items() if at not in {*stale, *silent, *bare}}
     quorum = shape.quorum(data=sizes_differ)
     if not voters or (wrong := outvoted(voters, quorum)) is None:
+        visible = {(look.owner, look.visible) for look in file.copies.values()}
+        if len(visible) == 1 and all(digest for _, digest in visible):
+            source = max(values, key=lambda at: file.entries[at].placement)
+            return Ruling(like(source), "only the hash ranges differ, and any will do")
         return Ruling()
     good = like(min(voters.keys() - wrong))
     if good <= {shape.arbiter} and len({look.length for look in file.copies.values()}) > 1:

@@ -56,10 +56,12 @@ def comparable(found: SetEvidence, file: File) -> frozenset[int]:
     if (usual := _current_fragment(shape, file)) is None:
         return _same_size(shape, file)
     # A fragment that has only lost its attributes, or missed a change of them, is still a witness.
+    # One that records a later write is compared too, because it may hold nothing new.
     current = {
         at
         for at, entry in entries.items()
         if _data_version(entry) == _data_version(usual)
+        or (is_ahead(entry, usual) and _data_version(entry)[1] == _data_version(usual)[1])
         or (entry.size == usual.size and not entry.encoding and not _data_version(entry)[0])
     }
     return frozenset(current - _condemned(found, file) - _unsigned(found, file))

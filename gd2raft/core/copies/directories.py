@@ -39,16 +39,18 @@ def common_gfid(evidence: Evidence) -> str:
 
 def moves(evidence: Evidence) -> Iterator[Verdict]:
     """Yield the renames that give each directory the name that most bricks have on record."""
-    name, copies = posixpath.basename(evidence.path), _copies(evidence)
+    name = posixpath.basename(evidence.path)
     for gfid, recorded in sorted(evidence.homes.items()):
         if not recorded:
             continue
         homes = list(recorded.values())
         right = max(homes, key=lambda home: (sum(_same(home, h) for h in homes), home.path))
         here = {
-            brick: Home(evidence.path, f"{evidence.looks[brick].parent}/{name}")
-            for brick, entry in copies.items()
-            if entry.gfid == gfid
+            brick: Home(evidence.path, f"{look.parent}/{name}")
+            for brick, look in evidence.looks.items()
+            if look.entry
+            and look.entry.is_directory
+            and gfid in (look.entry.gfid, look.former_gfid)
         }
         actual = [*here.items(), *recorded.items()]  # A brick can have it under both names.
         wrong = {(brick, home.path) for brick, home in actual if not _same(home, right)}

@@ -92,6 +92,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     by_gfid: Whether the file was found through its link in .glusterfs instead of its name.
     names: How many names the file has on this brick.
     former_gfid: The gfid under which a file with a wrong gfid is still linked.
+    visible: A digest of the attributes of a directory, without its hash range.
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     allocated, free: The bytes that the file occupies, and those left on the brick.
@@ -116,6 +117,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     by_gfid: bool = False
     names: int = 1
     former_gfid: str = ""
+    visible: str = ""
     twin: Twin = ""
     name_is_newer: bool = False
     allocated: int = 0

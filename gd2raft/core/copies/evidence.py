@@ -136,9 +136,9 @@ def holds_data(look: Look) -> bool:
 
 def without_stray_twins(shape: SetShape, looks: Mapping[int, Look]) -> dict[int, Look]:
     """Treat an empty second name of a directory as a copy, unless a client can have created it."""
-    stray = sum(bool(look.twin) for look in looks.values()) < shape.quorum()
+    stray = sum(bool(look.twin) for look in looks.values()) < max(2, shape.quorum())
     return {
-        at: replace(look, entry=replace(look.entry, gfid="", fault=""), twin="")
+        at: replace(look, entry=replace(look.entry, gfid="", fault=""), former_gfid=look.entry.gfid)
         if stray and look.entry and look.twin == "empty"
         else look
         for at, look in looks.items()

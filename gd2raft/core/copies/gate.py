@@ -121,7 +121,8 @@ def _overwriting(found: SetEvidence, file: File, action: Verdict) -> str:
     entries, source = data.holders(found.shape, file), action.good[0]
     losers = [at for at in action.bad if at in entries]
     if found.shape.is_dispersed:
-        if any(data.is_ahead(entries[at], entries[source]) for at in losers):
+        fitting = data.comparable(found, file) - file.vote.wrong
+        if any(data.is_ahead(entries[at], entries[source]) for at in set(losers) - fitting):
             return NEWER
     elif file.is_regular and any(entries[at].size > entries[source].size for at in losers):
         return SHORTER

@@ -15,7 +15,7 @@ from gd2raft.core.copies import directories, distribution, gate, within_set
 from gd2raft.core.copies.distribution import Spread
 from gd2raft.core.copies.entries import Entry, shard_of
 from gd2raft.core.copies.evidence import Evidence, File, SetEvidence, holds_data
-from gd2raft.core.copies.names import Around
+from gd2raft.core.copies.names import Around, same_data
 from gd2raft.core.copies.verdicts import CHOSEN, Choice, Loss, Verdict, verdict
 from gd2raft.core.copies.within_set import INDEPENDENT, Outcome, withheld
 
@@ -159,6 +159,10 @@ def _across(
             )
     elif spread.remedy:
         return {**verdicts, **_removals(evidence, spread, spread.bad, "it holds no data")}
+    elif (keeper := _keeper(evidence, spread, files, verdicts, holder)) is not None:
+        surplus = (number for number in spread.bad if number != keeper)
+        proof = "another subvolume has the same file"
+        return {**verdicts, **_removals(evidence, spread, surplus, proof, files[keeper])}
     elif holder is None:
         return _open(spread, verdicts, files)
     else:
@@ -166,6 +170,29 @@ def _across(
             spread, verdicts, files
         )
     return verdicts
+
+
+def _keeper(
+    evidence: Evidence,
+    spread: Spread,
+    files: Mapping[int, File],
+    verdicts: BySet,
+    holder: int | None,
+) -> int | None:
+    """Return the set that keeps a file of which other sets have only exact duplicates."""
+    if spread.kind != "duplicate":
+        return None
+    sound = [number for number in spread.bad if not verdicts[number]]
+    if (keeper := holder if holder in sound else min(sound, default=None)) is None:
+        return None
+    own, shape = files[keeper], evidence.sets[0].shape
+    labels = {
+        (e.mode, e.attributes) for number in spread.bad for e in files[number].entries.values()
+    }
+    others = (
+        file for number in spread.bad if number != keeper for file in evidence.sets[number].files
+    )
+    return keeper if len(labels) == 1 and all(same_data(shape, own, f) for f in others) else None
 
 
 def _prevailing(found: SetEvidence, file: File, verdicts: Iterable[Verdict]) -> Entry:
@@ -210,7 +237,9 @@ def _by_choice(
     return changed if all(v.remedy for each in changed.values() for v in each) else None
 
 
-def _removals(evidence: Evidence, spread: Spread, sets: Iterable[int], proof: str) -> BySet:
+def _removals(
+    evidence: Evidence, spread: Spread, sets: Iterable[int], proof: str, kept: File | None = None
+) -> BySet:
     """Remove the name from these sets. A lookup then creates the link file that clients need."""
     removals: BySet = {}
     loss: Loss = "remnant" if spread.kind == "lost" else ""
@@ -219,7 +248,7 @@ def _removals(evidence: Evidence, spread: Spread, sets: Iterable[int], proof: st
         for file in found.files:
             about: dict[str, Any] = {"proof": proof, "question": "sets", "gfid": file.gfid}
             removal = verdict(spread.kind, spread.detail, file.named, "remove", **about)
-            own += gate.admit(found, None, replace(removal, directory=file.is_directory, loss=loss))
+            own += gate.admit(found, kept, replace(removal, directory=file.is_directory, loss=loss))
         if spread.kind != "lost" and all(each.remedy for each in own):
             own.append(verdict(spread.kind, spread.detail, range(evidence.width), "spread"))
     return removals

@@ -113,8 +113,9 @@ def _with_sources(
     shape = found.shape
     good = (ruling.good - data.stale(shape, file) - data.marked_bad(file)) or ruling.good
     doubt = ruling.doubt if good else ""
-    if file.is_directory and shape.is_dispersed and not file.is_foreign:
-        doubt = data.UNVERIFIED if len(file.copies) == shape.fragments else ""
+    if file.is_directory and not file.is_foreign and len(file.copies) == shape.fragments > 1:
+        # With more redundancy, each file in it needs a choice of its own.
+        doubt = data.UNVERIFIED if len(shape.clients) == shape.fragments + 1 else ""
     for each in proposed:
         if each.remedy != "create":
             yield each

@@ -94,6 +94,10 @@ class Examiner:
         for exam in await all_of(FileExam(self.bricks, s, place, options).run() for s in missing):
             known[exam.subvol.number] = exam
         exams = [known[number] for number in sorted(known)]
+        holders = [
+            e for e in exams if any(f.is_regular and not f.is_pointer for f in e.found.files)
+        ]
+        await all_of(exam.sum_up() for exam in holders if len(holders) > 1)
         evidence, deleting = await self.evidence(place, exams)
         evidence = replace(evidence, miscounted=await self._miscounted(evidence))
         if not (judgement := judge(evidence)).verdicts and not judgement.healing:

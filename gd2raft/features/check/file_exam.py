@@ -56,6 +56,7 @@ class FileExam:
         self.offsets: dict[Identity, set[int]] = {}
         self._contents: dict[Identity, Contents] = {}
         self._sums: dict[Identity, dict[int, Summed]] = {}
+        self._is_duplicate = False
 
     async def run(self, *, contents: bool = True) -> FileExam:
         looks = await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
@@ -90,7 +91,7 @@ class FileExam:
                 s.matches is False for s in file.sums.values()
             )
             changed = _change_times(old) != _change_times(file)
-            if changed and (relied or len(before.files) > 1):
+            if changed and (relied or self._is_duplicate or len(before.files) > 1):
                 raise Busy("clients kept changing the file")
             if (contents := file.contents) and contents.ranges:
                 (digests,) = await self._digests(
@@ -142,12 +143,22 @@ class FileExam:
             return
         await self._compare(identity, compared := data.comparable(self.found, self._file(identity)))
         if not self.outcome.healing and self._needs_sums(file := self._file(identity)):
-            copies = sorted(data.holders(self.subvol.shape, file).keys() - file.vote.unreadable)
-            sums = await all_of(self._sum(file, at) for at in copies)
-            self._sums[identity] = dict(zip(copies, sums, strict=True))
-            self._judge()
+            await self._add_sums(file)
             if (left := data.comparable(self.found, self._file(identity))) != compared:
                 await self._compare(identity, left)
+
+    async def sum_up(self) -> None:
+        """Read the whole files, so that they can be compared with those of another set."""
+        self._is_duplicate = True
+        for file in self.found.files:
+            if file.is_regular and not file.sums:
+                await self._add_sums(file)
+
+    async def _add_sums(self, file: File) -> None:
+        copies = sorted(data.holders(self.subvol.shape, file).keys() - file.vote.unreadable)
+        sums = await all_of(self._sum(file, at) for at in copies)
+        self._sums[file.identity] = dict(zip(copies, sums, strict=True))
+        self._judge()
 
     def _needs_sums(self, file: File) -> bool:
         verdicts, looks = self.outcome.verdicts, file.copies.values()

@@ -213,7 +213,7 @@ def _actions(case: Case, step: Step) -> tuple[Choice, tuple[Verdict, ...]]:
     """Judge a case with the step's choice.
 
     If that leaves it open, the source that the plan showed for a new copy settles it. That is the
-    case once a foreign file has been adopted, and in a directory that has been merged.
+    case once a foreign or bare copy has got its gfid, and in a directory that has been merged.
     """
     if case.evidence is None:
         chosen = (option.actions for option in case.options if option.choice == step.choice)
@@ -224,7 +224,8 @@ def _actions(case: Case, step: Step) -> tuple[Choice, tuple[Verdict, ...]]:
         return tuple(action for action in found.actions if not _is_for_later(action, step))
 
     for shown in step.actions if judgement.is_open else ():
-        if shown.remedy in ("create", "name") and shown.good:
+        relabelled = shown.remedy == "attributes" and step.does("merge", "label")
+        if (relabelled or shown.remedy in ("create", "name")) and shown.good:
             choice = Choice(frozenset(shown.good[:1]))
             if (actions := due(judge(case.evidence, choice))) and covers(step.actions, actions):
                 return choice, actions

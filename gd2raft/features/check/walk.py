@@ -175,7 +175,9 @@ class Walk:
         if not entries:
             return True
         lacking = len(placed) + len(awaited) < len(looks)
-        if lacking and len(placed) < subvol.shape.quorum():
+        shape = subvol.shape
+        spare = shape.is_dispersed and len(shape.clients) > shape.fragments + 1
+        if lacking and len(placed) < shape.quorum() + spare:
             return False
         unread = (self._deep or lacking) and any(e.size > RANGE_BYTES for e in entries.values())
         return (

@@ -70,6 +70,8 @@ def reparent(tree: Tree, child: bytes, old: str, new: str) -> None:
     if stat.S_ISDIR(os.lstat(child).st_mode):
         if leads_to(tree, gfid, child) or not tree.home_of(gfid):
             point_handle(tree, gfid, new, child)
+        else:  # It was copied with its directory, and must not pass for the original.
+            attributes.remove(child, [GFID])
     else:
         forget_name(child, old, child)
         record_name(child, new, child)

@@ -314,6 +314,7 @@ class Reader:
             changed_ns=status.st_ctime_ns,
             shards=max(0, length - 1) // block if block else 0,
             length=length,
+            visible=_visible(name, keys) if entry.is_directory else "",
             allocated=status.st_blocks * 512 if digests.has_data(name) else 0,
         )
 
@@ -348,6 +349,11 @@ class Reader:
             if file is None:
                 raise Busy(CHANGED)
             yield file
+
+
+def _visible(name: bytes, keys: list[str]) -> str:
+    values = [(key, attribute(name, key)) for key in sorted(keys) if is_compared(key)]
+    return xxhash.xxh3_64_hexdigest(repr(values).encode())
 
 
 def _version(name: bytes) -> str:
