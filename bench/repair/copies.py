@@ -80,15 +80,16 @@ class Copies:
         """Return whether more copies agree on a wrong value than have the true one.
 
         A value that `is_loss` of data is evidence in itself, and so is another gfid. Marks count
-        against true copies only if those are no majority.
+        against true copies only if those are no majority. A name that is separate from its link has
+        no vote, because it falls behind in the same way whenever clients write through the link.
         """
         true = value(self.original)
-        right = {b for b in voters if any(value(node) == true for node in self.inodes(b))}
+        right = {b for b in voters if any(value(node) == true for node in self.inodes(b)[-1:])}
         wrong = Counter(
             value(node)
             for brick in voters
             if brick not in right
-            for node in self.inodes(brick)[:1]
+            for node in self.inodes(brick)[-1:]
             if node.gfid in (self.original.gfid, "") or node.is_directory
             if not is_loss(node)
         )
