@@ -13,6 +13,7 @@ from volumes_kit import V1, code_of, good, started
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import marks
+from gd2raft.features.check import signatures
 
 pytestmark = pytest.mark.fast
 
@@ -134,3 +135,13 @@ def test_a_schedule_is_set_shown_and_removed(rest: Rest) -> None:
     assert (schedule["deep"], schedule["at"], schedule["repair"]) == ("monthly", "02:30", False)
     assert rest.ask("DELETE", path).status == 204
     assert code_of(rest, "GET", path) == (404, "schedule-not-found")
+
+
+def test_signatures_are_evidence_only_until_bitrot_detection_is_turned_off(rest: Rest) -> None:
+    started(rest)
+    holding = []
+    for action in ("enable", "disable", "enable"):
+        assert rest.ask("POST", f"{V1}/bitrot/{action}").status == 200
+        view = rest.api.view()
+        holding += [signatures.hold(view, volume) for volume in view.volumes()]
+    assert holding == [True, False, False]

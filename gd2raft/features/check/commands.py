@@ -327,10 +327,7 @@ def no_schedule(volume: str) -> NotFound:
 
 
 def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
-    keys = (
-        prefix + planned.result["volume"]
-        for prefix in (records.RUNS, records.SCHEDULES, records.SIGNING)
-    )
+    keys = (prefix + planned.result["volume"] for prefix in (records.RUNS, records.SCHEDULES))
     deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
     return replace(planned, changes=(*planned.changes, *deletions))
 

@@ -18,7 +18,6 @@ from gd2raft.features.check import (
     records,
     rest,
     runner,
-    signatures,
     stalled_heals,
     upkeep,
 )
@@ -34,7 +33,7 @@ FEATURE = Feature(
     name="check",
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
-    amend={"volume-delete": commands.delete_volume, "bitrot-enable": signatures.note_enabling},
+    amend={"volume-delete": commands.delete_volume},
     admission=(Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),),
     health=monitoring.CHECKS,
     damage=(damaged_bricks.SOURCE,),

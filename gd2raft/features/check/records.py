@@ -3,7 +3,6 @@
 Keys, below features/check/:
     runs/VOLUME         Run, the latest check or repair
     schedules/VOLUME    Schedule
-    signing/VOLUME      Signing, once bitrot detection has been enabled
 """
 
 from __future__ import annotations
@@ -22,7 +21,6 @@ from gd2raft.features.check.damage_records import DamageSummary
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
-SIGNING = f"{model.FEATURES}check/signing/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
@@ -144,14 +142,7 @@ class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True
         return {self.quick, self.deep} - {""}
 
 
-class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`interrupted` means that bitrot detection has been off at some time since it was first on."""
-
-    volume: str
-    interrupted: bool = False
-
-
-KEY_SPACES = (KeySpace(SIGNING, Signing), KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
+KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
 
 
 def run_of(view: model.View, volume: str) -> Run | None:

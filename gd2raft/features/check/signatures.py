@@ -1,22 +1,20 @@
 """Knows whether bitrot detection has seen every write to a volume since it first signed a file.
 
-While it is off, a write leaves the file's signature valid, and enabling it again does not sign the
-file again. From then on, a copy that has lost that write matches its signature and the right ones
-do not.
+If it has not, a copy that lost a write can match its signature while the right ones do not.
 """
 
 from __future__ import annotations
 
-from typing import Any
-
-from msgspec.structs import replace
-
-from gd2raft.core import model, plan
-from gd2raft.core.plan import Plan, View
-from gd2raft.core.pool import feature_levels
-from gd2raft.features.check.records import SIGNING, Signing
+from gd2raft.core import model
 
 OPTION = "features.bitrot"
+SIGNING = f"{model.FEATURES}bitrot/signing/"
+
+
+class Signing(model.Record, frozen=True, kw_only=True):
+    """The part of the bitrot feature's record that a check needs. Features import no others."""
+
+    interrupted: bool = False
 
 
 def hold(view: model.View, volume: model.Volume) -> bool:
@@ -25,12 +23,3 @@ def hold(view: model.View, volume: model.Volume) -> bool:
     if signing is None:
         return OPTION not in volume.options
     return not signing.interrupted and volume.options.get(OPTION) == "on"
-
-
-def note_enabling(view: View, request: Any, planned: Plan) -> Plan:
-    volume = view.volume(request.volume)
-    if volume is None or not feature_levels.enabled(view, "repair-plans"):
-        return planned
-    signing = Signing(volume=volume.name, interrupted=not hold(view, volume))
-    change = plan.put(view, SIGNING + volume.name, signing)
-    return replace(planned, changes=(*planned.changes, change))

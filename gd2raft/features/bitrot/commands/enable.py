@@ -9,6 +9,7 @@ from __future__ import annotations
 from gd2raft.commands import lookup, refusals
 from gd2raft.commands.volume_change import change_volume
 from gd2raft.core.plan import Command, Ids, Plan, Request, Route, View
+from gd2raft.features.bitrot import history
 from gd2raft.features.bitrot.commands import common as bitrot
 
 
@@ -20,12 +21,13 @@ def plan_enable(view: View, request: BitrotEnable, ids: Ids) -> Plan:
     volume = lookup.started_volume(view, request.volume)
     if bitrot.is_on(volume):
         raise refusals.already_so(f"bitrot detection is already enabled on volume {volume.name}")
-    return change_volume(
+    planned = change_volume(
         view,
         volume,
         options={**volume.options, bitrot.ON: "on", bitrot.SCRUB: bitrot.ACTIVE},
         wait=True,
     )
+    return history.with_enabling(view, volume, planned)
 
 
 COMMAND = Command(

@@ -1,0 +1,43 @@
+"""Records whether bitrot detection has ever been turned off on a volume.
+
+While it is off, a write leaves the file's signature valid, and enabling it again does not sign the
+file again. A volume check therefore reads this record before it takes a signature for evidence.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from gd2raft.commands.volume_delete import VolumeDelete
+from gd2raft.core import model, plan
+from gd2raft.core.keyspace import KeySpace
+from gd2raft.core.plan import Plan, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.features.bitrot.commands.common import ON
+
+SIGNING = f"{model.FEATURES}bitrot/signing/"
+
+
+class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`interrupted` means that bitrot detection has been off at some time since it was first on."""
+
+    volume: str
+    interrupted: bool = False
+
+
+KEY_SPACE = KeySpace(SIGNING, Signing)
+
+
+def with_enabling(view: View, volume: model.Volume, planned: Plan) -> Plan:
+    if not feature_levels.enabled(view, "repair-plans"):
+        return planned
+    key = SIGNING + volume.name
+    was_on = ON in volume.options or view.reader.get(key) is not None
+    change = plan.put(view, key, Signing(volume=volume.name, interrupted=was_on))
+    return replace(planned, changes=(*planned.changes, change))
+
+
+def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
+    if view.reader.get(key := SIGNING + planned.result["volume"]) is None:
+        return planned
+    return replace(planned, changes=(*planned.changes, plan.delete(key)))
