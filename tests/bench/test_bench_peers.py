@@ -415,7 +415,8 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
     ]
-    assert on_leader == [8, 12, 4, 8], (
+    # The option changes the clients' graph, so the hosts are first asked for open files.
+    assert on_leader == [8, 12, 8, 8], (
         "as among three peers: the leader talks to the two other hosts"
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):
