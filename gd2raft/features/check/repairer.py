@@ -105,6 +105,7 @@ class Repairer:
         if case.evidence is None or actions[0].remedy == "move":
             for action in actions:
                 await self._outside(case, action)
+                await self._refresh(action)
             return
         width, path = self._bricks.width, case.place
         owner = step.site.path if step.site.path != readable(path) else ""
@@ -174,6 +175,12 @@ class Repairer:
                 )
                 for brick in bricks:
                     await self._bricks.ask(self._bricks.all[brick], change, list[str])
+
+    async def _refresh(self, action: Verdict) -> None:
+        """Make the other bricks forget a directory's former name, if it was renamed behind them."""
+        for brick, path in itertools.product(action.good, action.paths):
+            change = requests.Change(action="refresh", kept=self._kept, path=path)
+            await self._bricks.ask(self._bricks.all[brick], change, list[str])
 
     async def _is_sound_below(self, step: Step) -> bool:
         """Return whether self-heal may fill a directory.

@@ -76,6 +76,10 @@ class Changes:
                 keeper.range(file)
         elif change.action == "remove-nameless":
             self._remove_nameless(change, keeper)
+        elif change.action == "refresh":
+            with self._tree.parent_of(change.path) as (directory, name):
+                if directory is not None and (parent := gfid_of(directory)):
+                    self._refresh(parent, name)
         elif change.action == "move":
             old, new = change.path.split("\0")
             directories.move(self._tree, keeper, old, new, change.gfid, self._refresh)
