@@ -271,7 +271,8 @@ class Vandal:
             if brick != good and not brick.arbiter:
                 flip(brick / "/d/split", 100 * number)
             (brick / f".glusterfs/indices/xattrop/{gfid_of(brick / '/d/split')}").touch()
-        return Expected("split-brain", "/d/split", frozenset(b.name for b in bricks), good.name)
+        with_data = frozenset(brick.name for brick in bricks if not brick.arbiter)
+        return Expected("split-brain", "/d/split", with_data, good.name)
 
     def no_link(self, path: str = "/d/no_link") -> Expected:
         (victim := self._victim(path)).handle(gfid_of(victim / path)).unlink()
