@@ -39,8 +39,8 @@ from gd2raft.gluster.scan import tree
 pytestmark = pytest.mark.fast
 
 GOOD, BAD, FOREIGN = Copy(), Copy(flipped(DATA)), other_file(b"written to the brick", "")
-FOLDER = Copy(b"", mode=DIRECTORY)
-LEFT, RIGHT = (FOLDER.but(placement=span) for span in ("000000007fffffff", "80000000ffffffff"))
+PARENT = Copy(b"", mode=DIRECTORY)
+LEFT, RIGHT = (PARENT.but(placement=span) for span in ("000000007fffffff", "80000000ffffffff"))
 
 
 def result(shape: SetShape, bricks: Any, *chosen: int, **more: Any) -> Any:
@@ -111,14 +111,14 @@ def test_a_majority_does_not_displace_a_file_that_exists_nowhere_else(gfid: str)
 
 def test_directories_with_different_gfids_are_merged() -> None:
     other = {"gfid": "h", "linked_as": "h"}
-    assert result(PAIR, [FOLDER, FOLDER.but(**other)]) == [("merge", (1,))]
+    assert result(PAIR, [PARENT, PARENT.but(**other)]) == [("merge", (1,))]
     assert outcome(judge(two_sets(LEFT, RIGHT.but(**other)))) == [("merge", (2, 3))]
 
 
 def test_a_directory_with_two_names_is_renamed_instead_of_being_created_twice() -> None:
     here, there = Home("/f", "p/f"), Home("/old", "p/old")
     found = evidence(
-        in_set(REPLICA, [FOLDER, FOLDER, None]), homes={"g": {0: here, 1: here, 2: there}}
+        in_set(REPLICA, [PARENT, PARENT, None]), homes={"g": {0: here, 1: here, 2: there}}
     )
     ((remedy, bad, target),) = ((v.remedy, v.bad, v.target) for v in judge(found).verdicts)
     assert (remedy, bad, target) == ("move", (2,), "/old\0/f")
@@ -196,13 +196,13 @@ def test_a_file_is_given_up_for_its_absence_only_if_it_or_its_directory_is_named
     only = [None, GOOD, None]
     assert planned({"/d/b": only}, "/d", source=0) == {"/d/b": [("create", (0, 2), "")]}
     assert planned({"/d/b": only}, "/d/b", source=0) == {"/d/b": [("remove", (1,), "file")]}
-    emptied = planned({"/d": [None, FOLDER, None], "/d/b": only}, "/d", source=0)
+    emptied = planned({"/d": [None, PARENT, None], "/d/b": only}, "/d", source=0)
     assert list(emptied.items()) == [(path, [("remove", (1,), "file")]) for path in ("/d/b", "/d")]
-    assert planned({"/d": [None, FOLDER, FOLDER]}, "/d", source=0) == {"/d": [("create", (0,), "")]}
+    assert planned({"/d": [None, PARENT, PARENT]}, "/d", source=0) == {"/d": [("create", (0,), "")]}
 
 
 def test_the_repair_of_a_file_includes_the_directories_that_it_needs() -> None:
-    places = {"/d": [FOLDER, None, None], "/d/f": [FOREIGN, None, None]}
+    places = {"/d": [PARENT, None, None], "/d/f": [FOREIGN, None, None]}
     assert planned(places, "/d/f") == {}
     assert list(planned(places, "/d/f", source=0)) == ["/d", "/d/f"]
     assert planned(places, "/d/f", source=1) == {"/d/f": [("remove", (0,), "file")]}

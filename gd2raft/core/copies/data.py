@@ -274,7 +274,7 @@ def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]
         yield verdict(problem.kind, problem.detail, behind, "align", **about | {"good": [newest]})
     if overruled:
         wrong = entries.keys() - usable - marked - file.vote.unreadable
-    elif marks.is_listed(file):  # Self-heal continues with these by itself.
+    elif marks.is_listed(file):  # Self-heal already has these on its list.
         wrong -= outdated
     if wrong:
         problem = _problem(found, file, wrong)
