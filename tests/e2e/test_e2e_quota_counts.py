@@ -223,6 +223,9 @@ def test_counts_stay_right_after_a_direct_change_of_the_bricks(
             volume.wait_until_right()
     if (volume.bricks[0] / top / "e/full").exists():
         (volume / top / "e/full").rename(volume / top / "d/full")
+        # The brick may leave a renamed directory uncounted until it is looked up.
+        volume.remount()
+        (volume / top / "d/full").stat()
         volume.wait_until_right()
     for name in ("d", "e"):
         shutil.rmtree(volume / top / name)

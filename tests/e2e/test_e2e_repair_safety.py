@@ -416,10 +416,16 @@ def test_a_repair_frees_a_volume_that_the_shards_of_a_deleted_file_fill(
     pool[0].gd2_done("volume", "set", "v", "features.shard", "on")
     pool[0].gd2_done("volume", "set", "v", "features.shard-block-size", "4MB")
     mount, (bricks,) = pool.mount("v"), small_disks.sets
-    assert subprocess.run(["fallocate", "-l", "100M", mount.path / "image"], check=False).returncode
-    (mount.path / "image").unlink()
+
+    def leak_shards() -> bool:
+        # The shards are allocated in parallel, and tmpfs frees each one that it cannot complete.
+        image = mount.path / "image"
+        assert subprocess.run(["fallocate", "-l", "100M", image], check=False).returncode
+        image.unlink()
+        return all(free_bytes(brick) < 10 * MIB for brick in bricks)
+
+    until(leak_shards, "the shards of deleted files fill every brick")
     mount.detach()
-    assert all(free_bytes(brick) < 10 * MIB for brick in bricks)
     assert listed(run(pool, "repair", "v")) == []
     pool[0].gd2_done("volume", "heal", "v", "--wait")
     assert all(free_bytes(brick) > 30 * MIB for brick in bricks)
