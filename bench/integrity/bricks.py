@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from bench.integrity import fragments
+from bench.integrity import fragments, limits
 from bench.integrity.changes import SHARD
 from bench.integrity.model import wrong_bytes
 from bench.integrity.tree import Entry, Tree, read_tree
@@ -103,6 +103,11 @@ def _compare_entry(
     kind: VolumeType, sets: Sequence[Sequence[Brick]], path: str, wanted: Entry
 ) -> Iterator[str]:
     holders = _holders(sets, path)
+    if len(holders) > 1 and stat.S_ISREG(wanted.mode):
+        others = [members for members in sets if members not in holders]
+        if any(not any(_compare_entry(kind, [h, *others], path, wanted)) for h in holders):
+            yield f"{path!r} {limits.DOUBLED}"
+            return
     # A set that was offline lacks new directories. Clients create them there when they need them.
     if not holders or (len(holders) > 1 and not stat.S_ISDIR(wanted.mode)):
         yield f"{path!r} is on {len(holders)} sets of bricks instead of one"

@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 
 from bench.integrity import bricks, limits
-from bench.integrity.changes import Effect
 from bench.integrity.pool import POLL_S, Finding, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
-from bench.rig.sides import NotDone
+from bench.rig.sides import NotDone, wait_for
 
 SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 3.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
+OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
 
 
 class Refused(Exception):
@@ -75,17 +74,29 @@ class Cell:
         self.pools, self.pool = pools, pools[0]
         self.victim, self.partner = victim, 1 - victim
         self.together = rendezvous.together
-        self.limits = [limits.DISPERSED_TIME] if kind.data_bricks else []
+        self.limits = list[limits.Limit]()
+        self._had_outage = False
         self.limits_met: dict[str, str] = {}
         """An example of a difference, by the reason of the limit that explains it."""
 
-    def set_up(self, seed: str, sets: int) -> None:
+    def set_up(self, seed: str, sets: int, applications: Sequence[str] = ()) -> None:
         self.pool.create(self.kind, sets)
         self.mount = self.pool.fresh_mount(self.volume)
-        self.workload = self.pool.clients.workload(self.mount, seed, self.kind)
+        self.workload = self.pool.clients.workload(self.mount, seed, self.kind, applications)
         self.workload.populate()
-        if self.kind.redundant and not self.kind.data_bricks:
+
+    def expect_outage(self) -> None:
+        """Require that no call has failed so far, and apply the limits of an offline brick."""
+        self.require_no_errors()
+        self._had_outage = True
+        if self.kind.data_bricks:
+            self.limits.append(limits.DISPERSED_TIME)
+        elif self.kind.redundant:
             self.limits.append(limits.surplus_link(self.workload.linked_paths))
+
+    def require_no_errors(self) -> None:
+        if not self._had_outage and (errors := self.workload.totals().errors):
+            raise NotDone(f"{len(errors)} calls failed without an outage, such as {errors[0]}")
 
     def attempt(self, *arguments: str, pool: Pool | None = None) -> str:
         """Run a `gd2` command that may be refused, and return its output.
@@ -104,6 +115,27 @@ class Cell:
         if done.returncode:
             raise NotDone(f"gd2 {' '.join(arguments)[:100]}: exit {done.returncode}: {message}")
         return done.stdout
+
+    def change_bricks(self, *arguments: str) -> None:
+        """Run a command under the workload, and follow the manual if it warns about open files.
+
+        Without a warning, all files stay open, so that a silent loss fails the cell.
+        """
+        self.workload.run()
+        self.workload.work(3)
+        preview = self.pool.gd2("--dry-run", *arguments, check=False)
+        if OPEN_FILES_WARNING not in preview.stdout + preview.stderr:
+            self.attempt(*arguments)
+            return
+        self.workload.stop_applications()
+        self.attempt(*arguments)
+        self.workload.pause()
+        wait_for(
+            "health no longer reports open files",
+            lambda: all(found.code != OPEN_FILES for found in self.pool.problems(self.volume)),
+            SETTLE_S,
+        )
+        self.workload.run()
 
     def run_with_the_others(self) -> None:
         """Run the workload once every cell of the row is ready, so that none writes as it waits."""
@@ -143,6 +175,8 @@ class Cell:
 
     def _set_times_again(self, volume: str, pool: Pool) -> bool:
         """Follow health's advice for a heal that the fragments' times block, if there is one."""
+        if limits.DISPERSED_TIME not in self.limits:
+            return False
         if paths := bricks.without_agreed_times(self.kind, pool.read_bricks(volume)):
             self.limits_met[limits.DISPERSED_TIME.reason] = f"{paths[0]!r} could not be healed"
             mount = pool.fresh_mount(volume)
@@ -203,15 +237,14 @@ class Cell:
             raise WrongBytes(where, unexplained)
 
     @contextlib.contextmanager
-    def at_risk(
-        self, reason: str, *effects: Effect, only: Callable[[str], bool] = bool
-    ) -> Iterator[None]:
-        """Apply a limit to the files that get changes with these effects during the block."""
-        first = self.workload.position()
+    def moving_files(self) -> Iterator[None]:
+        """Apply the limits of a rebalance to the changes that are made during the block."""
+        self.limits += [
+            limits.rebalance(self.workload.renamed_while_moving),
+            limits.REPEATED_APPEND,
+        ]
+        self.workload.set_moving(True)
         try:
             yield
         finally:
-            paths = functools.partial(
-                self.workload.changed_paths, first, self.workload.position(), effects
-            )
-            self.limits.append(limits.confined_to(reason, paths, only))
+            self.workload.set_moving(False)

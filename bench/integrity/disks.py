@@ -62,6 +62,8 @@ class Disk:
 
     def _mount_command(self) -> str:
         options = "loop,nouuid" if self.file_system == XFS else "loop"
+        if (self.mount_point, self.file_system) == (BRICKS, XFS):
+            options += ",wsync"  # The manual asks for it, and gd2raft mounts its own bricks so.
         return f"mount -o {options} {self.image} {self.mount_point}"
 
 

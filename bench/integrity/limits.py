@@ -2,12 +2,13 @@
 
 A cell whose only differences are of these kinds has the outcome `limit`. Each kind is defined as
 narrowly as the judge can, and the manual describes it. Any other difference fails the cell.
+No limit excuses a lost or unreadable file, or anything that an application's own check reports.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 
@@ -21,23 +22,53 @@ DISPERSED_TIME = Limit(
     "self-heal does not repair a dispersed file's time that was set back while a brick was offline",
     re.compile(r"""['"] has the time \d+ instead of \d+$""").search,
 )
+EARLIER, TWICE, TORN = " (an earlier state)", " (a record twice)", " (only in interrupted stripes)"
+"""The workload adds such a label to a difference whose bytes pass the test in `excuses`."""
+DOUBLED = "stands for two files"
+
 REBALANCE = (
     "a rebalance can undo a change to a file's name, size or attributes as it moves the file"
 )
-REPEATED_APPEND = "a rebalance can write an appended record twice as it moves the file"
-UNSYNCED_NAMES = "bricks ignore the fsync of a directory, so a power cut can undo changes of names"
-WRITE_HOLE = "a power cut of all peers can damage a dispersed file that is being written"
+REPEATED_APPEND = Limit(
+    "a rebalance can write an appended record twice as it moves the file",
+    lambda fault: fault.endswith(TWICE),
+)
+WRITE_HOLE = Limit(
+    "a power cut of all peers can damage a dispersed file that is being written",
+    lambda fault: fault.endswith(TORN),
+)
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
 )
 REASONS = (
     DISPERSED_TIME.reason,
     REBALANCE,
-    REPEATED_APPEND,
-    UNSYNCED_NAMES,
-    WRITE_HOLE,
+    REPEATED_APPEND.reason,
+    WRITE_HOLE.reason,
     SURPLUS_LINK,
 )
+
+
+def labelled(fault: str, labels: Mapping[str, Collection[str]]) -> str:
+    """
+    >>> [labelled(f"'{path}' is missing", {EARLIER: ["a"]}) for path in ("a", "ab")]
+    ["'a' is missing (an earlier state)", "'ab' is missing"]
+    """
+    for label, paths in labels.items():
+        if any(fault.startswith(f"{path!r} ") for path in paths):
+            return fault + label
+    return fault
+
+
+def rebalance(renamed_paths: Callable[[], Collection[str]]) -> Limit:
+    """A file that a rename has replaced can also return on another set, beside its successor."""
+    return Limit(
+        REBALANCE,
+        lambda fault: (
+            fault.endswith(EARLIER)
+            or any(fault == f"{path!r} {DOUBLED}" for path in renamed_paths())
+        ),
+    )
 
 
 def surplus_link(linked_paths: Callable[[], Collection[str]]) -> Limit:
@@ -45,18 +76,3 @@ def surplus_link(linked_paths: Callable[[], Collection[str]]) -> Limit:
         SURPLUS_LINK,
         lambda fault: any(fault.endswith(f"{path!r} should not exist") for path in linked_paths()),
     )
-
-
-def is_too_long(fault: str) -> bool:
-    """
-    >>> is_too_long("'f' has 13 bytes instead of 7"), is_too_long("'f' has 1 bytes instead of 7")
-    (True, False)
-    """
-    sizes = re.search(r"""['"] has (\d+) bytes instead of (\d+)$""", fault)
-    return sizes is not None and int(sizes[1]) > int(sizes[2])
-
-
-def confined_to(
-    reason: str, paths: Callable[[], Collection[str]], only: Callable[[str], bool] = bool
-) -> Limit:
-    return Limit(reason, lambda fault: only(fault) and any(repr(path) in fault for path in paths()))

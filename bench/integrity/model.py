@@ -28,6 +28,11 @@ class Change(NamedTuple):
         names = self.before.keys() | self.after.keys()
         return {path for path in names if self.before.get(path) != self.after.get(path)}
 
+    def trimmed(self) -> Change:
+        """Return the change without the paths that stay the same."""
+        paths = self.paths()
+        return Change(*({path: tree[path] for path in paths & tree.keys()} for tree in self))
+
 
 def differences(found: Tree, history: Sequence[Tree], failed: Sequence[Change] = ()) -> list[str]:
     """Return what is wrong with `found`, compared with the moment of the history that fits best."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -18,6 +19,9 @@ class Operation:
     run: Callable[[Cell], None]
     needs_redundancy: bool = False
     """Without a second copy, the operation loses data by its nature, so it has no such cell."""
+    has_outage: bool = False
+    """Bricks go offline. In any other row, a failed call of the client fails the cell."""
+    applications: tuple[str, ...] = ("sqlite", "git")
     least_sets: int = 1
     file_system: str = disks.XFS
     pool_sizes: tuple[int, ...] = (PEERS,)
@@ -37,15 +41,20 @@ def steady(cell: Cell) -> None:
     cell.judge()
 
 
-def _with_second_site(name: str, run: Callable[[Cell], None]) -> Operation:
+def _with_second_site(
+    name: str, run: Callable[[Cell], None], has_outage: bool = False
+) -> Operation:
     return Operation(
         name,
         run,
+        has_outage=has_outage,
         pool_sizes=(PEERS, 1),
         prepare=second_site.start_sshd,
         cells_per_pool=4,
     )
 
+
+_outage = functools.partial(Operation, has_outage=True)
 
 OPERATIONS = {
     operation.name: operation
@@ -57,19 +66,27 @@ OPERATIONS = {
         Operation("grow", reshaping.grow),
         Operation("shrink", reshaping.shrink, least_sets=2),
         Operation("replace-brick", reshaping.replace_brick, needs_redundancy=True),
-        Operation("reset-brick", reshaping.reset_brick),
-        Operation("maintenance", outages.maintenance),
-        Operation("power-cut-one", outages.power_cut_one),
-        Operation("power-cut-all", outages.power_cut_all),
-        Operation("restore-peer", outages.restore_peer, needs_redundancy=True),
-        Operation("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),
-        Operation("restore-disk", outages.restore_disk, needs_redundancy=True),
+        _outage("reset-brick", reshaping.reset_brick),
+        _outage("maintenance", outages.maintenance),
+        _outage("power-cut-one", outages.power_cut_one),
+        _outage("power-cut-all", outages.power_cut_all),
+        _outage("power-cut-rebalance", outages.power_cut_in_rebalance, cells_per_pool=1),
+        Operation(
+            "postgres",
+            outages.life_of_a_database,
+            needs_redundancy=True,
+            applications=("postgres",),
+            cells_per_pool=2,
+        ),
+        _outage("restore-peer", outages.restore_peer, needs_redundancy=True),
+        _outage("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),
+        _outage("restore-disk", outages.restore_disk, needs_redundancy=True),
         Operation("check", checks.check),
         Operation("repair", checks.repair, needs_redundancy=True),
         Operation("takeover", managers.takeover, daemon=GLUSTERD),
-        Operation("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
+        _outage("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
         _with_second_site("georep", second_site.georep),
         _with_second_site("georep-reshape", second_site.reshape),
-        _with_second_site("georep-outages", second_site.outages),
+        _with_second_site("georep-outages", second_site.outages, has_outage=True),
     )
 }

@@ -5,9 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from bench.integrity import disks, limits
+from bench.integrity import disks, limits, reshaping
 from bench.integrity.cell import Cell
-from bench.integrity.changes import Effect
 from bench.integrity.disks import Disk
 from bench.integrity.pool import PEERS
 
@@ -36,10 +35,33 @@ def power_cut_one(cell: Cell) -> None:
 def power_cut_all(cell: Cell) -> None:
     _cut_power(cell, range(PEERS))
     if cell.kind.data_bricks:
-        cell.limits.append(limits.confined_to(limits.WRITE_HOLE, cell.workload.interrupted_paths))
+        cell.limits.append(limits.WRITE_HOLE)
     cell.workload.pause()
     cell.together(lambda: cell.pool.boot(range(PEERS)))
     _judge_unattended(cell)
+
+
+def power_cut_in_rebalance(cell: Cell) -> None:
+    """Cut a peer's power as soon as files move. The rebalance must finish without a command."""
+    command = ("volume", "rebalance", cell.volume)
+    reshaping.add_bricks(cell)
+    with cell.moving_files():
+        cell.pool.gluster(*command, "start")
+        reshaping.until_moving(cell, *command)
+        cell.pool.cut_power([cell.victim])
+        _work_while_down(cell)
+        cell.pool.boot([cell.victim])
+        reshaping.until_moved(cell, *command)
+    _judge_unattended(cell)
+
+
+def life_of_a_database(cell: Cell) -> None:
+    """Replace a brick, grow the volume, and then cut the power of one peer."""
+    reshaping.exchange_brick(cell)
+    cell.settle()
+    reshaping.add_set(cell)
+    cell.expect_outage()
+    power_cut_one(cell)
 
 
 def restore_peer(cell: Cell) -> None:
@@ -105,10 +127,9 @@ def _cut_power(cell: Cell, peers: Sequence[int]) -> None:
     """Cut the power a few changes after the disks have last written everything back."""
     cell.workload.pause()
     cell.together(lambda: cell.pool.write_back(peers, disks.BRICKS))
-    with cell.at_risk(limits.UNSYNCED_NAMES, Effect.NAMES):
-        cell.workload.run(flat_out=True)
-        cell.workload.work(5)
-        cell.together(lambda: cell.pool.cut_power(peers))
+    cell.workload.run(flat_out=True)
+    cell.workload.work(5)
+    cell.together(lambda: cell.pool.cut_power(peers))
     cell.workload.run()
 
 

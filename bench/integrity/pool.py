@@ -34,6 +34,10 @@ NOT_ABOUT_DATA = ("LOG_LOST",)
 """This warning stays after a peer was restored, until that daemon restarts."""
 BRICK_DIRECTORY = "brick"
 """A brick is this directory in a directory, or btrfs subvolume, of its own."""
+_NEW_BOOT_ID = """
+cat /proc/sys/kernel/random/uuid > /run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+"""
 
 
 class Finding(NamedTuple):
@@ -60,14 +64,16 @@ class Client:
         serve = "from bench.integrity.workload import serve; serve()"
         host.popen([sys.executable, "-c", serve, self._socket], log="workloads.log", cwd=ROOT)
 
-    def workload(self, root: str, seed: str, kind: VolumeType) -> Workload:
+    def workload(
+        self, root: str, seed: str, kind: VolumeType, applications: Sequence[str]
+    ) -> Workload:
         socket = self.host.path(self._socket)
         wait_for("the client's process listens", socket.exists, every=0.05)
         manager = Workloads(str(socket), AUTHKEY)
         manager.connect()
         journal = str(self.host.directory / f"{kind.name}.journal")
         create = manager.Workload  # type: ignore[attr-defined]
-        return cast(Workload, create(root, seed, journal, kind))
+        return cast(Workload, create(root, seed, journal, kind, applications))
 
     def mount(self, servers: Sequence[Host], volume: str, *more: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
@@ -172,7 +178,7 @@ class Pool(Site):
 
     def create(self, kind: VolumeType, sets: int) -> None:
         places = self.new_bricks(kind.name, range(kind.width * sets))
-        self.gluster("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
+        self.gd2("volume", "create", kind.name, *kind.arguments.split(), *places, "force")
         if kind.sharded:
             self.gluster("volume", "set", kind.name, "group", "virt")
             self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")
@@ -263,9 +269,13 @@ class Pool(Site):
             list(threads.map(self.power_off, peers))
 
     def cut_power(self, peers: Sequence[int]) -> None:
-        """Kill every process of the peers, and then discard what their disks had not stored."""
+        """Silence the peers, kill their processes, and discard what their disks had not stored."""
+        for at in peers:
+            self.rig.unplug(self.hosts[at])
         self.shut_down(peers)
         for at in peers:
+            # The kernel would otherwise send the sockets' last bytes after the boot.
+            self.hosts[at].run(["ss", "--kill", "--tcp", "state", "connected"], check=False)
             self.state_disks[at].cut_power()
             self.brick_disks[at].cut_power()
 
@@ -274,6 +284,8 @@ class Pool(Site):
         for at in peers:
             for disk in (self.state_disks[at], self.brick_disks[at]):
                 disk.remount(from_backup=disk in restored)
+            self.hosts[at].run(["sh", "-ec", _NEW_BOOT_ID])
+            self.rig.plug(self.hosts[at])
             self.start_daemon(at)
         for at in peers:
             self.until_answers(at)

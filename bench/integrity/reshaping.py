@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 
-from bench.integrity import limits
 from bench.integrity.cell import SETTLE_S, Cell, Refused
-from bench.integrity.changes import Effect
 from bench.rig.sides import NotDone, wait_for
 
 COMMIT_ATTEMPTS = 4
@@ -23,12 +21,15 @@ def shrink(cell: Cell) -> None:
 
 
 def add_set(cell: Cell) -> None:
-    first = cell.kind.width * cell.kind.sets
-    added = cell.pool.new_bricks(cell.volume, range(first, first + cell.kind.width))
-    cell.workload.run()
-    cell.attempt("volume", "add-brick", cell.volume, *added, "force")
+    add_bricks(cell)
     _move_files(cell, "volume", "rebalance", cell.volume)
     cell.workload.work(10)
+
+
+def add_bricks(cell: Cell) -> None:
+    first = cell.kind.width * cell.kind.sets
+    added = cell.pool.new_bricks(cell.volume, range(first, first + cell.kind.width))
+    cell.change_bricks("volume", "add-brick", cell.volume, *added, "force")
 
 
 def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEMPTS) -> None:
@@ -41,7 +42,7 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEM
     for attempts_left in reversed(range(COMMIT_ATTEMPTS)):
         _move_files(cell, *command, busy=COMMIT_ATTEMPTS - attempts_left <= busy_attempts)
         try:
-            cell.attempt(*command, "commit")
+            cell.change_bricks(*command, "commit")
             break
         except (Refused, NotDone):  # The commit's search for remaining files is not in a dry run.
             cell.pool.gd2(*command, "stop")
@@ -52,33 +53,49 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEM
 
 def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
     """Run a rebalance to its end. It may skip files that the workload renames at that moment."""
-
-    def completed() -> bool:
-        status = ET.fromstring(cell.pool.gluster("--xml", *command, "status").stdout)
-        states = {node.findtext("statusStr") for node in status.iter("node")}
-        if busy:
-            cell.workload.run()  # Keep the full pace until the files move.
-        if "failed" in states:
-            raise NotDone(f"`{' '.join(command)}` has the status failed")
-        return states == {"completed"}
-
     if not busy:
         cell.workload.pause()
-    with (
-        cell.at_risk(limits.REBALANCE, Effect.NAMES, Effect.OTHER),
-        cell.at_risk(limits.REPEATED_APPEND, Effect.APPEND, only=limits.is_too_long),
-    ):
+    with cell.moving_files():
         cell.attempt(*command, "start")
-        wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
+        until_moved(cell, *command, busy=busy)
+
+
+def until_moving(cell: Cell, *command: str) -> None:
+    def has_begun() -> bool:
+        nodes = _progress(cell, *command)
+        if all(node.findtext("statusStr") == "completed" for node in nodes):
+            raise NotDone("the rebalance ended before it could be interrupted")
+        return any(node.findtext("lookups", "0") != "0" for node in nodes)
+
+    wait_for("the rebalance has reached the first files", has_begun, SETTLE_S, every=0.05)
+
+
+def until_moved(cell: Cell, *command: str, busy: bool = True) -> None:
+    def completed() -> bool:
+        if busy:
+            cell.workload.run()  # Keep the full pace until the files move.
+        return {node.findtext("statusStr") for node in _progress(cell, *command)} == {"completed"}
+
+    wait_for("the files have been moved", completed, 2 * SETTLE_S, every=1.0)
+
+
+def _progress(cell: Cell, *command: str) -> list[ET.Element]:
+    nodes = list(ET.fromstring(cell.pool.gluster("--xml", *command, "status").stdout).iter("node"))
+    if any(node.findtext("statusStr") == "failed" for node in nodes):
+        raise NotDone(f"`{' '.join(command)}` has the status failed")
+    return nodes
 
 
 def replace_brick(cell: Cell) -> None:
+    exchange_brick(cell)
+    cell.judge()
+
+
+def exchange_brick(cell: Cell) -> None:
     old = cell.pool.bricks_of(cell.volume)[cell.victim]
     (new,) = cell.pool.new_bricks(cell.volume, range(cell.victim, cell.victim + 1), "-new")
-    cell.workload.run()
-    cell.attempt("volume", "replace-brick", cell.volume, old, new, "commit", "force")
+    cell.change_bricks("volume", "replace-brick", cell.volume, old, new, "commit", "force")
     cell.workload.work(25)
-    cell.judge()
 
 
 def reset_brick(cell: Cell) -> None:

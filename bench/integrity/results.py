@@ -27,13 +27,16 @@ class Result(NamedTuple):
     """The number of changes that the workload made and synced."""
     client_errors: int = 0
     logs: str = ""
+    commits: int = 0
+    """The number of commits that the applications acknowledged."""
 
     @property
     def name(self) -> str:
         return f"{self.operation}/{self.volume_type}"
 
     def line(self) -> str:
-        facts = f"{self.seconds:.0f} s, {self.steps} changes, {self.client_errors} client errors"
+        facts = f"{self.seconds:.0f} s, {self.steps} changes, {self.commits} commits, "
+        facts += f"{self.client_errors} client errors"
         details = [text for text in (self.reason, self.logs and f"logs: {self.logs}") if text]
         return "\n    ".join([f"{self.outcome:8}{self.name} ({facts})", *details])
 

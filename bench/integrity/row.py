@@ -56,13 +56,17 @@ def _run_cell(operation: Operation, cell: Cell, seed: str, directory: Path) -> R
     began = time.monotonic()
     result = Result(operation.name, cell.volume, PASSED)
     try:
-        cell.set_up(f"{seed}/{result.name}", max(cell.kind.sets, operation.least_sets))
+        sets = max(cell.kind.sets, operation.least_sets)
+        cell.set_up(f"{seed}/{result.name}", sets, operation.applications)
+        if operation.has_outage:
+            cell.expect_outage()
         try:
             operation.run(cell)
         except Refused as refusal:
             result = result._replace(outcome=REFUSED, reason=str(refusal))
             cell.judge("the volume after the refusal")
         cell.require_none("the workload's own mount", cell.workload.totals().wrong_reads)
+        cell.require_no_errors()
         if cell.limits_met and result.outcome == PASSED:
             reasons = [f"{reason} ({fault})" for reason, fault in cell.limits_met.items()]
             result = result._replace(outcome=LIMIT, reason=_shorten("; ".join(reasons)))
@@ -75,7 +79,9 @@ def _run_cell(operation: Operation, cell: Cell, seed: str, directory: Path) -> R
                 (directory / f"{cell.volume}.bricks{number}").write_text(pool.dump(cell.volume))
     with contextlib.suppress(Exception):  # The cell may have failed before its workload existed.
         totals = cell.workload.totals()
-        result = result._replace(steps=totals.steps, client_errors=len(totals.errors))
+        result = result._replace(
+            steps=totals.steps, commits=totals.commits, client_errors=len(totals.errors)
+        )
         cell.workload.pause()
     return result._replace(seconds=round(time.monotonic() - began, 1))
 

@@ -8,159 +8,59 @@ from __future__ import annotations
 
 import os
 import sys
-import threading
-import time
-from collections.abc import Callable, Collection
+from collections.abc import Sequence
 from multiprocessing.managers import BaseManager
-from typing import NamedTuple, TextIO
+from typing import NamedTuple
 
-from bench.integrity import model
-from bench.integrity.changes import Changes, Effect, Step, Steps, WrongData
-from bench.integrity.model import Change
+from bench.integrity import excuses, fragments, limits, model
+from bench.integrity.applications import programs
+from bench.integrity.applications.base import Application, Promise
+from bench.integrity.applications.git import Git
+from bench.integrity.applications.postgres import Postgres
+from bench.integrity.applications.sqlite import Sqlite
+from bench.integrity.changes import Changes, Effect
+from bench.integrity.pacing import Paced, Stuck
 from bench.integrity.tree import Tree, read_tree
 from bench.integrity.volume_types import VolumeType
+from bench.integrity.writer import Writer
 
-PACE_S, SLOWDOWN, SLOWEST_S = 0.2, 1.05, 2.0
-"""A writer slows down during an operation, so that it cannot starve a slow machine."""
-AFTER_ERROR_S = 1.5
-"""Each failed change retires its file, so a writer slows down during an outage."""
-DEADLINE_S = 120.0
+PACE_S = 0.2
 HIDDEN = (".glusterfs-anonymous-inode-", ".gd2-georep-check-")
 """Names that self-heal and geo-replication are documented to create in a volume's root."""
-
-
-class Stuck(Exception):
-    """A writer makes no progress."""
+APPLICATIONS: dict[str, type[Application]] = {"sqlite": Sqlite, "git": Git, "postgres": Postgres}
 
 
 class Totals(NamedTuple):
     steps: int
+    commits: int
     errors: list[str]
     wrong_reads: list[str]
 
 
-class Record(NamedTuple):
-    """What one step changed, or tried to change."""
+class Recording(NamedTuple):
+    """The states that a copy may hold: a history for each writer, a promise for each application."""
 
-    effect: Effect
-    paths: set[str]
-    inodes: set[int]
-    succeeded: bool
-
-
-class Writer:
-    """A thread that makes one change at a time. It begins in the paused state."""
-
-    def __init__(self, changes: Changes, choose: Callable[[], Steps], journal: TextIO) -> None:
-        self.changes = changes
-        self.failed: list[Change] = []
-        self.errors: list[str] = []
-        self.wrong_reads: list[str] = []
-        self.records: list[Record] = []
-        self.recording: list[Tree] | None = None
-        self._choose = choose
-        self._journal = journal
-        self._pending: Tree | None = None
-        self._pace_s: float | None = None
-        self._owed = 0
-        self._busy = False
-        self._state = threading.Condition()
-        threading.Thread(target=self._run, daemon=True).start()
-
-    def set_pace(self, pace_s: float | None) -> None:
-        """Set the time between two changes. None pauses the writer."""
-        with self._state:
-            self._pace_s = pace_s
-            self._state.notify_all()
-
-    def owe(self, count: int) -> None:
-        """Make this many successful changes without a delay."""
-        with self._state:
-            self._owed = count
-            self._state.notify_all()
-
-    def wait(self) -> None:
-        """Wait for the changes that are owed, and for the current one if the writer is paused."""
-        with self._state:
-            if not self._state.wait_for(
-                lambda: not (self._owed or (self._busy and self._pace_s is None)), DEADLINE_S
-            ):
-                raise Stuck(f"the workload makes no progress; last errors: {self.errors[-2:]}")
-
-    def start_recording(self) -> None:
-        with self._state:
-            self.recording = [self.changes.tree, *([self._pending] if self._pending else [])]
-
-    def stop_recording(self) -> list[Tree]:
-        with self._state:
-            history, self.recording = self.recording, None
-        assert history
-        return history
-
-    def perform(self, steps: Steps) -> bool:
-        return all(self._perform(step) for step in steps)
-
-    def _run(self) -> None:
-        while True:
-            with self._state:
-                if not self._owed:
-                    self._state.wait(self._pace_s)
-                if self._pace_s is None and not self._owed:
-                    continue
-                self._busy = True
-            succeeded = self.perform(self._choose())
-            with self._state:
-                self._busy = False
-                if self._pace_s and not self._owed:
-                    self._pace_s = min(self._pace_s * SLOWDOWN, SLOWEST_S)
-                self._owed = max(0, self._owed - succeeded)
-                self._state.notify_all()
-            if not succeeded:
-                time.sleep(AFTER_ERROR_S)
-
-    def _perform(self, step: Step) -> bool:
-        with self._state:
-            self._pending = step.after
-            if self.recording:
-                self.recording.append(step.after)
-        outcome = self._attempt(step)
-        now = time.time()
-        clock = f"{time.strftime('%T', time.gmtime(now))}.{int(now % 1 * 1000):03}"
-        self._journal.write(f"{clock} {step.what}: {outcome or 'ok'}\n")
-        change = Change(self.changes.tree, step.after)
-        paths = change.paths()
-        inodes = {tree[path].inode for tree in change for path in paths if path in tree}
-        with self._state:
-            self._pending = None
-            self.records.append(Record(step.effect, paths, inodes, not outcome))
-            if outcome:
-                self.failed.append(change)
-                self.changes.frozen |= paths
-            else:
-                self.changes.tree = step.after
-        return not outcome
-
-    def _attempt(self, step: Step) -> str:
-        try:
-            step.perform()
-        except WrongData as error:
-            self.wrong_reads.append(str(error))
-            return str(error)
-        except OSError as error:
-            self.errors.append(f"{step.what[:60]}: {error.strerror}")
-            return str(error.strerror)
-        return ""
+    histories: list[list[Tree]]
+    promises: list[Promise]
 
 
 class Workload:
-    """One writer of mixed changes, and one that overwrites a file which it keeps open."""
+    """A writer of mixed changes, a writer that keeps its file open, and real applications."""
 
-    def __init__(self, root: str, seed: str, journal: str, kind: VolumeType) -> None:
+    def __init__(
+        self, root: str, seed: str, journal: str, kind: VolumeType, applications: Sequence[str] = ()
+    ) -> None:
         log = open(journal, "a", buffering=1)  # noqa: SIM115 (it is open until the process exits)
         mixed, hot = (Changes(root, top, f"{seed}/{top}", kind) for top in ("mixed", "hot"))
+        self._kind = kind
         self._mixed, self._hot = Writer(mixed, mixed.mixed, log), Writer(hot, hot.hot, log)
         self._writers = (self._mixed, self._hot)
-        self._recordings: list[list[list[Tree]]] = []
+        self._applications = [
+            APPLICATIONS[name](root, log, programs.in_own_process()) for name in applications
+        ]
+        self._all: list[Paced] = [*self._writers, *self._applications]
+        self._recordings: list[Recording] = []
+        self._promised: list[Promise] = []
 
     def populate(self) -> None:
         mixed, hot = self._writers
@@ -168,18 +68,24 @@ class Workload:
             mixed.perform(mixed.changes.populate()) and hot.perform(hot.changes.populate_hot())
         ):
             raise Stuck(f"the first files cannot be written: {self.totals().errors}")
+        for application in self._applications:
+            application.populate()
 
     def run(self, flat_out: bool = False) -> None:
         """Keep writing in the background. With `flat_out`, a write is always in flight."""
         self._mixed.set_pace(PACE_S)
         self._hot.changes.hot_writes = 64 if flat_out else 4
         self._hot.set_pace(0 if flat_out else 2 * PACE_S)
+        for application in self._applications:
+            application.set_pace(PACE_S if flat_out else application.pace_s)
 
     def work(self, count: int) -> None:
         """Make `count` changes as quickly as possible, and return when they are synced."""
         self._mixed.owe(count)
         self._hot.owe(1 + count // 8)
-        for writer in self._writers:
+        for application in self._applications:
+            application.owe(1 + int(count * PACE_S / application.pace_s))
+        for writer in self._all:
             writer.wait()
 
     def add_file(self, size: int) -> None:
@@ -189,53 +95,72 @@ class Workload:
 
     def pause(self) -> None:
         """Finish the current changes, and close all files."""
-        for writer in self._writers:
-            writer.set_pace(None)
-        for writer in self._writers:
-            writer.wait()
-            writer.changes.close()
+        _pause(self._all)
+
+    def stop_applications(self) -> None:
+        _pause(self._applications)
 
     def move_to(self, root: str) -> None:
         """Continue on another mount. The workload must be paused."""
         for writer in self._writers:
             writer.changes.root = root
+        for application in self._applications:
+            application.root = root
+
+    def set_moving(self, files_are_moving: bool) -> None:
+        """Mark the start or the end of a rebalance."""
+        self._mixed.files_are_moving = files_are_moving
 
     def start_recording(self) -> None:
+        self._promised = self._promises()
         for writer in self._writers:
             writer.start_recording()
 
     def stop_recording(self) -> int:
         """Return a number that stands for all the states since `start_recording`."""
-        self._recordings.append([writer.stop_recording() for writer in self._writers])
+        pairs = zip(self._promised, self._promises(), strict=True)
+        promises = [Promise(first.acknowledged, last.begun) for first, last in pairs]
+        self._recordings.append(Recording([w.stop_recording() for w in self._writers], promises))
         return len(self._recordings) - 1
 
     def inspect(self, root: str, recording: int | None = None) -> tuple[Tree, list[str]]:
         """Read a mount, and compare it with a recording or with the paused workload."""
         found, errors = read_tree(root, HIDDEN)
         faults = [f"{path!r} cannot be read: {error}" for path, error in sorted(errors.items())]
-        tops = [writer.changes.top for writer in self._writers]
-        faults += [f"{p!r} should not exist" for p in found if p.partition("/")[0] not in tops]
-        for index, writer in enumerate(self._writers):
-            now = [writer.changes.tree]
-            history = now if recording is None else self._recordings[recording][index]
-            part = {p: entry for p, entry in found.items() if p.partition("/")[0] == tops[index]}
-            faults += model.differences(part, history, writer.failed)
+        tops = [w.changes.top for w in self._writers] + [a.name for a in self._applications]
+        surplus = [path for path in found if path.partition("/")[0] not in tops]
+        if recording is None:
+            states = Recording([[w.changes.tree] for w in self._writers], self._promises())
+            surplus += [p for each in self._applications for p in each.leftovers() if p in found]
+        else:
+            states = self._recordings[recording]
+        faults += [f"{path!r} should not exist" for path in surplus]
+        for writer, history in zip(self._writers, states.histories, strict=True):
+            faults += self._differences(writer, _below(found, writer.changes.top), history)
+        for application, promise in zip(self._applications, states.promises, strict=True):
+            faults += application.faults(_below(found, application.name), promise)
         return found, faults
 
-    def position(self) -> int:
-        """Return the number of mixed changes that have ended."""
-        return len(self._mixed.records)
+    def _differences(self, writer: Writer, found: Tree, history: list[Tree]) -> list[str]:
+        """Compare a tree with the model, and label the differences that a limit could cause."""
+        if not (faults := model.differences(found, history, writer.failed)):
+            return []
+        appends = [change for effect, change in writer.while_moving if effect is Effect.APPEND]
+        others = [change for effect, change in writer.while_moving if effect is not Effect.APPEND]
+        stripe_bytes = fragments.CHUNK * self._kind.data_bricks
+        labels = {
+            limits.EARLIER: excuses.undone(found, history[-1], others),
+            limits.TWICE: excuses.repeated(found, history[-1], appends),
+            limits.TORN: excuses.torn(found, writer.failed if stripe_bytes else [], stripe_bytes),
+        }
+        return [limits.labelled(fault, labels) for fault in faults]
 
-    def changed_paths(self, first: int, last: int, effects: Collection[Effect]) -> set[str]:
-        """Return all names that files have had since certain changes between two positions."""
-        paths: set[str] = set()
-        inodes: set[int] = set()
-        for position, record in enumerate(self._mixed.records[first:], first):
-            chosen = position <= last and (record.effect in effects or not record.succeeded)
-            if chosen or record.inodes & inodes:
-                paths |= record.paths
-                inodes |= record.inodes
-        return paths
+    def _promises(self) -> list[Promise]:
+        return [application.promise for application in self._applications]
+
+    def renamed_while_moving(self) -> set[str]:
+        changes = (change for effect, change in self._mixed.while_moving if effect is Effect.NAMES)
+        return {path for change in changes for path in change.paths()}
 
     def linked_paths(self) -> set[str]:
         """Return all names that hard-linked files have ever had."""
@@ -248,9 +173,22 @@ class Workload:
     def totals(self) -> Totals:
         return Totals(
             sum(record.succeeded for writer in self._writers for record in writer.records),
-            [error for writer in self._writers for error in writer.errors],
+            sum(len(promise.acknowledged) for promise in self._promises()),
+            [error for writer in self._all for error in writer.errors],
             [fault for writer in self._writers for fault in writer.wrong_reads],
         )
+
+
+def _pause(writers: Sequence[Paced]) -> None:
+    for writer in writers:
+        writer.set_pace(None)
+    for writer in writers:
+        writer.wait()
+        writer.close()
+
+
+def _below(tree: Tree, top: str) -> Tree:
+    return {path: entry for path, entry in tree.items() if path.partition("/")[0] == top}
 
 
 class Workloads(BaseManager):
@@ -264,4 +202,5 @@ AUTHKEY = b"integrity"
 
 def serve() -> None:
     os.umask(0o022)
+    programs.in_own_process()
     Workloads(sys.argv[1], AUTHKEY).get_server().serve_forever()

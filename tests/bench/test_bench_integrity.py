@@ -64,9 +64,9 @@ def test_one_wrong_byte_in_a_replica_a_fragment_or_a_shard_fails_the_cell(tmp_pa
 @pytest.mark.fast
 def test_a_limit_excuses_only_the_differences_that_it_explains() -> None:
     cell = Cell(TYPES["disperse21"], [Mock()], Rendezvous(1), victim=0)
-    cell.limits.append(limits.confined_to("moved", lambda: {"a"}))
-    excused = ["'a' is missing", "'b' has the time 1 instead of 2"]
-    wrong = ["'ab' is missing", "'b' has the time 1 instead of 2, 3 wrong bytes from offset 0"]
+    cell.limits += [limits.rebalance(lambda: {"a"}), limits.DISPERSED_TIME]
+    excused = ["'a' stands for two files", "'b' has the time 1 instead of 2"]
+    wrong = ["'a' is missing", "'b' has the time 1 instead of 2, 3 wrong bytes from offset 0"]
     with pytest.raises(WrongBytes) as caught:
         cell.require_none("the mount", excused + wrong)
     assert caught.value.faults == wrong
@@ -94,7 +94,9 @@ def test_the_table_is_written_to_the_results_and_to_the_guarantees(
     guarantees.write_text((report.DOCS / GUARANTEES).read_text())
     monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
-    excused = Result("shrink", "arbiter", "limit", f"{limits.REPEATED_APPEND} ('f' is too long)")
+    excused = Result(
+        "shrink", "arbiter", "limit", f"{limits.REPEATED_APPEND.reason} ('f' is too long)"
+    )
     write_docs([Run(7, [Result("grow", "arbiter", "refused"), excused], 9)])
     assert "record twice as it moves the file: `shrink/arbiter`.\n" in report.PAGE.read_text()
     assert "| grow | refused |" in report.PAGE.read_text()
