@@ -18,8 +18,6 @@ class Git(Application):
     def create(self) -> None:
         self.directory.mkdir()
         self._git(self.directory, "init", "--template=", "--initial-branch=main")
-        (self.directory / "file").touch()
-        self._git(self.directory, "add", "file")
         self.commit(0)
 
     def commit(self, number: int) -> None:
@@ -29,7 +27,8 @@ class Git(Application):
         self._interrupted = True
         with (self.directory / "file").open("w") as file:
             file.write(f"{number}\n" * (1 + number))
-        self._git(self.directory, "commit", "--quiet", "--all", f"--message={number}")
+        self._git(self.directory, "add", "file")  # `commit --all` never syncs the index.
+        self._git(self.directory, "commit", "--quiet", f"--message={number}")
         self._interrupted = False
 
     def close(self) -> None:
