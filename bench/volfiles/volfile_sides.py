@@ -269,11 +269,8 @@ def _create(words: Words) -> tuple[str, str, Any]:
     counts, bricks = _counts(rest)
     if "redundancy" in counts:
         counts["disperse-redundancy"] = counts.pop("redundancy")
-    return (
-        "POST",
-        "/v1/volumes",
-        {"name": words[1], "bricks": bricks, "force": words[-1] == "force", **how, **counts},
-    )
+    body = {"name": words[1], "bricks": bricks, "force": words[-1] == "force", **how, **counts}
+    return "POST", "/v1/volumes", body | {"glusterd-defaults": True}
 
 
 def _start(words: Words) -> tuple[str, str, Any]:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from gd2raft.core.plan import Request
+from gd2raft.core.transactions.requests import ADDED
 
 
 class BrickRequest(Request, frozen=True, kw_only=True):
@@ -34,6 +37,9 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     placed in different zones where possible, and `subvolume_zones_overlap` false makes that
     mandatory. `snapshot` reserves `snapshot_reserve_factor` times the space. `device_tags`
     restricts placement to devices with these tags.
+
+    A volume with redundancy gets short TCP timeouts. With `glusterd_defaults`, it starts with only
+    the options that glusterd would give it.
 
     Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
     may write to its root.
@@ -71,3 +77,4 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     device_tags: dict[str, str] = {}
     identity: str = ""
     gid: int = 0
+    glusterd_defaults: Annotated[bool, ADDED] = False

@@ -35,8 +35,9 @@ from gd2raft.core.addresses import (
 )
 from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import options
+from gd2raft.core.volumes import options, tcp_timeouts
 
 NAME_MAX = 255
 RESERVED = frozenset(
@@ -225,8 +226,11 @@ def thin_arbiter(view: View, shape: layout.Layout) -> model.ThinArbiter | None:
 def options_of(
     view: View, request: VolumeCreate, shape: layout.Layout, bricks: list[Placed]
 ) -> dict[str, str]:
-    """Return glusterd's defaults for a new volume, updated with the request's validated options."""
-    stored = options.defaults_on_create(shape.type.value)
+    """Return the defaults for a new volume, updated with the request's validated options."""
+    stored = options.glusterd_defaults(shape.type.value)
+    useful = tcp_timeouts.are_useful(request.name, shape.type.value)
+    if useful and not request.glusterd_defaults and enabled(view, "tcp-timeouts"):
+        stored = options.defaults_on_create(shape.type.value)
     option_checks.check_one_family(b.host or b.peer.hostname for b in bricks)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.

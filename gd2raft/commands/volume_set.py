@@ -16,7 +16,7 @@ from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import reaches
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.security.secret_options import HIDDEN
-from gd2raft.core.volumes import jobs
+from gd2raft.core.volumes import jobs, tcp_timeouts
 from gd2raft.core.volumes.options import ADDRESS_FAMILY
 
 PARALLEL_READDIR = "performance.parallel-readdir"
@@ -38,7 +38,8 @@ class VolumeSet(Request, frozen=True, kw_only=True):
 
 def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     volume = lookup.volume(view, request.volume)
-    wanted = {**group_options(view, request.group), **request.options}
+    group = tcp_timeouts.preserved(group_options(view, request.group), volume.options)
+    wanted = {**group, **request.options}
     if not wanted:
         raise Refused(
             "no options were specified",

@@ -15,7 +15,7 @@ from gd2raft.core import model
 from gd2raft.core.plan import CommandError
 from gd2raft.core.security.option_reach import SECRET_OPTIONS
 from gd2raft.core.security.secret_options import HIDDEN, shown_options
-from gd2raft.core.volumes import options
+from gd2raft.core.volumes import options, tcp_timeouts
 from gd2raft.core.volumes.gluster_versions import GLUSTERFS_11
 from gd2raft.gluster_cli import option_order, option_words
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
@@ -84,6 +84,8 @@ async def change(call: GlusterCall, wanted: dict[str, str]) -> Values:
         await call.change("POST", OF_POOL, {"options": wanted})
         return {}
     group = wanted.pop("group", "")
+    if (current := call.view().volume(name)) is not None:
+        wanted = tcp_timeouts.preserved(wanted, current.options)
     body = {"options": wanted, "group": group}
     volume: VolumeInfo = await call.change("POST", OF_VOLUME, body, volume=name)
     return {"vol-id": volume.id}

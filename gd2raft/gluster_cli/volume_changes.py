@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from gd2raft.core.plan import CommandError
+from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster_cli.brick_words import place, staged_on
 from gd2raft.gluster_cli.call import GlusterCall, Refusal
@@ -42,6 +43,7 @@ async def create(call: GlusterCall) -> Values:
             "flags": AS_GLUSTERD,
             "transport": call.values.get("transport", "tcp"),
             "force": call.number("force") == FORCE,
+            "glusterd-defaults": enabled(call.view(), "tcp-timeouts"),
             **shape(call, *SHAPE),
         },
     )

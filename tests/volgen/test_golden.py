@@ -13,7 +13,7 @@ import pytest
 from searches import LONG
 from volfiles import Parsed, check_graph, differences, parsed, volume
 
-from gd2raft.core.volumes.options import defaults_on_create
+from gd2raft.core.volumes.options import glusterd_defaults
 from gd2volgen import Description, all_volfiles, decode
 
 pytestmark = pytest.mark.fast
@@ -44,7 +44,7 @@ def test_each_option_alone_changes_exactly_what_glusterd_was_seen_to_change(kind
     """An option with the same effect on both volume types is tested on one, or on both with
     GD2_LONG=1.
     """
-    start = defaults_on_create("replicate" if kind == "replicate" else "disperse")
+    start = glusterd_defaults("replicate" if kind == "replicate" else "disperse")
     without = all_volfiles([volume(kind, 2, 3, start)])
     wrong: dict[str, Any] = {}
     tried = 0

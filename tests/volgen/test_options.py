@@ -11,8 +11,8 @@ from gd2raft.core.volumes.options import (
     OptionRefused,
     check_together,
     default_of,
-    defaults_on_create,
     find,
+    glusterd_defaults,
     reset_keeps,
     resolve,
     validate,
@@ -493,9 +493,9 @@ def test_a_new_volume_starts_with_the_options_that_glusterd_gives_it() -> None:
         "transport.address-family": "inet",
         "nfs.disable": "on",
     }
-    assert defaults_on_create("distribute") == defaults_on_create("disperse") == plain
+    assert glusterd_defaults("distribute") == glusterd_defaults("disperse") == plain
     extra = {"cluster.granular-entry-heal": "on", "performance.client-io-threads": "off"}
-    assert defaults_on_create("replicate") == plain | extra
+    assert glusterd_defaults("replicate") == plain | extra
 
 
 # ---- the table itself

@@ -75,6 +75,7 @@ Feature = Literal[
     "refusal-kinds",
     "brick-aliases",
     "open-files",
+    "tcp-timeouts",
     "repair-plans",
     "kept-copies",
 ]
@@ -137,6 +138,8 @@ FEATURES: Mapping[Feature, int] = {
     "brick-aliases": 7,
     # Clients open files on the bricks at once. An older daemon would serve a different volfile.
     "open-files": 7,
+    # New volumes get short timeouts. An older daemon would not exempt those that `gluster` creates.
+    "tcp-timeouts": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

@@ -13,6 +13,7 @@ from gd2raft.commands.volume_reset import VolumeReset
 from gd2raft.commands.volume_set import VolumeSet, group_options
 from gd2raft.core import model
 from gd2raft.core.plan import NotFound, Refused, View
+from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.options import user_xlators
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -39,12 +40,14 @@ def option_names(context: FeatureContext, request: VolumeSet) -> list[str]:
 def group_expansion(hooksdir: str) -> Admission:
     """Return the entry that replaces a group with its options, if it is a file on this peer."""
 
-    async def expand(_: FeatureContext, request: VolumeSet) -> VolumeSet | None:
+    async def expand(context: FeatureContext, request: VolumeSet) -> VolumeSet | None:
         if not request.group:
             return None
         found = await asyncio.to_thread(option_groups.read, hooksdir, request.group)
         if found is None:
             return None
+        if (volume := context.view().volume(request.volume)) is not None:
+            found = tcp_timeouts.preserved(found, volume.options)
         return msgspec.structs.replace(request, options={**found, **request.options}, group="")
 
     return Admission(requests=(VolumeSet,), prepare=expand)

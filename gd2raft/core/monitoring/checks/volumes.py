@@ -15,9 +15,12 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.volumes import heal_blockers, rating, stored_evidence
+from gd2raft.core.pool.feature_levels import enabled
+from gd2raft.core.volumes import heal_blockers, rating, stored_evidence, tcp_timeouts
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
+from gd2raft.core.volumes.option_effects import MULTIPLEX
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
 VOLUME_OFFLINE = Code(
@@ -72,6 +75,15 @@ SHARD_WRITES_UNORDERED = Code(
     f"Turn on `{ORDERED}`. To accept the risk instead, set it to `off`.",
     f"gd2 volume set {{volume}} {ORDERED} on",
 )
+FAILOVER_SLOW = Code(
+    "FAILOVER_SLOW",
+    Severity.INFO,
+    "A volume with redundancy has GlusterFS's default timeouts. When a server loses power, its "
+    "clients wait for up to a minute ([short timeouts](../operate/failures.md#short-timeouts)).",
+    "Set short TCP timeouts. Open files are not affected, and each client gets the timeouts when "
+    f"it next mounts the volume. To keep the defaults, set `{tcp_timeouts.CLIENT_TIMEOUT}` to 0.",
+    tcp_timeouts.set_command("{volume}"),
+)
 
 
 def find(view: model.View, facts: Facts) -> Iterator[Finding]:
@@ -99,8 +111,23 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             name = volume.name
             what = f"volume {name} is sharded, and its growing files can get a wrong size"
             yield Finding(SHARD_WRITES_UNORDERED.name, what, About.VOLUME, name, volume=name)
+        if enabled(view, "tcp-timeouts"):
+            yield from _of_timeouts(view, volume)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
+
+
+def _of_timeouts(view: model.View, volume: model.Volume) -> Iterator[Finding]:
+    name, chosen = volume.name, tcp_timeouts.CLIENT_TIMEOUT in volume.options
+    if chosen or not tcp_timeouts.are_useful(name, volume.kind):
+        return
+    what = f"clients of volume {name} wait for up to a minute when a server loses power"
+    found = Finding(FAILOVER_SLOW.name, what, About.VOLUME, name, volume=name)
+    if truth(view.global_options().get(MULTIPLEX, "off")):
+        # The bricks' own timers would move them to new processes, which interrupts open files.
+        command = tcp_timeouts.set_command(name, tcp_timeouts.OF_CLIENTS)
+        found = found._replace(do=FAILOVER_SLOW.do, run=command)
+    yield found
 
 
 def _unavailable(volume: model.Volume, facts: Facts) -> Finding:
