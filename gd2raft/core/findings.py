@@ -203,4 +203,11 @@ def brick_name(view: model.View, brick: model.Brick) -> str:
 
 
 def __getattr__(name: str) -> object:
+    """Return a retired name. Those that depend on this module cannot be in core/retired.py."""
+    if name == "BY_NAME":
+        return catalog()
+    if name == "CODES":
+        return core_codes()
+    if name == "ON_REQUEST":
+        return frozenset(code.name for code in core_codes() if code.on_request)
     return retired.lookup(__name__, name)

@@ -6,9 +6,7 @@ They keep their released values. A module that once had one of them forwards to 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from importlib import import_module
-from types import ModuleType
+from collections.abc import Iterable, Mapping
 
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
@@ -113,29 +111,13 @@ class Validity:
         self.changes += 1
 
 
-class Derived:
-    """A value that is computed from core/findings.py, which imports this module."""
-
-    def __init__(self, compute: Callable[[ModuleType], object]) -> None:
-        self.compute = compute
-
-
 RETIRED: Mapping[str, Mapping[str, object]] = {
     "gd2raft.commands.volume_clone": {"QUOTA": QUOTA, "check_no_quota": check_no_quota},
     "gd2raft.core.findings": {
         "ALWAYS_TOLD": frozenset({"VOLUME_OFFLINE", "VOLUME_UNKNOWN", "TLS_UNUSABLE"}),
-        "BY_NAME": Derived(lambda findings: findings.catalog()),
-        "CODES": Derived(lambda findings: findings.core_codes()),
-        "ON_REQUEST": Derived(
-            lambda findings: frozenset(c.name for c in findings.core_codes() if c.on_request)
-        ),
     },
     "gd2raft.core.monitoring.conditions": {
-        "EVENTS": Derived(
-            lambda findings: {c.name: c.events for c in findings.core_codes() if c.events}
-        ),
         "FOLLOWED": frozenset({"BRICK_FULL", "BRICK_OFFLINE", "SERVICE_OFFLINE"}),
-        "Names": Derived(lambda findings: findings.Events),
     },
     "gd2raft.core.monitoring.expected": {
         "OF_COPIES": frozenset(
@@ -160,6 +142,4 @@ def lookup(module: str, name: str) -> object:
     """Return a retired name of the module, or raise AttributeError."""
     if name not in RETIRED[module]:
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
-    if isinstance(value := RETIRED[module][name], Derived):
-        return value.compute(import_module("gd2raft.core.findings"))
-    return value
+    return RETIRED[module][name]

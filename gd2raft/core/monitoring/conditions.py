@@ -21,7 +21,7 @@ import msgspec
 
 from gd2raft.core import model, retired
 from gd2raft.core.events import KINDS, Event, Severity
-from gd2raft.core.findings import catalog
+from gd2raft.core.findings import Events, catalog, core_codes
 from gd2raft.core.monitoring.expected import is_expected_of
 
 FOUND = "health/found/"
@@ -157,4 +157,6 @@ def event_of(view: model.View, peer_id: str, transition: tuple[Condition, str], 
 
 
 def __getattr__(name: str) -> object:
-    return retired.lookup(__name__, name)
+    if name == "EVENTS":
+        return {code.name: code.events for code in core_codes() if code.events}
+    return Events if name == "Names" else retired.lookup(__name__, name)
