@@ -6,7 +6,9 @@ Long-running work runs under `supervised`, directly or as a `Worker`, so that it
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine
+import time
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
@@ -14,6 +16,8 @@ T = TypeVar("T")
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 15.0
 RECOVERED_AFTER_S = 300.0
 """Work that has run this long since its last restart is no longer reported as failing."""
+FINISHED_MAX = 50
+"""Finished work is remembered by its name, and a name can contain the path of a brick."""
 
 
 class Failure(NamedTuple):
@@ -26,7 +30,38 @@ class Failure(NamedTuple):
     at: float
 
 
+@dataclass
+class Activity:
+    """What all supervised work of one name has done. The times are in epoch seconds."""
+
+    calls: int = 0
+    """The number of `supervised` calls that have not returned."""
+    ran_at: float = 0.0
+    errors: int = 0
+    error: str = ""
+    failed_at: float = 0.0
+
+
 _failures: dict[object, Failure] = {}
+_activities: dict[str, Activity] = {}
+
+
+class _Watched(Generator[Any, Any, T]):
+    """Awaits work, and notes each time that it continues. Most work is a loop that never returns."""
+
+    def __init__(self, work: Awaitable[T], activity: Activity) -> None:
+        self._steps, self._activity = work.__await__(), activity
+
+    def __await__(self) -> Generator[Any, Any, T]:
+        return self
+
+    def send(self, value: Any) -> Any:
+        self._activity.ran_at = time.time()
+        return self._steps.send(value)
+
+    def throw(self, *error: Any) -> Any:  # type: ignore[override]
+        self._activity.ran_at = time.time()
+        return self._steps.throw(*error)
 
 
 async def cancel_tasks(*tasks: asyncio.Future[Any] | None) -> None:
@@ -71,11 +106,13 @@ async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
     Each exception is logged and listed by `failures`. The pause before the next call doubles.
     """
     key, pause_s = object(), RESTART_FIRST_S
+    activity = _activities.get(name) or _new_activity(name)
+    activity.calls += 1
     try:
         while True:
             began = loop_time()
             try:
-                return await work()
+                return await _Watched(work(), activity)
             except (Exception, asyncio.CancelledError) as error:
                 # CancelledError also comes from awaiting a future that someone else cancelled.
                 if (task := asyncio.current_task()) and task.cancelling():
@@ -83,6 +120,8 @@ async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
                 if loop_time() - began >= RECOVERED_AFTER_S:
                     pause_s = RESTART_FIRST_S
                 _failures[key] = Failure(name, type(error).__name__, loop_time())
+                activity.errors += 1
+                activity.error, activity.failed_at = type(error).__name__, time.time()
                 message = f"background task '{name}' failed and restarts in {pause_s:g} s"
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": message, "exception": error}
@@ -90,7 +129,20 @@ async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, RESTART_MAX_S)
     finally:
+        activity.calls -= 1
         _failures.pop(key, None)
+
+
+def _new_activity(name: str) -> Activity:
+    finished = sorted((each.ran_at, old) for old, each in _activities.items() if not each.calls)
+    for _, old in finished[:-FINISHED_MAX]:
+        del _activities[old]
+    return _activities.setdefault(name, Activity())
+
+
+def activities() -> dict[str, Activity]:
+    """Return the supervised work of this process, by name."""
+    return dict(_activities)
 
 
 def failures() -> list[Failure]:

@@ -167,6 +167,10 @@ TREE = {
             "show": Leaf("brick_commands:show", "Show the progress of a job."),
         },
     ),
+    "worker": Branch(
+        "Show what the daemons do in the background.",
+        {"list": Leaf("worker_commands:list", "List each peer's background tasks.")},
+    ),
     "transaction": Branch(
         "Resolve commands that hang or could not be undone.",
         {

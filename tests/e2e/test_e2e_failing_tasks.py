@@ -53,8 +53,22 @@ def test_a_controller_and_a_worker_that_raise_are_reported_until_they_work_again
     assert "KeyError: " in broken.log.read_text()
     assert "LEADER_CHANGED" not in str(broken.get("/v1/events"))
 
+    def listed() -> dict:
+        (peer,) = other.gd2("--json", "worker", "list", broken.id).json
+        return next(each for each in peer["workers"] if each["name"] == "event recording")
+
+    assert (listed()["state"], listed()["last-error"]) == ("failing", "KeyError")
+    print(table := other.gd2_done("worker", "list").out)
+    assert table.count("KeyError") == table.count("event recording") == 2
+    assert "planted secret" not in table
+    assert other.gd2("worker", "list", "nobody").code == 4
+
     flag.unlink()
     until(lambda: not reported(), "both tasks have recovered")
     until(
         lambda: "LEADER_CHANGED" in str(broken.get("/v1/events")), "the waiting event is recorded"
     )
+    assert (listed()["state"], listed()["last-error"]) == ("active", "KeyError")
+    other.kill()
+    table = broken.gd2_done("worker", "list").out
+    assert table.count("event recording") == table.count("Cannot list the tasks of") == 1

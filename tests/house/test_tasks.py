@@ -77,3 +77,30 @@ def test_a_worker_that_keeps_running_is_no_longer_reported(monkeypatch: pytest.M
         await worker.close()
 
     asyncio.run(body())
+
+
+def test_the_supervisor_notes_each_run_of_a_loop_and_forgets_old_finished_work(monkeypatch):
+    monkeypatch.setattr(tasks, "_activities", {})
+
+    async def scenario():
+        queue = asyncio.Queue()
+
+        async def loop():
+            while True:
+                await queue.get()
+                queue.task_done()
+
+        task = tasks.start_supervised("loop", loop)
+        for number in range(2 * tasks.FINISHED_MAX):
+            await tasks.supervised(f"once {number}", lambda: asyncio.sleep(0))
+        assert "once 0" not in tasks.activities()
+        activity, finished = tasks.activities()["loop"], tasks.activities()[f"once {number}"]
+        assert activity.ran_at < finished.ran_at
+        queue.put_nowait(None)
+        await queue.join()
+        assert activity.ran_at > finished.ran_at
+        assert (activity.calls, finished.calls) == (1, 0)
+        await tasks.cancel_tasks(task)
+        assert (activity.calls, activity.errors) == (0, 0)
+
+    asyncio.run(scenario())

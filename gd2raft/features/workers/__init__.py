@@ -1,0 +1,1 @@
+"""Lists the background tasks of each peer, as their supervisor in gd2raft/tasks.py knows them."""
