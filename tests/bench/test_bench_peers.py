@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import importlib.machinery
-import importlib.util
 import json
 import os
 import signal
@@ -26,6 +24,9 @@ from bench.peers import against, peers_report, rivals, run
 from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
+from devtools.base import Stop
+from devtools.preparation import CROWD_PYTHON, one_at_a_time
+from devtools.python_packages import find_python
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -141,13 +142,10 @@ print(before, sum(size * free for size, free in holes.free_blocks().items()))
 @long_only
 def test_objects_from_before_a_fork_are_not_reference_counted() -> None:
     """This keeps a child from writing to them. It needs a Python that `bench peers` accepts."""
-    loader = importlib.machinery.SourceFileLoader("dev", str(ROOT / "dev"))
-    dev = importlib.util.module_from_spec(importlib.util.spec_from_loader("dev", loader))  # type: ignore[arg-type]
-    loader.exec_module(dev)
-    with dev.one_at_a_time():
+    with one_at_a_time():
         try:
-            python = dev.find_python(dev.CROWD_PYTHON)
-        except dev.Stop as error:
+            python = find_python(CROWD_PYTHON)
+        except Stop as error:
             pytest.skip(str(error))
     program = """
 import json, sys

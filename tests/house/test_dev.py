@@ -52,15 +52,31 @@ def dev(*words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+class Parts:
+    """Finds a name in any part of `./dev`, and replaces it in all parts that have imported it."""
+
+    def __init__(self, script: ModuleType) -> None:
+        parts = [part for name, part in sys.modules.items() if name.startswith("devtools.")]
+        for part in (*parts, script):
+            vars(self).update(vars(part), parts=(*parts, script))
+
+    def __setattr__(self, name, value):
+        vars(self)[name] = value
+        for part in self.parts:
+            if hasattr(part, name):
+                setattr(part, name, value)
+
+
 @pytest.fixture
-def module(monkeypatch, tmp_path) -> ModuleType:
+def module(monkeypatch, tmp_path) -> Parts:
     """`./dev` as a module whose root is an empty directory."""
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     loader = importlib.machinery.SourceFileLoader("dev", str(ROOT / "dev"))
     spec = importlib.util.spec_from_loader("dev", loader)
     assert spec is not None
-    loaded = importlib.util.module_from_spec(spec)
-    loader.exec_module(loaded)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    loader.exec_module(script := importlib.util.module_from_spec(spec))
+    loaded = Parts(script)
     for name, path in {
         "ROOT": ".",
         "TOOLS": ".dev",
@@ -283,7 +299,7 @@ def test_a_python_that_cannot_create_a_venv_gives_a_one_line_error(module, monke
     ],
 )
 def test_the_systems_own_python_makes_the_venv_unless_another_is_named(
-    module: ModuleType, monkeypatch: pytest.MonkeyPatch, called: str, code: int, chosen: str
+    module: Parts, monkeypatch: pytest.MonkeyPatch, called: str, code: int, chosen: str
 ) -> None:
     system = module.ROOT / "python3"
     system.write_text(f"#!/bin/sh\nexit {code}\n")
@@ -308,7 +324,7 @@ def test_only_one_setup_runs_at_a_time(module):
 
 
 def test_a_checkout_of_another_user_gives_a_one_line_error(
-    module: ModuleType, monkeypatch: pytest.MonkeyPatch
+    module: Parts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def denied(path: Path, *_: object, **__: object) -> None:
         raise PermissionError(13, "Permission denied", str(path))
@@ -327,7 +343,7 @@ def test_a_checkout_of_another_user_gives_a_one_line_error(
     ("free", "available", "chosen"), [(9, 9, True), (7, 9, False), (9, 7, False)]
 )
 def test_tests_keep_their_directories_in_memory_by_default_if_there_is_room(
-    module: ModuleType, monkeypatch: pytest.MonkeyPatch, free: int, available: int, chosen: bool
+    module: Parts, monkeypatch: pytest.MonkeyPatch, free: int, available: int, chosen: bool
 ) -> None:
     # Record the current value so that it is restored afterwards.
     monkeypatch.setenv("PYTEST_DEBUG_TEMPROOT", "")
@@ -344,7 +360,7 @@ def test_tests_keep_their_directories_in_memory_by_default_if_there_is_room(
 
 
 def test_a_tmpfs_without_extended_attributes_is_not_used(
-    module: ModuleType, monkeypatch: pytest.MonkeyPatch
+    module: Parts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def none(path: object, name: str, value: bytes) -> None:
         raise OSError(95, "Operation not supported")

@@ -13,12 +13,11 @@ import pytest
 pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
-DIRECTORIES = ("gd2raft", "cli", "volgen", "bench", "tests")
+DIRECTORIES = ("gd2raft", "cli", "volgen", "bench", "tests", ".ci")
 TOP = {
     *DIRECTORIES,
     "docs",
     "dev",
-    ".ci",
     ".git-blame-ignore-revs",
     ".gitignore",
     "README.md",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import runpy
 import shutil
 import subprocess
 import sys
@@ -11,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from bench.debian import CHECKOUT
 from bench.rig.namespaces import Host
+from devtools.base import Stop
+from devtools.python_packages import find_python
 
 
 def layer(version: str, directory: Path) -> Path:
     """Prepare the files for `install`. They go below /usr/lib, which a secondary's jail can see."""
-    dev = runpy.run_path(str(CHECKOUT / "dev"))
     try:
-        python = dev["find_python"](version)
-    except dev["Stop"] as error:
+        python = find_python(version)
+    except Stop as error:
         pytest.skip(str(error))
     found = subprocess.check_output([python, "-c", "import sys; print(sys.base_prefix)"], text=True)
     if (prefix := found.strip()) != "/usr":

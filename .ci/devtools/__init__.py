@@ -1,0 +1,1 @@
+"""The parts of `./dev`. They import only the standard library."""
