@@ -127,7 +127,7 @@ def remove_brick(session: Session, words: Parsed) -> None:
         body=body,
     )
     if action in ("start", "stop"):
-        risk = known_faults.note(known_faults.MIGRATION) if action == "start" else ""
+        risk = known_faults.note(known_faults.REMOVAL) if action == "start" else ""
         show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n", risk)
     else:
         session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")

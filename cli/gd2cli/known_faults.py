@@ -10,6 +10,7 @@ MIGRATION = (
     "A rename, a truncation or a change of attributes can be undone while the file is being moved.",
     "A record that is appended while the file is being moved can be written twice.",
 )
+REMOVAL = ("Files that are being written will not move. Stop their programs first.", *MIGRATION)
 _EVERY_TYPE = (
     "A power cut can undo the last renames and deletions, even after an fsync of the directory.",
 )

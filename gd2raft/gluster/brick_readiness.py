@@ -18,7 +18,7 @@ from gd2raft.sunrpc.portmap import port_of_brick
 from gd2raft.tasks import cancel_tasks
 
 WAIT_S = 10.0
-"""Maximum wait for bricks. The job then starts, and the other bricks take over their share."""
+"""Maximum wait for bricks. By then the pool knows of any that is offline, which pauses the job."""
 AGAIN_S = 0.3
 ASK_S = 1.0
 
@@ -56,7 +56,7 @@ class BrickReadiness:
         return self._missing.get(volume, [])
 
     def forget(self, volume: str) -> None:
-        """Forget a volume that no longer exists here."""
+        """Forget that the bricks of a volume were reachable."""
         self._over.pop(volume, None)
 
     async def _ask(self, volume: str, job: str, bricks: Sequence[Where]) -> None:
@@ -65,8 +65,7 @@ class BrickReadiness:
         while missing := await self._not_found(bricks):
             if loop.time() > until:
                 log.warning(
-                    "starting a rebalance although some bricks are unreachable; check `gd2 "
-                    "volume status`",
+                    "some bricks of a rebalance are unreachable; check `gd2 volume status`",
                     volume=volume,
                     bricks=missing,
                 )

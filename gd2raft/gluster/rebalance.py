@@ -4,6 +4,9 @@ The process reports its result with EVENT_NOTIFY and then exits. The result is k
 disk until the store has it. If the process dies without reporting, the supervisor restarts it and
 it scans everything again. The same note keeps the counters of earlier runs. This module must not
 depend on volfiles or on who requests the status.
+
+A job pauses while a brick is offline, because a file that moves while a client's write waits for
+that brick can be corrupted. GlusterFS has no pause, so the process is stopped and later restarted.
 """
 
 from __future__ import annotations
@@ -19,9 +22,12 @@ import msgspec
 import structlog
 
 from gd2raft.core import model
+from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Commit, Expect, Put
+from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
+from gd2raft.core.wording import some
 from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
 from gd2raft.gluster.rebalance_notes import Notes
@@ -44,6 +50,7 @@ from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
 STOP, ASK = "2", "3"
 """GlusterFS's command numbers for a running rebalance process."""
 POLL_S = 5.0
+OFFLINE_POLL_S = 0.5
 REPORT_TIMEOUT_S = 10.0
 RETRY_S = 0.2
 STOP_AGAIN_S = 5.0
@@ -51,8 +58,8 @@ FAILED_RUNS_MAX = 6
 """Maximum number of restarts of a process that reports a failure.
 
 With the supervisor's backoff, they take about 20 s in total. A process fails if a brick is
-unreachable at its start, for example while a daemon restarts. If the brick stays offline, the job
-fails.
+unreachable at its start, for example while a daemon restarts. A failure during a pause does not
+count.
 """
 CLIENTS_LEARN_S = 5.0
 """Delay before a rebalance after a change of the bricks or of LOOKUP_OPTIMIZE.
@@ -115,7 +122,7 @@ class Rebalances:
             return None
         if self._processes.status(key_of(volume.name)).pid:
             return self._spec(job)
-        if job.phase is not Phase.WANTED:
+        if job.phase is not Phase.WANTED or self._is_paused(job):
             return None
         if (left_s := self._clients_learn_s(volume.name)) > 0:
             self._follow_again(volume.name, left_s)
@@ -123,11 +130,29 @@ class Rebalances:
         places = [
             (self._membership.view().brick_host(brick), brick.served_as)
             for brick in volume.bricks()
-            if not brick.reset
         ]
         return (
             self._spec(job) if self._brick_readiness.complete(volume.name, job.id, places) else None
         )
+
+    def _offline_bricks(self, job: Job) -> list[str]:
+        view = self._membership.view()
+        bricks = list(volume.bricks()) if (volume := view.volume(job.volume)) else []
+        lost, online = lost_bricks(view, bricks), self._membership.online()
+        down = (b for b in bricks if b.reset or b.id in lost or b.peer_id not in online)
+        return [brick_name(view, brick) for brick in down]
+
+    def _is_paused(self, job: Job) -> bool:
+        """Return whether the job is paused, and begin a pause if a brick is offline."""
+        if job.phase is not Phase.WANTED or (note := self._notes.of(job)).result:
+            return False
+        # A daemon that has just started does not know yet which peers are online.
+        if not note.paused and self._membership.current and (bricks := self._offline_bricks(job)):
+            log.info(
+                "pausing a rebalance while bricks are offline", volume=job.volume, bricks=bricks
+            )
+            self._notes.keep(job, msgspec.structs.replace(note, paused=True))
+        return self._notes.of(job).paused
 
     def _clients_learn_s(self, volume: str) -> float:
         """Return the seconds until clients have loaded the new layout, or 0 if they have."""
@@ -187,6 +212,10 @@ class Rebalances:
                 log_file = self._processes.log_of(key)
                 run = self._runs[volume] = Run(pid, "", log_file, log_errors.size_of(log_file))
             run.commit_hash = commit_hash_of(pid)
+        elif volume and (found := self._membership.view().volume(volume)):
+            job = self._mine(found)
+            if job is not None and self._is_paused(job):
+                self._changed(volume)  # The supervisor must not restart it.
 
     def event(self, op: int, info: Mapping[str, str]) -> None:
         """Handle an EVENT_NOTIFY from a local process."""
@@ -209,6 +238,11 @@ class Rebalances:
             return
         note = self._notes.of(job)
         result = reported.plus(note.earlier)
+        if self._is_paused(job):  # Even a completed run may have missed the offline brick's files.
+            note, fresh = self._notes.of(job), Progress(status=Status.RUNNING)
+            self._notes.keep(job, msgspec.structs.replace(note, earlier=result, seen=fresh, pid=0))
+            self._changed(job.volume)
+            return
         if reported.status is Status.FAILED and self._may_run_again(job):
             self._runs_again(job, result, misled=False)
             return
@@ -285,6 +319,10 @@ class Rebalances:
                     await self._stop(job)
                     await asyncio.sleep(RETRY_S)
                     continue
+                if self._is_paused(job):
+                    self._changed(volume)
+                    await self._pause(job_id, stalls)
+                    continue
                 await self._ask(job)
                 await self._end_misled(job)
             # The store may have no leader. Retry, so that no result is lost.
@@ -294,9 +332,36 @@ class Rebalances:
                     volume=volume,
                     cause=str(error),
                 )
-            await wait_event(self._wakes[job_id], POLL_S)
-            self._wakes[job_id].clear()
+            await self._until_next_poll(job)
         self._changed(volume)
+
+    async def _until_next_poll(self, job: Job) -> None:
+        wake, deadline = self._wakes[job.id], time.monotonic() + POLL_S
+        while not wake.is_set() and (left_s := deadline - time.monotonic()) > 0:
+            await wait_event(wake, min(left_s, OFFLINE_POLL_S))
+            if self._is_paused(job):
+                break
+        wake.clear()
+
+    async def _pause(self, job_id: str, stalls: StallWatch) -> None:
+        """Keep the process stopped until clients have had time to reconnect to all bricks.
+
+        The process finishes the files that it is moving. Killing it would leave them half moved.
+        """
+        troubled_at = time.monotonic()
+        while (job := self._unreported(job_id)) is not None and self._is_paused(job):
+            if pid := self._processes.status(key_of(job.volume)).pid:
+                self._end_stalled(job.volume, stalls)
+                with contextlib.suppress(BrickOpFailed):
+                    await self._command(job.volume, STOP)
+            if pid or self._offline_bricks(job):
+                troubled_at = time.monotonic()
+            elif time.monotonic() >= troubled_at + CLIENTS_LEARN_S:
+                log.info("continuing a rebalance, as all bricks are online", volume=job.volume)
+                self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), paused=False))
+                self._brick_readiness.forget(job.volume)
+                self._changed(job.volume)
+            await asyncio.sleep(RETRY_S)
 
     async def _report(self, job: Job, result: Progress) -> None:
         """Commit this peer's final result to the store. Raises StoreError."""
@@ -403,6 +468,13 @@ class Rebalances:
             )
         )
 
+    def _paused_part(self, job: Job) -> Progress:
+        note, why = self._notes.of(job), "it is about to continue after a pause"
+        if bricks := self._offline_bricks(job):
+            why = f"it is paused until these bricks are online: {some(bricks, 3)}"
+        counted = note.seen.plus(note.earlier)
+        return msgspec.structs.replace(counted, status=Status.WAITING, note=why, time_left_s=0)
+
     async def progress(self, job: Job) -> Progress:
         """Return this peer's current progress.
 
@@ -411,6 +483,8 @@ class Rebalances:
         """
         if (result := self._ended_part(job)) is not None:
             return result
+        if self._is_paused(job):
+            return self._paused_part(job)
         if (now := await self._ask(job)) is not None:
             return msgspec.structs.replace(now, status=Status.RUNNING)
         if (result := self._ended_part(job)) is not None:  # It finished during the query.

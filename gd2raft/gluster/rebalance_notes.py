@@ -18,7 +18,8 @@ class Note(msgspec.Struct, frozen=True):
 
     `earlier` holds the counters of processes that have exited. `seen` and `pid` describe the
     process that was queried last. `failed_runs` counts the processes that failed or listed the
-    wrong subvolume, and `misled` counts only the latter.
+    wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
+    stopped, or not started, because a brick is offline.
     """
 
     job: str
@@ -28,6 +29,7 @@ class Note(msgspec.Struct, frozen=True):
     pid: int = 0
     failed_runs: int = 0
     misled: int = 0
+    paused: bool = False
 
 
 class Notes:

@@ -140,7 +140,7 @@ class Peer:
     def made(self) -> Rebalances:
         """Return a Rebalances as a newly started daemon has it."""
         return Rebalances(
-            membership=KnownPool(ME, self), processes=self.processes,  # type: ignore[arg-type]
+            membership=KnownPool(ME, self, peers={ME}), processes=self.processes,  # type: ignore[arg-type]
             directory=self.directory, host="h", port=24007, changed=lambda volume: None,
         )  # fmt: skip
 

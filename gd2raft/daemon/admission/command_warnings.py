@@ -1,6 +1,6 @@
-"""Warnings about a command that has succeeded, from what this peer knows.
+"""Warnings about a command that has succeeded.
 
-Warnings that require other peers are in connectivity.py.
+Warnings about the reachability of peers are in connectivity.py.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.remove_brick_start import RemoveBrickStart
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
 from gd2raft.commands.volume_reset import VolumeReset
@@ -36,6 +37,7 @@ from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.open_files import survey
 from gd2raft.gluster.multiplexing import bricks_per_process
 from gd2raft.peers.reach import Reach
 from gd2volgen.tables import option_table
@@ -134,6 +136,20 @@ async def _after_expand(context: FeatureContext, request: VolumeExpand) -> list[
     ]
 
 
+async def _before_removal(
+    context: FeatureContext, request: RemoveBrickStart, _: float
+) -> list[str]:
+    volume = context.view().volume(request.volume)
+    if volume is None or not _is_started(volume):
+        return []
+    if not (found := (await survey(context, volume)).open).files:
+        return []
+    return [
+        "files that are being written will not move, and the commit is refused until they have; "
+        f"stop the programs that write to these open files: {found.describe()}"
+    ]
+
+
 async def _after_create(context: FeatureContext, request: VolumeCreate) -> list[str]:
     volume = context.view().volume(request.name)
     return without_effect(option_table(), request.options, volume.options) if volume else []
@@ -188,5 +204,6 @@ ENTRIES = (
     Admission(requests=(VolumeCreate,), warnings=_after_create),
     Admission(requests=(VolumeExpand,), warnings=_after_expand),
     Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
+    Admission(requests=(RemoveBrickStart,), wait=_before_removal),
     Admission(requests=(VolumeReset,), wait=_before_reset),
 )
