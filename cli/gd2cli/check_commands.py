@@ -141,6 +141,10 @@ def _status_text(session: Session, subject: str, report: Report) -> str:
         lines.insert(0, clean(f"This run was limited to {', '.join(report['paths'])}."))
     if report["repaired-count"]:
         lines.insert(0, f"`gd2 volume kept {report['volume']}` lists whatever was replaced.")
+    if report.get("cause"):
+        lines.insert(0, clean(f"This run started automatically after the {report['cause']}."))
+    if report.get("due") and report["result"] != "running":
+        lines.append(clean(f"An automatic check is due after the {report['due']}."))
     if report["schedule"]:
         lines.append(f"Schedule: {_schedule_text(report['schedule'])}")
     return "\n\n".join([*parts, "\n".join(lines)])
@@ -185,7 +189,8 @@ def repair(session: Session, words: Parsed) -> None:
     if source and not paths:
         raise WordError("--source needs the PATH of a file", "VOLUME PATH --source BRICK")
     body = {"paths": paths, "source": source}
-    if session.get("volumes", name, "check").data["result"] == "running":
+    latest = session.get("volumes", name, "check").data
+    if latest["result"] == "running" and not latest.get("cause"):
         _start(session, name, "repair", body, words)  # The daemon explains its refusal.
         return
     plan = _plan(session, name, body)

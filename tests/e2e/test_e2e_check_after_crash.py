@@ -1,40 +1,124 @@
-"""A power cut can leave a name on only some bricks, so a quick check follows it."""
+"""A crash, an outage and a rebalance can leave a name on only some bricks, so a check follows."""
 
 from __future__ import annotations
 
 import json
+import os
 import signal
+from pathlib import Path
 
 import pytest
 from kit import stale_copies as copies
 from kit.backups import findings, power_off
+from kit.peer import Peer
 from kit.pool import MakePool
+from kit.repair import tree
 from kit.waiting import until
 
-from gd2raft.features.check import after_crash
+from gd2raft.gluster import crash_note
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 
-def test_a_name_that_a_power_cut_took_from_one_brick_is_reported(make_pool: MakePool) -> None:
+def crash(peer: Peer) -> None:
+    note = peer.state / crash_note.FILE
+    until(note.exists, "the daemon has noted the machine's boot")
+    power_off(peer)
+    note.write_text(json.dumps({"boot": "the boot before the power cut"}))
+
+
+def shell(peer: Peer, script: str) -> None:
+    ran = peer.machine.run(["sh", "-ec", script])
+    assert ran.returncode == 0, ran.stderr
+
+
+def is_settled(brick: Path) -> bool:
+    listed = (brick / ".glusterfs/indices").glob("*/*")
+    return all(each.name.startswith(("xattrop-", "dirty-")) for each in listed)
+
+
+def test_a_name_that_a_power_cut_took_from_one_of_two_bricks_is_reported(
+    make_pool: MakePool,
+) -> None:
     pool = make_pool(2).start().form()
     other, peer = pool[0], pool[1]
     copies.filled(pool, "v", replica=2)
     pool.mounts[0].detach()
-    note = peer.state / after_crash.FILE
+    note = peer.state / crash_note.FILE
     until(note.exists, "the daemon has noted the machine's boot")
     peer.kill(signal.SIGTERM)
     assert json.loads(note.read_text())["boot"] == "", "a clean stop must cause no check"
 
-    power_off(peer)
-    note.write_text(json.dumps({"boot": "the boot before the power cut"}))
+    crash(peer)
     (peer.brick_directory("v") / "dir/changed").unlink()
-    peer.altered(
-        "from gd2raft.features.check import after_crash; after_crash.SETTLE_S = 5.0",
-        after_imports=True,
-    )
     peer.start().ready()
 
     until(lambda: "VOLUME_DAMAGED" in findings(other), "the check has found the missing name")
+    until(lambda: "CHECK_PENDING" not in findings(other), "the check has ended")
     status = json.loads(other.gd2("--json", "volume", "check", "v", "status").out)
+    assert (status["action"], status["cause"]) == ("check", "crash")
     assert "/dir/changed" in {problem["path"] for problem in status["problems"]}
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        pytest.param({"replica": 3}, id="replica3"),
+        pytest.param({"replica": 3, "arbiter": 1}, id="arbiter", marks=pytest.mark.long),
+        pytest.param({"disperse": 3}, id="disperse21", marks=pytest.mark.long),
+    ],
+)
+def test_the_names_that_one_of_three_peers_lost_are_right_before_the_pool_is_healthy(
+    make_pool: MakePool, layout: dict[str, int]
+) -> None:
+    pool = make_pool(3).start().form()
+    peer, brick = pool[1], pool[1].brick_directory("v")
+    root = copies.filled(pool, "v", **layout)
+    for name in ("db-journal", "master", "master.lock"):
+        (root / "dir" / name).write_text(name)
+    until(lambda: is_settled(brick), "the client has finished its writes")
+    shell(peer, f"cp -a {brick} {brick}.synced")
+    (root / "dir/db-journal").unlink()
+    (root / "dir/master.lock").rename(root / "dir/master")
+    (root / "dir/new").write_text("new")
+    wanted = tree(root)
+    until(lambda: all(is_settled(p.brick_directory("v")) for p in pool.peers), "no mark is left")
+    pool.mounts[0].detach()
+
+    crash(peer)
+    lost = f"{brick}/* {brick}/.glusterfs/??"
+    shell(peer, f"rm -r {lost}; cd {brick}.synced; cp -a --parents * .glusterfs/?? {brick}")
+    until(lambda: "PEER_OFFLINE" in findings(pool[0]), "the pool has noticed the crash")
+    peer.start()
+    seen: set[str] = set()
+
+    def is_healthy() -> bool:
+        found = findings(pool[0])
+        seen.update(found)
+        return all(each["severity"] == "info" for each in found.values())
+
+    until(is_healthy, "the pool is healthy", 120)
+    report = pool[0].get("/v1/volumes/v/check")
+    assert "CHECK_PENDING" in seen
+    assert (report["cause"], report["result"], report["due"]) == ("crash", "consistent", "")
+    assert sorted(os.listdir(brick / "dir")) == ["changed", "deleted", "master", "new"]
+    if "replica" in layout:  # The fragments of a directory have versions, which self-heal follows.
+        assert "/dir/db-journal" in pool[0].gd2_done("volume", "kept", "v", "list").out
+    power_off(pool[0])
+    assert tree(pool.mount("v", peer=1).path) == wanted
+
+
+def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    soon = "from gd2raft.features.check import due_checks; due_checks.QUIET_S = 1.0"
+    pool[0].altered(soon, after_imports=True)
+    root = copies.filled(pool.start(), "v", peers=[0, 0, 0], replica=3)
+    pool[0].kill_process(list(pool.online("v").values())[-1], signal.SIGTERM)
+    until(lambda: "BRICK_OFFLINE" in findings(pool[0]), "the brick is offline")
+    copies.change(root)
+    until(lambda: pool[0].get("/v1/volumes/v/check")["due"] == "outage", "a check is due")
+    assert "CHECK_PENDING" not in findings(pool[0])
+    pool[0].gd2_done("volume", "start", "v", "force")
+    until(lambda: not pool[0].get("/v1/volumes/v/check")["due"], "the check has ended", 120)
+    status = pool[0].gd2_done("volume", "check", "v", "status", "--wait").out
+    assert "This run started automatically after the outage." in status

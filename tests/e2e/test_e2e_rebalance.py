@@ -81,13 +81,12 @@ def test_no_file_is_moved_by_two_peers_when_a_daemon_was_down_at_the_start_of_th
     pool[0].must("POST", "/v1/volumes/v/expand", {"bricks": more, "force": True})
     pool[0].must("POST", "/v1/volumes/v/rebalance/start")
     pool[1].kill()
-    notes = until(
+    until(
         lambda: [
-            p["note"] for p in job_of(pool[0], "v")["parts"] if "are not reachable yet" in p["note"]
+            p["note"] for p in job_of(pool[0], "v")["parts"] if pool[1].brick("v") in p["note"]
         ],
         "bricks are waited for",
     )
-    assert pool[1].brick("v") in notes[0], notes
     assert not rebalance_pids(pool, "v"), "it begins without a brick"
     pool[1].start().ready()
     assert over(pool[0], "v")["files"] > 0, "nothing was moved"
@@ -217,3 +216,38 @@ def test_a_rebalance_process_that_hangs_is_replaced(make_pool: MakePool) -> None
     assert "a rebalance process that makes no progress" in pool[0].log.read_text()
     assert pid not in pool[0].machine.gluster_processes()
     filler.check()
+
+
+def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1)
+    peer, soon = pool[0], "from gd2raft.features.check import due_checks; due_checks.QUIET_S = 1.0"
+    peer.altered(f"{AT_ONCE}; {soon}", after_imports=True)
+    pool.start().made("v", peers=[0] * 4, replica=2, options=NO_SPINNING)
+    pids, root = pool.online("v"), pool.mount("v").path
+    bricks = list(pids)
+    filler = Writer(root)
+    for number in range(2 * FILES):
+        filler.write(f"directory{number % DIRECTORIES}/file{number}", 100)
+    with open(root / "image", "wb"):
+        started = peer.gd2_done("volume", "remove-brick", "v", *bricks[2:], "start")
+    assert "will not move" in started.err and "/image" in started.err
+    log = peer.directory / "log" / "v-rebalance.log"
+    until(lambda: log.exists() and b"completed migration" in log.read_bytes(), "files move", JOB_S)
+    peer.kill_process(pid := rebalance_pids(pool, "v")[peer], signal.SIGSTOP)
+    peer.kill_process(pids[bricks[1]], signal.SIGTERM)
+    paused = f"it is paused until these bricks are online: {bricks[1]}"
+    until(lambda: job_of(peer, "v", "remove-brick")["parts"][0]["note"] == paused, "it pauses")
+    peer.kill_process(pid, signal.SIGCONT)
+    until(lambda: not rebalance_pids(pool, "v"), "the process has stopped", JOB_S)
+    logged = log.read_bytes()
+    pause(2.0)
+    assert log.read_bytes() == logged, "another process has started"
+    assert job_of(peer, "v", "remove-brick")["status"] == "in progress"
+
+    peer.gd2_done("volume", "start", "v", "force")
+    over(peer, "v", "remove-brick")
+    peer.gd2_done("volume", "remove-brick", "v", *bricks[2:], "commit")
+    filler.check()
+    until(lambda: peer.get("/v1/volumes/v/check")["cause"] == "rebalance", "a check begins", JOB_S)

@@ -13,7 +13,7 @@ from volumes_kit import V1, code_of, good, started
 
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import marks
-from gd2raft.features.check import signatures
+from gd2raft.features.check import records, signatures
 
 pytestmark = pytest.mark.fast
 
@@ -145,3 +145,26 @@ def test_signatures_are_evidence_only_until_bitrot_detection_is_turned_off(rest:
         view = rest.api.view()
         holding += [signatures.hold(view, volume) for volume in view.volumes()]
     assert holding == [True, False, False]
+
+
+def start_after_a_crash(rest: Rest) -> None:
+    assert code_of(rest, "POST", f"{V1}/check", {"automatic": True}) == (400, "bad-check")
+    due = records.Due(volume="v1", id="due", cause="crash", since=1.0, crashed=(OTHER,))
+    rest.do(lambda: rest.api.put(f"{records.DUE}v1", due))
+    report = good(rest, "POST", f"{V1}/check", f"{ROUTE}/check", {"automatic": True}, 202)
+    assert (report["result"], report["cause"]) == ("running", "crash")
+
+
+def test_an_automatic_check_gives_way_to_a_plan_that_was_shown_before_it(rest: Rest) -> None:
+    started(rest)
+    body = {"check-id": checked(rest)}
+    start_after_a_crash(rest)
+    report = good(rest, "POST", f"{V1}/repair", f"{ROUTE}/repair", body, 202)
+    assert (report["action"], report["cause"], report["due"]) == ("repair", "", "crash")
+    assert code_of(rest, "POST", f"{V1}/check", {"automatic": True}) == (409, "check-running")
+
+
+def test_an_automatic_check_that_was_stopped_is_no_longer_due(rest: Rest) -> None:
+    started(rest)
+    start_after_a_crash(rest)
+    assert good(rest, "POST", f"{V1}/check/stop", f"{ROUTE}/check/stop")["due"] == ""

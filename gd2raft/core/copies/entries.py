@@ -82,6 +82,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     read and write that one.
 
     parent: The gfid of the directory, or "" if the brick lacks it.
+    parent_changed_ns: When a client last changed the directory, by that client's clock, or 0.
     marks, parent_marks: The pending marks that are not zero, by client name or DIRTY.
     indexed, parent_indexed: Whether self-heal has the file or its directory on its list.
     served: Whether the file shows traces of GlusterFS, even if it has no gfid.
@@ -101,6 +102,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     entry: Entry | None = None
     parent: str = ""
     parent_version: str = ""
+    parent_changed_ns: int = 0
     marks: Marks = {}
     parent_marks: Marks = {}
     indexed: bool = False

@@ -73,6 +73,8 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     signatures_hold: Whether bitrot detection has seen every write since it signed the files.
     unproven: The data that an earlier check has seen without a proof, as data.unproven() names it.
     awaited: The bricks on which self-heal has yet to create or replace a directory further up.
+    crashed: The bricks whose machines have crashed since the last check.
+    returned: The gfids of which an earlier check has proven that a crash brought them back.
     """
 
     shape: SetShape
@@ -81,6 +83,8 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     signatures_hold: bool = False
     unproven: tuple[str, ...] = ()
     awaited: frozenset[int] = frozenset()
+    crashed: frozenset[int] = frozenset()
+    returned: tuple[str, ...] = ()
 
     @property
     def is_whole(self) -> bool:

@@ -2,7 +2,7 @@
 
 The rules propose actions from whatever evidence they have. The gate looks only at what an action
 would replace and at what would remain, so a rule that is wrong cannot lose a file. An action that
-gives something up needs an administrator's choice.
+gives something up needs an administrator's choice, or proof that a client has deleted it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import data, names
+from gd2raft.core.copies import crashes, data, names
 from gd2raft.core.copies.entries import RANGE_BYTES, Look
 from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.verdicts import Loss, Verdict
@@ -37,6 +37,8 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
     loss, risk, basis = _loss(found, file, proposed)
     if loss:
         proposed = replace(proposed, loss=loss, basis=_digest(basis))
+    if risk and not proposed.chosen and _repeats_a_deletion(found, proposed):
+        proposed, risk = replace(proposed, proof=crashes.UNDONE), ""
     if refusal := _refusal(found, file, proposed) or ("" if proposed.chosen else risk):
         yield _withdrawn(found, file, proposed, refusal)
     elif file is None or _has_room(found, file, proposed):
@@ -45,6 +47,11 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
         yield from _in_place(found, file, proposed)
     else:
         yield replace(proposed, remedy="", doubt=NO_ROOM, question="")
+
+
+def _repeats_a_deletion(found: SetEvidence, action: Verdict) -> bool:
+    removed = found.named_at(action.bad[0]) if action.remedy == "remove" else None
+    return removed is not None and crashes.has_returned(found, removed)
 
 
 def _withdrawn(found: SetEvidence, file: File | None, proposed: Verdict, why: str) -> Verdict:

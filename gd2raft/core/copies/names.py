@@ -7,7 +7,7 @@ from functools import partial
 
 import msgspec
 
-from gd2raft.core.copies import marks
+from gd2raft.core.copies import crashes, marks
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
@@ -40,7 +40,7 @@ class Naming(msgspec.Struct, frozen=True):
 
 
 def by_proof(found: SetEvidence, around: Around) -> Naming:
-    """Bricks that lack a file do not prove that it was deleted, so they never win."""
+    """Bricks that lack a file do not prove that it was deleted, so they never win alone."""
     shape, files = found.shape, sorted(found.files, key=_rank, reverse=True)
     for file in files:
         equal = (other.backers for other in files if other is file or same_data(shape, file, other))
@@ -56,6 +56,8 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         and not shape.is_dispersed
     ):
         return Naming(files[0], "the marks of its directory say that the others have missed it")
+    if len(files) == 1 and not around.is_shard and crashes.has_returned(found, files[0]):
+        return Naming(None, crashes.UNDONE)
     if around.has_file and all(file.is_pointer for file in files):
         return Naming(None, "the link file holds no data")
     if len(files) == 1 and files[0].is_directory and around.has_directory:

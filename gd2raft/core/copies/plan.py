@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 from msgspec.structs import replace
 
+from gd2raft.core.copies.data import UNVERIFIED
 from gd2raft.core.copies.entries import is_within, position, readable
 from gd2raft.core.copies.sites import Option, Site
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
@@ -29,12 +30,22 @@ NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
 
 
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
-    """The request. `whole` says whether the check has seen the whole volume."""
+    """The request. `whole` says whether the check has seen the whole volume.
+
+    The automatic repair after a crash may change only the bricks in `crashed`.
+    """
 
     paths: tuple[str, ...] = ()
     source: frozenset[int] = frozenset()
     proven_only: bool = False
     whole: bool = False
+    crashed: frozenset[int] | None = None
+
+    def permits(self, actions: Sequence[Verdict]) -> bool:
+        if self.crashed is None:
+            return not self.proven_only or all(action.is_proven for action in actions)
+        changed = {brick for a in actions if a.remedy != "spread" for brick in a.bad}
+        return bool(changed) and changed <= self.crashed and all(map(_follows_others, actions))
 
     def includes(self, path: str, place: str) -> bool:
         names = (path, readable(place))
@@ -42,6 +53,12 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
 
     def names(self, site: Site) -> bool:
         return site.path in self.paths or readable(site.place) in self.paths
+
+
+def _follows_others(action: Verdict) -> bool:
+    """Return whether an action only makes a brick agree with the rest of its set."""
+    judged = action.chosen or action.remedy in ("merge", "adopt", "import")
+    return not judged and action.doubt in ("", UNVERIFIED)
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -68,7 +85,7 @@ def make(sites: Sequence[Site], wish: Wish) -> Plan:
         above = steps.get(posixpath.dirname(site.place))
         emptied = above is not None and above.does("remove", directory=True)
         step, why = _step(site, wish, emptied=emptied, overrides=site.path not in undecided)
-        if step.actions and wish.proven_only and not all(a.is_proven for a in step.actions):
+        if step.actions and not wish.permits(step.actions):
             postponed[site.place] = NOT_PROVEN
         elif step.actions:
             steps[site.place] = step

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
+from gd2raft.core.copies.crashes import UNDONE
 from gd2raft.core.copies.evidence import Evidence
 from gd2raft.core.copies.judge import judge
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
@@ -50,6 +51,11 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def merges(self) -> bool:
         return any(action.remedy == "merge" for action in self.actions)
+
+    @property
+    def returned(self) -> tuple[str, ...]:
+        """The gfids that a crash has brought back. The next change of the directory hides that."""
+        return tuple(action.gfid for action in self.actions if action.proof == UNDONE)
 
     def kept(self) -> Site:
         """Return the site with the option that keeps everything, as in a merged directory."""

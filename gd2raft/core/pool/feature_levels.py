@@ -76,6 +76,7 @@ Feature = Literal[
     "brick-aliases",
     "open-files",
     "tcp-timeouts",
+    "automatic-checks",
     "repair-plans",
     "kept-copies",
 ]
@@ -140,6 +141,8 @@ FEATURES: Mapping[Feature, int] = {
     "open-files": 7,
     # New volumes get short timeouts. An older daemon would not exempt those that `gluster` creates.
     "tcp-timeouts": 7,
+    # An older daemon would take the repair after a crash for one that an administrator has ordered.
+    "automatic-checks": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

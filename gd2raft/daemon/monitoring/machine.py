@@ -15,6 +15,7 @@ from gd2raft.certificates import own_certificate
 from gd2raft.config import Config
 from gd2raft.core.wording import some
 from gd2raft.devices.manager import Storage
+from gd2raft.gluster import crash_note
 from gd2raft.gluster import machine_notices as machine
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.peers.membership.pool_membership import PoolMembership
@@ -45,6 +46,8 @@ class Machine:
             "temporary files": "/tmp",  # GlusterFS needs a copy here to read a volfile.
             "state (localstatedir)": config.localstatedir,
         }
+        self._state_dir = Path(config.localstatedir)
+        self._may_have_crashed = True
         self._hooksdir = Path(config.hooksdir)
         self._cert_file, self._key_file = config.cert_file, config.key_file
         self._certificate_problem = ""
@@ -60,9 +63,10 @@ class Machine:
             machine.look, view, peer, directories, self._serving(), self._hooksdir
         )
         try:
-            found, _ = await asyncio.gather(
-                asyncio.wait_for(looking, LOOK_S), self._check_certificate()
+            found, crash, _ = await asyncio.gather(
+                asyncio.wait_for(looking, LOOK_S), self._crash(), self._check_certificate()
             )
+            found = [*found, *crash]
         except TimeoutError:
             text = (
                 f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
@@ -81,6 +85,19 @@ class Machine:
             methods.Notice(code, me, cut(what), [*map(cut, paths[: methods.NOTICE_PATHS_MAX])])
             for code, what, paths in found
         ]
+
+    async def _crash(self) -> list[machine.MachineNotice]:
+        """Report a crash from the daemon's first answer until the pool's state has it."""
+        if not self._may_have_crashed:
+            return []
+        async with asyncio.timeout(LOOK_S):
+            note, crashed = await asyncio.to_thread(crash_note.read, self._state_dir)
+        self._may_have_crashed = crashed or bool(note.due)
+        view, me = self._pool.view(), self._pool.peer_id
+        if not crash_note.unchecked(view, me, note, crashed):
+            return []
+        text = f"peer {view.host(me)} has crashed, and its bricks have not been checked yet"
+        return [machine.MachineNotice(crash_note.CHECK_PENDING, text)]
 
     async def _check_certificate(self) -> None:
         """Check cert-file and key-file. If that is slow, the previous result remains."""

@@ -1,4 +1,4 @@
-"""Starts a quick check of this peer's volumes after its machine has crashed or lost power.
+"""Reports to the pool that this peer's machine has crashed, so that its volumes are checked.
 
 Bricks do not flush directories. The last renames and deletions can therefore survive on some
 copies only, without any mark for self-heal.
@@ -8,95 +8,72 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.monitoring import conditions
 from gd2raft.core.plan import CommandError
+from gd2raft.core.pool import feature_levels
 from gd2raft.durable_files import write_durably
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import commands, records
+from gd2raft.features.check import automatic, commands, due_checks, records
+from gd2raft.gluster import crash_note
+from gd2raft.gluster.crash_note import Note
 
-FILE = "check-after-crash.json"
-BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
-SETTLE_S, COMMAND_S = 30.0, 60.0
-
-
-class Note(msgspec.Struct, frozen=True):
-    """`boot` is the machine's boot while the daemon runs, and `due` the volumes to check."""
-
-    boot: str = ""
-    due: tuple[str, ...] = ()
+RETRY_S = 1.0
+SPREAD_S = 1.0
+"""Health shows the note until the other peers have had this long to receive the report."""
 
 
 class AfterCrash:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._path = context.state_dir / FILE
         self._note: Note | None = None
 
     async def reconcile(self) -> float | None:
+        context, note, crashed = self._context, self._note or Note(), False
         if self._note is None:
-            return await self._begin()
-        due = [name for name in self._note.due if not await self._start_check(name)]
-        await self._save(replace(self._note, due=tuple(due)))
-        return SETTLE_S if due else None
+            note, crashed = await asyncio.to_thread(crash_note.read, context.state_dir)
+            if not crashed and not context.view().bricks_of(context.peer_id).volumes:
+                return None
+        due = crash_note.unchecked(context.view(), context.peer_id, note, crashed)
+        await self._save(replace(note, due=due))
+        volumes = filter(None, map(context.view().volume, due))
+        left = [volume.name for volume in volumes if not await self._report(volume)]
+        if len(left) < len(due):
+            await asyncio.sleep(SPREAD_S)
+            await self._save(replace(note, due=tuple(left)))
+        return RETRY_S if left else None
 
     async def stop(self) -> None:
         if self._note is not None:
             await self._save(replace(self._note, boot=""))
             self._note = None
 
-    async def _begin(self) -> float | None:
-        view = self._context.view()
-        if not (own := view.bricks_of(self._context.peer_id).volumes):
-            return None
-        boot, before = await asyncio.to_thread(self._read)
-        due = set(before.due)
-        if before.boot not in ("", boot):
-            volumes = filter(None, map(view.volume, own))
-            due |= {v.name for v in volumes if _is_started(v) and v.kind != "distribute"}
-        await self._save(Note(boot, tuple(sorted(due))))
-        return SETTLE_S if due else None
-
-    async def _start_check(self, name: str) -> bool:
-        """Return False if the check has to wait, because it would be incomplete now."""
-        view = self._context.view()
-        if (volume := view.volume(name)) is None or not _is_started(volume):
-            return True
-        found = (c for peer in volume.peer_ids() for c in conditions.stored(view, peer).found)
-        healing = any(c.code == "HEAL_PENDING" and c.volume == name for c in found)
-        if healing or conditions.lost_bricks(view, volume.bricks()):
+    async def _report(self, volume: model.Volume) -> bool:
+        """Return False if the report has to be repeated."""
+        context, view = self._context, self._context.view()
+        if feature_levels.enabled(view, "automatic-checks"):
+            return await automatic.request(context, volume.name, "crash", context.peer_id)
+        # During an upgrade, the pool can only run an ordinary check.
+        if due_checks.obstacle(view, volume) or due_checks.is_healing(view, volume):
             return False
-        if (run := records.run_of(view, name)) is not None and run.is_running:
+        if (run := records.run_of(view, volume.name)) is not None and run.is_running:
             return not run.paths  # Another peer that lost power may have started it.
         try:
-            request = commands.VolumeCheck(volume=name)
-            await self._context.run_command(commands.CHECK.name, request, COMMAND_S)
+            request = commands.VolumeCheck(volume=volume.name)
+            await context.run_command(commands.CHECK.name, request, automatic.COMMAND_S)
         except CommandError:
             return False
         return True
 
-    def _read(self) -> tuple[str, Note]:
-        boot, note = "", Note()
-        with contextlib.suppress(OSError, msgspec.MsgspecError):
-            boot = BOOT_ID.read_text().strip()
-            note = msgspec.json.decode(self._path.read_bytes(), type=Note)
-        return boot, note
-
     async def _save(self, note: Note) -> None:
         if note != self._note:
-            self._note = note
+            self._note, path = note, self._context.state_dir / crash_note.FILE
             with contextlib.suppress(OSError):  # Health reports a full state disk.
-                await asyncio.to_thread(write_durably, self._path, msgspec.json.encode(note))
-
-
-def _is_started(volume: model.Volume) -> bool:
-    return volume.state is model.VolumeState.STARTED
+                await asyncio.to_thread(write_durably, path, msgspec.json.encode(note))
 
 
 CONTROLLER = Controller(

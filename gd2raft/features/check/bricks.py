@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import posixpath
 import time
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Collection, Iterable, Mapping
 from typing import Any, TypeVar
 
 import msgspec
@@ -14,6 +14,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.copies import marks
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
+from gd2raft.core.copies.sites import Site
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
@@ -56,6 +57,9 @@ class BrickSet(msgspec.Struct, frozen=True):
     def is_whole(self) -> bool:
         return len(self.online) == len(self.bricks)
 
+    def on_peers(self, peer_ids: Collection[str]) -> frozenset[int]:
+        return frozenset(at for at, brick in enumerate(self.bricks) if brick.peer_id in peer_ids)
+
 
 def sets_of(volume: model.Volume, absent: Iterable[str]) -> list[BrickSet]:
     groups = [(f"{volume.kind}-{n}", subvol.bricks) for n, subvol in enumerate(volume.subvols)]
@@ -76,7 +80,7 @@ def sets_of(volume: model.Volume, absent: Iterable[str]) -> list[BrickSet]:
 class Bricks:
     """Its methods raise Unavailable, Busy and Impossible.
 
-    `all` has the bricks by their number. `unproven` is what the run before has noted, by place.
+    `all` has the bricks by their number. `earlier` is what the run before has noted, by place.
     """
 
     def __init__(self, context: FeatureContext, volume: model.Volume, run: Run) -> None:
@@ -93,7 +97,8 @@ class Bricks:
         self.has_quota = bool(usage_counts.version_of(volume)) and can_repair(
             context.view(), volume
         )
-        self.unproven: dict[str, tuple[str, ...]] = {}
+        self.earlier: dict[str, Site] = {}
+        self.crashed = run.crashed
         self._free_at: dict[str, float] = {}
 
     def name(self, brick: model.Brick) -> str:

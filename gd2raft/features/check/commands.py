@@ -31,13 +31,15 @@ class VolumeCheck(Request, frozen=True, kw_only=True):
     """A quick check compares names and attributes, and a `deep` check also compares contents.
 
     `paths` limits the check to these files and directories. `rate-limit` is in bytes per second for
-    each brick, where 0 means no limit.
+    each brick, where 0 means no limit. The daemon sets `automatic` to start the check that is due
+    after a crash, an outage or a rebalance.
     """
 
     volume: str
     deep: bool = False
     paths: tuple[VolumeText, ...] = ()
     rate_limit: int = DEFAULT_RATE
+    automatic: Annotated[bool, ADDED] = False
 
 
 class VolumeRepair(Request, frozen=True, kw_only=True):
@@ -82,8 +84,29 @@ class CheckUnschedule(Request, frozen=True, kw_only=True):
 
 
 def plan_check(view: View, request: VolumeCheck, ids: Ids) -> Plan:
-    run = _new_run(view, _idle_volume(view, request.volume), request, ids)
+    volume = _idle_volume(view, request.volume)
+    run = _new_run(view, volume, request, ids)
+    if request.automatic:
+        run = _as_automatic(view, volume, run)
     return _stored(view, replace(run, progress=replace(run.progress, deep=request.deep)))
+
+
+def _as_automatic(view: View, volume: model.Volume, run: Run) -> Run:
+    if (due := records.due_of(view, volume.name)) is None or run.paths:
+        raise Refused(
+            f"no such automatic check of volume {volume.name} is due",
+            hint="omit `automatic` to start an ordinary check",
+            code="bad-check",
+        )
+    for peer_id in volume.peer_ids():
+        refusals.check_online(view, peer_id, f"a peer of volume {volume.name}")
+    schedule = records.schedule_of(view, volume.name)
+    return replace(
+        run,
+        cause=due.cause,
+        then_repair=bool(due.crashed) and not heal_blockers.disabling_option(volume),
+        rate=schedule.rate if schedule else run.rate,
+    )
 
 
 def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
@@ -108,7 +131,7 @@ def plan_repair(view: View, request: VolumeRepair, ids: Ids) -> Plan:
         return _stored(
             view, replace(run, then_repair=True, progress=replace(run.progress, deep=deep))
         )
-    return _stored(view, as_repair(run))
+    return _stored(view, as_repair(replace(run, due="")))
 
 
 def can_repair(view: model.View, volume: model.Volume) -> bool:
@@ -157,7 +180,7 @@ def _knows_problems(run: Run) -> bool:
 def _idle_volume(view: View, name: str) -> model.Volume:
     feature_levels.require(view, "volume-check", "some peers run a daemon that cannot check bricks")
     volume = lookup.started_volume(view, name)
-    if (run := records.run_of(view, volume.name)) is not None and run.is_running:
+    if (run := records.run_of(view, volume.name)) is not None and run.is_running and not run.cause:
         raise Refused(
             f"a {run.progress.action} of volume {volume.name} is already running",
             hint=f"wait for it with `gd2 volume check {volume.name} status --wait`, or stop it "
@@ -186,6 +209,9 @@ def _new_run(
     absent = [brick for brick in volume.bricks() if brick.peer_id not in online]
     for brick in absent:
         progress = progress.with_gap(f"brick {brick_name(view, brick)}: its peer is offline")
+    due, earlier = records.due_of(view, volume.name), None
+    if old is not None:  # An automatic run that gives way leaves what was known before it.
+        earlier = old.earlier if old.is_running else old.as_earlier()
     return Run(
         volume=volume.name,
         id=ids.uuid(),
@@ -195,7 +221,9 @@ def _new_run(
         paths=paths_of(request.paths),
         rate=_rate(request.rate_limit),
         absent=tuple(brick.id for brick in absent),
-        earlier=old.as_earlier() if old else None,
+        due=due.id if due and not request.paths else "",
+        crashed=due.crashed if due else (),
+        earlier=earlier,
         checked=old.checked if old else 0.0,
         deep_checked=old.deep_checked if old else 0.0,
     )
@@ -276,13 +304,14 @@ def plan_stop(view: View, request: VolumeCheckStop, ids: Ids) -> Plan:
     if run.peer_id not in view.online:
         progress = replace(run.progress.with_gap(STOPPED), ended=ids.now, waiting="")
         run = replace(run, progress=progress)
-    return _stored(view, run)
+    # An automatic check that stayed due would only start again.
+    return _stored(view, run, *([plan.delete(records.DUE + name)] if run.cause else []))
 
 
-def _stored(view: View, run: Run) -> Plan:
+def _stored(view: View, run: Run, *more: plan.Change) -> Plan:
     change = plan.put(view, records.RUNS + run.volume, run)
     about = {"volume": run.volume}
-    return Plan(changes=(change,), result=about, event=about)
+    return Plan(changes=(change, *more), result=about, event=about)
 
 
 def plan_schedule(view: View, request: CheckSchedule, ids: Ids) -> Plan:
@@ -327,7 +356,7 @@ def no_schedule(volume: str) -> NotFound:
 
 
 def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
-    keys = (prefix + planned.result["volume"] for prefix in (records.RUNS, records.SCHEDULES))
+    keys = (space.prefix + planned.result["volume"] for space in records.KEY_SPACES)
     deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
     return replace(planned, changes=(*planned.changes, *deletions))
 
@@ -341,7 +370,7 @@ CHECK = Command(
     route=Route("POST", PATH, 202, "volume-check"),
     summary="Start comparing the bricks of a volume. A check changes nothing.",
     event="CHECK_STARTED",
-    audited=("deep", "paths"),
+    audited=("deep", "paths", "automatic"),
 )
 REPAIR = Command(
     name="volume-repair",

@@ -61,8 +61,11 @@ class FileExam:
     async def run(self, *, contents: bool = True) -> FileExam:
         looks = await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
-        holds, unproven = self._bricks.signatures_hold, self._bricks.unproven.get(self.path, ())
-        self.found = replace(self.found, awaited=awaited, signatures_hold=holds, unproven=unproven)
+        found = replace(self.found, awaited=awaited, signatures_hold=self._bricks.signatures_hold)
+        if site := self._bricks.earlier.get(self.path):  # A crash explains no older problem.
+            self.found = replace(found, unproven=site.unproven, returned=site.returned)
+        else:
+            self.found = replace(found, crashed=self.subvol.on_peers(self._bricks.crashed))
         await self._take(looks)
         # A replica accuses another one only after a failure, so that needs no second look.
         certain = self.outcome.healing and self._is_accused()

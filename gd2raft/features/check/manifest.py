@@ -7,6 +7,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
     after_crash,
+    automatic,
     commands,
     damaged_bricks,
     first_start,
@@ -47,6 +48,7 @@ FEATURE = Feature(
         upkeep.CHECKS.controller(),
         upkeep.EXPIRY,
         after_crash.CONTROLLER,
+        automatic.CONTROLLER,
         first_start.CONTROLLER,
         stalled_heals.CONTROLLER,
     ),

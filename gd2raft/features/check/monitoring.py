@@ -10,8 +10,9 @@ from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import counted, listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import damaged_bricks, records
+from gd2raft.features.check import damaged_bricks, due_checks, records
 from gd2raft.features.check.commands import STOPPED
+from gd2raft.gluster.crash_note import CHECK_PENDING
 
 DAMAGED = Code(
     "VOLUME_DAMAGED",
@@ -30,6 +31,15 @@ MISSED = Code(
     "Fix the cause that the finding names, and check the volume again.",
     "gd2 volume check {volume} --wait",
     caused_by=("VOLUME_DEGRADED", "VOLUME_OFFLINE", "VOLUME_UNKNOWN"),
+)
+PENDING = Code(
+    CHECK_PENDING,
+    Severity.WARNING,
+    "A peer has crashed or lost power, and the automatic check of its bricks has not finished. Until "
+    "then, deleted or replaced files can reappear. See [automatic checks](../operate/check.md#automatic-checks).",
+    "Bring all bricks online, and wait for the check before you start applications. "
+    "`gd2 volume check VOLUME status` shows its progress.",
+    remark="check pending",
 )
 HELP = {
     "problems": "Number of problems that checks of the volume have found and that still exist.",
@@ -58,14 +68,29 @@ def _missed(view: model.View) -> Iterator[Finding]:
         gaps = run.progress.incomplete if run and not run.is_running and not run.paths else ()
         if schedule.missed and checked < schedule.missed_at:
             what = f"a scheduled check of volume {name} was missed: {schedule.missed}"
-        elif gaps and STOPPED not in gaps:
+        elif gaps and STOPPED not in gaps and not (run and run.cause):
             what = f"the last check of volume {name} was incomplete: {gaps[0]}"
         else:
             continue
         yield Finding(MISSED.name, what, About.VOLUME, name, "", name, checked or schedule.changed)
 
 
-CHECKS = (HealthCheck(DAMAGED, _damaged), HealthCheck(MISSED, _missed))
+def _pending(view: model.View) -> Iterator[Finding]:
+    for due in records.all_due(view):
+        name, volume = due.volume, view.volume(due.volume)
+        if due.crashed and volume and volume.state is model.VolumeState.STARTED:
+            peers = listed(sorted(map(view.host, due.crashed)), 3)
+            what = f"the check of volume {name} after the crash of {peers} has not finished"
+            if reason := due_checks.reason_to_wait(view, volume, due):
+                what += f": {reason}"
+            yield Finding(PENDING.name, what, About.VOLUME, name, "", name, due.since)
+
+
+CHECKS = (
+    HealthCheck(DAMAGED, _damaged),
+    HealthCheck(PENDING, _pending),
+    HealthCheck(MISSED, _missed),
+)
 
 
 async def collect(context: FeatureContext) -> Iterable[str]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.copies import plan
+from gd2raft.core.copies import crashes, plan
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.copies.judge import FULL
 from gd2raft.core.copies.plan import Step, Wish
@@ -16,8 +16,9 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
+from gd2raft.features.check.bricks import sets_of
 from gd2raft.features.check.cases import Finding
-from gd2raft.features.check.records import Earlier
+from gd2raft.features.check.records import Earlier, Run
 from gd2raft.rest.schemas import Shape
 
 UNPLANNED = "Check the volume again, because the last check has stored no plan for it."
@@ -75,6 +76,19 @@ def wish(
     """`source` has the ids of the chosen bricks, separated by commas."""
     chosen = (n for n, brick in enumerate(volume.bricks()) if brick.id in source.split(","))
     return Wish(paths=paths, source=frozenset(chosen), proven_only=proven_only, whole=check.whole)
+
+
+def wish_of(volume: model.Volume, repair: Run) -> Wish:
+    """Return what a repair may do. An automatic one corrects only the bricks that have crashed."""
+    assert repair.earlier is not None
+    wanted = wish(volume, repair.earlier, repair.paths, repair.source, repair.proven_only)
+    outvoted = frozenset(
+        subvol.number * len(subvol.bricks) + at
+        for subvol in sets_of(volume, ())
+        if crashes.is_outvoted(subvol.shape, crashed := subvol.on_peers(repair.crashed))
+        for at in crashed
+    )
+    return replace(wanted, crashed=outvoted) if repair.cause else wanted
 
 
 def is_current(

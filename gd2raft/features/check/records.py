@@ -3,6 +3,7 @@
 Keys, below features/check/:
     runs/VOLUME         Run, the latest check or repair
     schedules/VOLUME    Schedule
+    due/VOLUME          Due, until an automatic check has finished
 """
 
 from __future__ import annotations
@@ -21,11 +22,13 @@ from gd2raft.features.check.damage_records import DamageSummary
 
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
+DUE = f"{model.FEATURES}check/due/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
 
 Stage = Literal["files", "nameless", "earlier", "repair"]
+Cause = Literal["", "crash", "outage", "rebalance"]
 
 
 class Earlier(model.Record, frozen=True, kw_only=True, omit_defaults=True):
@@ -55,6 +58,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     whole: A repair comes from a check of the whole volume.
     rate: The limit in bytes per second for each brick, or 0.
     then_repair: A repair begins when this check ends.
+    cause: Why the daemon has started it. Such a run gives way to any other.
+    due, crashed: The id and the crashed peers of the Due that it serves.
     stopping: Why the run must end early.
     absent: The ids of the bricks that are left out because they are offline.
     stage, phase, item, after: The stage, the phase of a repair, the index of the path, brick, step
@@ -76,6 +81,9 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     whole: bool = False
     rate: int = 0
     then_repair: bool = False
+    cause: Cause = ""
+    due: str = ""
+    crashed: tuple[str, ...] = ()
     stopping: str = ""
     absent: tuple[str, ...] = ()
     stage: Stage = "files"
@@ -142,7 +150,29 @@ class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True
         return {self.quick, self.deep} - {""}
 
 
-KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule))
+class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The need for a check. Each new cause changes `id`, so that no earlier run satisfies it.
+
+    `crashed` has the ids of peers. `rounds` counts the checks that left something for another one.
+    """
+
+    volume: str
+    id: str
+    cause: Cause
+    since: float
+    crashed: tuple[str, ...] = ()
+    rounds: int = 0
+
+
+KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule), KeySpace(DUE, Due))
+
+
+def due_of(view: model.View, volume: str) -> Due | None:
+    return model.read(view.reader, DUE + volume, Due)
+
+
+def all_due(view: model.View) -> list[Due]:
+    return model.read_all(view.reader, DUE, Due)
 
 
 def run_of(view: model.View, volume: str) -> Run | None:

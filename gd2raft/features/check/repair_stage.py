@@ -33,9 +33,7 @@ class RepairStage:
         self._ledger, self._examiner, run = ledger, examiner, ledger.run
         assert run.earlier is not None
         self._earlier = run.earlier
-        self._wish = plans.wish(
-            examiner.bricks.volume, run.earlier, run.paths, run.source, run.proven_only
-        )
+        self._wish = plans.wish_of(examiner.bricks.volume, run)
         self._plan = plan.make([g[0].site for g in ledger.earlier if g[0].site], self._wish)
         self._steps: dict[str, list[int]] = {}
         for number, step in enumerate(self._plan.steps):

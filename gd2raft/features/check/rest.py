@@ -57,7 +57,8 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     `result` is never-checked, running, consistent, inconsistent or incomplete. `incomplete` gives
     the reasons why something was not compared. `paths` is empty unless the run was limited to them.
     `checked` and `deep-checked` are the ends of the last complete checks of the whole volume. A
-    repair keeps what it replaces for `kept-days`.
+    repair keeps what it replaces for `kept-days`. `cause` is crash, outage or rebalance if the run
+    is automatic, and `due` is the cause of an automatic check that has yet to finish.
     """
 
     volume: str
@@ -66,6 +67,8 @@ class VolumeCheckReport(CheckReport, frozen=True, kw_only=True):
     deep_checked: datetime | None
     kept_days: int
     schedule: CheckScheduleInfo | None
+    cause: str
+    due: str
 
 
 class RepairPlanRequest(Request, frozen=True, kw_only=True):
@@ -88,6 +91,8 @@ def report(
         deep_checked=moment(run.deep_checked if run else 0),
         kept_days=KEPT_DAYS,
         schedule=schedule_info(schedule) if schedule else None,
+        cause=run.cause if run else "",
+        due=due.cause if (due := records.due_of(view, name)) else "",
     )
 
 

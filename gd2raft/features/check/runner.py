@@ -12,13 +12,13 @@ import structlog
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.kv import Expect
+from gd2raft.core.copies.plan import make as make_plan
 from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import commands, problem_lists, records
+from gd2raft.features.check import commands, due_checks, plans, problem_lists, records
 from gd2raft.features.check.bricks import Bricks, Unavailable
 from gd2raft.features.check.damaged_bricks import Tally
 from gd2raft.features.check.records import Run
@@ -120,7 +120,7 @@ class Execution:
         stages, name = self._stages, self._bricks.name(error.brick)
         patience_s = BRICK_PATIENCE_S if error.peer_answers else PEER_PATIENCE_S
         is_new = time.time() - waited_s < stages.run.progress.started + RETRY_S
-        if error.peer_answers and is_new and not stages.run.progress.files:
+        if error.peer_answers and is_new and not (stages.run.progress.files or stages.run.cause):
             patience_s = NEW_RUN_S
         if waited_s < patience_s:
             stages.update(waiting=f"brick {name} ({error})")
@@ -141,9 +141,9 @@ class Execution:
             return "the volume was stopped"
         if records.layout_of(volume) != own.layout:
             return "the bricks of the volume were changed"
-        return (
-            "a rebalance or a brick removal began" if jobs.under_way(view, volume) else run.stopping
-        )
+        if jobs.under_way(view, volume):
+            return "a rebalance or a brick removal began"
+        return run.stopping or (due_checks.reason_to_stop(view, volume, own) if own.cause else "")
 
     def _snapshot(self) -> Run:
         latest = list(self._stages.offsets.items())[-OFFSETS_MAX:]
@@ -157,18 +157,15 @@ class Execution:
                 await self._write_list(run.progress.problem_count)
             except OSError as error:
                 log.warning("cannot store the list of a check's problems", why=error.strerror)
-            view, key = self._context.view(), records.RUNS + run.volume
-            if (item := view.reader.get(key)) is None:
-                return True
-            stored = model.load(key, item.value, Run)
-            if stored.id != run.id or not stored.is_running:
+            view = plan.View(self._context.view().reader, self._context.view().cache)
+            stored = records.run_of(view, run.volume)
+            if stored is None or stored.id != run.id or not stored.is_running:
                 return True
             run = replace(run, stopping=run.stopping or stored.stopping)
             if (new := run if successor is None or run.stopping else successor) == stored:
                 return True
-            commit = plan.make_commit(
-                view.reader, (Expect(key, item.modified),), (plan.put(view, key, new),)
-            )
+            changes = plan.put(view, records.RUNS + run.volume, new), *_settled(view, new)
+            commit = plan.make_commit(view.reader, view.expectations, changes)
             with contextlib.suppress(StoreError):
                 await self._context.store.commit(commit, timeout_s=COMMIT_S)
             return False
@@ -187,12 +184,27 @@ class Execution:
         successor = None
         if run.then_repair and run.progress.counts and (run.progress.repairable or run.source):
             successor = _repair_after(run)
+            if run.cause and not await asyncio.to_thread(self._has_steps, successor):
+                successor = None
         pause_s = 0.01
         while not await self._save(run, successor):
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, RETRY_S)
         progress = run.progress
         log.info(f"the {progress.action} has ended", volume=run.volume, result=progress.result)
+
+    def _has_steps(self, repair: Run) -> bool:
+        sites = [finding.site for finding in self._stages.findings if finding.site]
+        return bool(make_plan(sites, plans.wish_of(self._volume, repair)).steps)
+
+
+def _settled(view: model.View, run: Run) -> list[plan.Change]:
+    """Return the change that the end of a run makes to the volume's need for a check."""
+    due = None if run.is_running else records.due_of(view, run.volume)
+    if due is None or (left := due_checks.after(due, run)) == due:
+        return []
+    key = records.DUE + run.volume
+    return [plan.put(view, key, left) if left else plan.delete(key)]
 
 
 def _ended(run: Run, now: float, *, stalled: bool) -> Run:

@@ -27,7 +27,7 @@ DEEP_KINDS = ("contents", "fragment", "unreadable", "orphan")
 class Stages(Ledger):
     async def proceed(self, bricks: Bricks) -> None:
         """Do what remains of the run. Raises Unavailable, after which it can be called again."""
-        bricks.unproven = {g[0].place: g[0].site.unproven for g in self.earlier if g[0].site}
+        bricks.earlier = {g[0].place: g[0].site for g in self.earlier if g[0].site}
         examiner = Examiner(bricks, self.skip)
         examiner.merged.update(f.place for f in self.findings if f.site and f.site.merges)
         if self.run.stage == "repair":

@@ -18,7 +18,7 @@ COMMAND_S, EXPIRE_EVERY_S = 60.0, 3600.0
 async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, float]) -> None:
     name, deep, view = schedule.volume, schedule.deep in due, context.view()
     run, volume = records.run_of(view, name), view.volume(name)
-    if run is not None and run.is_running and not run.paths and run.progress.deep >= deep:
+    if run and run.is_running and not (run.paths or run.cause) and run.progress.deep >= deep:
         return  # The running check serves this period too.
     if (
         schedule.repair

@@ -228,6 +228,7 @@ class Reader:
                 parent=parent,
                 immutable=bool(flags.protecting(name if found.entry else b".")),
                 parent_version=attribute(directory, "trusted.ec.version")[:8].hex().lstrip("0"),
+                parent_changed_ns=_changed_by_client_ns(directory),
                 parent_marks=marks_of(b"."),
                 parent_indexed=self._is_listed(b".", parent),
                 free=self._free(),
@@ -369,3 +370,10 @@ def marks_of(name: bytes) -> Marks:
         elif key == "trusted.ec.dirty" and any(value := attribute(name, key)):
             marks[DIRTY] = (int(any(value[:8])), int(any(value[8:])), 0)
     return marks
+
+
+def _changed_by_client_ns(directory: int) -> int:
+    """Return the ctime that GlusterFS has recorded, which a change made on the brick leaves alone."""
+    times = attribute(directory, "trusted.glusterfs.mdata").ljust(25, b"\0")
+    seconds, nanoseconds = struct.unpack_from(">9xqq", times)
+    return int(seconds * 10**9 + nanoseconds) if 0 < seconds < 1 << 33 else 0

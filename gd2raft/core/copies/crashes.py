@@ -1,0 +1,44 @@
+"""What follows from the knowledge that some bricks have crashed while the others kept running.
+
+A crash undoes the last changes of names on a brick, and leaves no mark. A deleted journal or lock
+file is then back, and so is the old version of a file that a rename had replaced.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from gd2raft.core.copies.entries import SetShape
+from gd2raft.core.copies.evidence import File, SetEvidence
+
+UNDONE = "a client has deleted or renamed it, and a crash has undone that there"
+WITNESSES_MIN = 2
+
+
+def is_outvoted(shape: SetShape, crashed: Collection[int]) -> bool:
+    """Return whether enough other bricks of the set have kept running to correct these."""
+    return len(shape.clients) - len(crashed) >= max(WITNESSES_MIN, shape.quorum())
+
+
+def has_returned(found: SetEvidence, file: File) -> bool:
+    """Return whether a client has taken this name from the file, and only a crash restored it.
+
+    That the other bricks lack the name is no proof. They must also have the file under another
+    name, or have recorded a client's change of the directory that the crashed bricks have lost.
+    """
+    shape, looks = found.shape, found.looks
+    others = looks.keys() - file.named
+    if file.is_directory or file.is_foreign or file.backers != file.named:
+        return False
+    if len(looks) < len(shape.clients) or not is_outvoted(shape, file.named):
+        return False
+    theirs = {entry.identity if (entry := looks[at].entry) else None for at in others}
+    if len(theirs) > 1 or len({look.parent for look in looks.values()}) > 1:
+        return False
+    if file.gfid in found.returned:
+        return True
+    if not (file.named <= found.crashed and is_outvoted(shape, found.crashed)):
+        return False
+    known_ns = max(looks[at].parent_changed_ns for at in file.named)
+    missed = all(looks[at].parent_changed_ns > known_ns > 0 for at in others)
+    return missed or others <= file.copies.keys()

@@ -1,0 +1,96 @@
+"""The rules for when an automatic check is due, may start, and is done. They perform no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.core import model
+from gd2raft.core.findings import brick_name
+from gd2raft.core.monitoring import conditions, health_checks
+from gd2raft.core.volumes import jobs
+from gd2raft.features.check.records import Cause, Due, Run, due_of
+
+ROUNDS_MAX = 3
+QUIET_S = 60.0
+"""How long a volume must be undisturbed before a check that no crash has caused."""
+REST_FACTOR, REST_S_MAX = 50, 86400.0
+"""Such a check also waits this many times as long as the last automatic one took. A rolling update
+therefore does not read a large volume after each reboot.
+"""
+RETRY_S, READ_S, DECIDE_S = 15.0, 5.0, 600.0
+"""The pauses after an attempt that failed, after an administrator's run, and after one that has
+listed problems. A new check would invalidate the plan that the administrator is reading.
+"""
+
+
+def disturbed(view: model.View) -> Iterator[tuple[str, Cause]]:
+    """Yield the volumes whose files are moving, or are being changed without one of the bricks."""
+    for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
+        if (volume := view.volume(job.volume)) and jobs.under_way(view, volume):
+            yield volume.name, "rebalance"
+    for volume in health_checks.healing_volumes(view):
+        if conditions.lost_bricks(view, volume.bricks()):
+            yield volume.name, "outage"
+
+
+def is_healing(view: model.View, volume: model.Volume) -> bool:
+    found = (c for peer in volume.peer_ids() for c in conditions.stored(view, peer).found)
+    healing = ("HEAL_PENDING", conditions.WRITES_INTERRUPTED)
+    return any(c.code in healing and c.volume == volume.name for c in found)
+
+
+def obstacle(view: model.View, volume: model.Volume) -> str:
+    """Return why an automatic check cannot compare all bricks now, or "" if it can."""
+    if volume.state is not model.VolumeState.STARTED:
+        return "the volume is stopped"
+    lost = conditions.lost_bricks(view, volume.bricks())
+    if brick := next((b for b in volume.bricks() if b.id in lost or b.reset), None):
+        return f"brick {brick_name(view, brick)} is offline"
+    return "files are being moved between its bricks" if jobs.under_way(view, volume) else ""
+
+
+def reason_to_wait(view: model.View, volume: model.Volume, due: Due) -> str:
+    """The first check after a crash does not wait for self-heal, as clients spread old names."""
+    patient = due.rounds or not due.crashed
+    healing = "self-heal has not finished" if patient and is_healing(view, volume) else ""
+    return obstacle(view, volume) or healing
+
+
+def reason_to_stop(view: model.View, volume: model.Volume, run: Run) -> str:
+    """Return why an automatic run should end now, because it has to be repeated anyway."""
+    due = due_of(view, volume.name)
+    outdated = run.absent or due is None or due.id != run.due
+    return obstacle(view, volume) or ("a brick or a peer failed meanwhile" if outdated else "")
+
+
+def start_time(due: Due, last: Run | None, quiet_since: float) -> float:
+    """Return the earliest start in epoch seconds. `last` is the volume's run, which has ended."""
+    earliest = 0.0 if due.crashed else quiet_since + QUIET_S
+    if last is None:
+        return earliest
+    progress = last.progress
+    if not last.cause:
+        pause_s = DECIDE_S if progress.counts else READ_S
+    elif due.crashed:
+        pause_s = RETRY_S if last.due == due.id and (last.stopping or last.absent) else 0.0
+    else:
+        pause_s = min(REST_S_MAX, max(QUIET_S, REST_FACTOR * (progress.ended - progress.started)))
+    return max(earliest, progress.ended + pause_s)
+
+
+def after(due: Due, run: Run) -> Due | None:
+    """Return what is still due once a run has ended.
+
+    Another round follows if files were left to self-heal, or if a repair has uncovered more.
+    """
+    if run.due != due.id or run.stopping or run.absent:
+        return due
+    uncovered = run.cause and run.progress.repaired and run.progress.repairable
+    # A repair looks again at the files that its check left to self-heal, unless they are too many.
+    unseen = run.progress.action == "repair" and run.progress.incomplete
+    if not (run.healing or uncovered or unseen):
+        return None
+    rounds = due.rounds + 1 if run.cause else max(due.rounds, 1)
+    return replace(due, rounds=rounds) if rounds < ROUNDS_MAX else None

@@ -1,0 +1,42 @@
+"""An automatic check starts at once after a crash, and otherwise keeps out of the way."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.features.check.due_checks import DECIDE_S, after, start_time
+from gd2raft.features.check.records import Due, Run
+
+pytestmark = pytest.mark.fast
+
+HOUR, NOW = 3600.0, 1_000_000.0
+OUTAGE = Due(volume="v", id="due", cause="outage", since=NOW)
+CRASH = replace(OUTAGE, cause="crash", crashed=("peer",))
+PROGRESS = CheckProgress(started=NOW - HOUR, ended=NOW)
+RUN = Run(volume="v", id="r", peer_id="p", layout="", progress=PROGRESS, cause="outage", due="due")
+
+
+def test_a_large_volume_is_read_again_after_a_crash_but_not_after_the_next_reboot() -> None:
+    interrupted = replace(RUN, due="earlier", stopping="a brick is offline")
+    assert start_time(OUTAGE, interrupted, NOW) == NOW + 24 * HOUR
+    assert start_time(CRASH, interrupted, NOW) == NOW
+
+
+def test_an_administrator_has_time_to_read_a_plan() -> None:
+    own = replace(RUN, cause="", progress=replace(PROGRESS, counts={"missing": 1}))
+    assert start_time(CRASH, own, NOW) == NOW + DECIDE_S
+
+
+@pytest.mark.parametrize("flaw", [{"due": "earlier"}, {"stopping": "why"}, {"absent": ("b",)}])
+def test_only_a_complete_check_that_began_after_the_crash_counts(flaw: dict[str, Any]) -> None:
+    assert after(CRASH, replace(RUN, **flaw)) == CRASH
+    assert after(CRASH, RUN) is after(CRASH, replace(RUN, cause="")) is None
+
+
+def test_a_check_that_met_unhealed_files_is_repeated_twice() -> None:
+    left = [after(replace(CRASH, rounds=n), replace(RUN, healing=1)) for n in range(3)]
+    assert [due and due.rounds for due in left] == [1, 2, None]
