@@ -152,7 +152,7 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     assert len(pool.online("v")) == 2
 
 
-def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failure(
+def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_waits(
     unmounted: Pool,
 ) -> None:
     pool = unmounted
@@ -166,14 +166,11 @@ def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_reports_its_failur
     refused = pool[0].call("POST", "/v1/volumes/v/remove-brick/start", {"bricks": [second]})
     assert refused.status == 500 and "is down" in refused.message, refused.message
     assert pool[0].get("/v1/jobs") == []
-    for _ in range(2):  # A failed job has ended, so the next one can start.
+    for _ in range(2):  # A paused job can be stopped, so that the brick can be replaced.
         pool[0].must("POST", "/v1/volumes/v/rebalance/start")
-        failed = until(
-            lambda: (j := job_of(pool[0], "v"))["status"] != "in progress" and j,
-            "the rebalance ends",
-            JOB_S,
-        )
-        assert failed["status"] == "failed", failed
+        paused = f"it is paused until these bricks are online: {second}"
+        until(lambda p=paused: job_of(pool[0], "v")["parts"][0]["note"] == p, "it pauses", JOB_S)
+        assert pool[0].must("POST", "/v1/volumes/v/rebalance/stop")["status"] == "stopped"
     directory.with_name("away").rename(directory)
 
 

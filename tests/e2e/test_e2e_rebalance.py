@@ -230,7 +230,8 @@ def test_a_removal_pauses_while_a_brick_is_offline_and_is_followed_by_a_check(
     filler = Writer(root)
     for number in range(2 * FILES):
         filler.write(f"directory{number % DIRECTORIES}/file{number}", 100)
-    with open(root / "image", "wb"):
+    filler.write("image", 100)
+    with open(root / "image", "r+b"):
         started = peer.gd2_done("volume", "remove-brick", "v", *bricks[2:], "start")
     assert "will not move" in started.err and "/image" in started.err
     log = peer.directory / "log" / "v-rebalance.log"
