@@ -32,10 +32,11 @@ def add_bricks(cell: Cell) -> None:
     cell.change_bricks("volume", "add-brick", cell.volume, *added, "force")
 
 
-def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = COMMIT_ATTEMPTS) -> None:
+def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = 1) -> None:
     """Remove a set. If files remain, follow the manual and move the files again.
 
-    The workload pauses for the attempts after the first `busy_attempts`.
+    The workload pauses for the attempts after the first `busy_attempts`, because a database that is
+    being written never moves.
     """
     command = ("volume", "remove-brick", cell.volume, *leaving)
     cell.workload.run()
