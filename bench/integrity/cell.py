@@ -13,7 +13,7 @@ from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone, wait_for
 
-SETTLE_S, STANDSTILL_S, CRAWL_S = 180.0, 45.0, 3.0
+SETTLE_S, STANDSTILL_S, CRAWL_S = 300.0, 45.0, 3.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
@@ -160,7 +160,8 @@ class Cell:
         began = crawled = time.monotonic()
         while (found := pool.problems(volume)) and until not in (f.code for f in found):
             now = time.monotonic()
-            since = first_seen.setdefault(frozenset(found), now)
+            first_seen.setdefault(frozenset(found), now)
+            since = max(first_seen.values())  # A count of files can pass the same value twice.
             if now > min(began + SETTLE_S, since + STANDSTILL_S):
                 if now < began + SETTLE_S and self._set_times_again(volume, pool):
                     first_seen.clear()

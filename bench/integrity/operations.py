@@ -76,7 +76,7 @@ OPERATIONS = {
             outages.life_of_a_database,
             needs_redundancy=True,
             applications=("postgres",),
-            cells_per_pool=2,
+            cells_per_pool=4,
         ),
         _outage("restore-peer", outages.restore_peer, needs_redundancy=True),
         _outage("restore-peer-marks", outages.restore_peer_with_marks, needs_redundancy=True),

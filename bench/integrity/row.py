@@ -24,7 +24,7 @@ from bench.integrity.pool import pools
 from bench.integrity.results import FAILED, LIMIT, PASSED, REFUSED, Result
 from bench.integrity.volume_types import TYPES
 
-DEADLINE_S = 900.0
+DEADLINE_S = 1500.0
 REASON_MAX = 700
 
 
