@@ -59,7 +59,7 @@ class _Watched(Generator[Any, Any, T]):
         self._activity.ran_at = time.time()
         return self._steps.send(value)
 
-    def throw(self, *error: Any) -> Any:  # type: ignore[override]
+    def throw(self, *error: Any) -> Any:
         self._activity.ran_at = time.time()
         return self._steps.throw(*error)
 
