@@ -55,6 +55,10 @@ BENCHMARKS = {
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
     ),
+    "wsync": (
+        "bench.wsync.run",
+        "Measure what the bricks' mount option wsync costs clients.",
+    ),
     "check": (
         "bench.check.run",
         "Compare volume checks with xxhsum and getfattr, and measure their cost to clients.",

@@ -12,7 +12,7 @@ MIGRATION = (
 )
 REMOVAL = ("Files that are being written will not move. Stop their programs first.", *MIGRATION)
 _EVERY_TYPE = (
-    "A power cut can undo the last renames and deletions, even after an fsync of the directory.",
+    "A power cut can undo the last renames and deletions on bricks that are mounted without wsync.",
 )
 _BY_TYPE = {
     "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),

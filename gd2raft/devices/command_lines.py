@@ -12,8 +12,10 @@ from collections.abc import Iterable, Sequence
 from gd2raft.commands.step_kinds import MakeStorage
 from gd2raft.devices.run_command import Words
 
-MOUNT_OPTIONS = "rw,inode64,noatime,nouuid"
-"""nouuid is needed because a clone's file system has the same UUID as its source."""
+MOUNT_OPTIONS = "rw,inode64,noatime,nouuid,wsync"
+"""nouuid is needed because a clone's file system has the same UUID as its source. For wsync, see
+durable_names.py.
+"""
 LVM_METADATA, LVM_ALIGNMENT, LVM_EXTENT, THIN_CHUNK = "128M", "256K", "4M", "256K"
 KIB = 1024
 

@@ -1,6 +1,6 @@
 """Produces a peer's `gd2 health` notices about its own machine.
 
-They cover unwritable directories, lost sockets, unusable volume options, broken hook scripts and
+They cover unwritable directories, lost sockets, unusable options, broken hook scripts, mounts and
 outdated processes. These functions block on file access and run in a thread.
 """
 
@@ -12,11 +12,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from gd2raft import mount_table
 from gd2raft.core import model
 from gd2raft.core.security.volume_tls import running
 from gd2raft.core.volumes import option_conflicts
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
+from gd2raft.devices import durable_names
 from gd2raft.gluster import hooks, tls_files
 from gd2raft.process import installed
 
@@ -26,6 +28,7 @@ OPTIONS_UNUSABLE = "OPTIONS_UNUSABLE"
 SOCKET_LOST = "SOCKET_LOST"
 HOOK_UNUSABLE = "HOOK_UNUSABLE"
 PROCESS_OUTDATED = "PROCESS_OUTDATED"
+NAMES_NOT_DURABLE = "NAMES_NOT_DURABLE"
 FREE_BYTES_MIN = 16 * 1024
 READ_ONLY = {"ro", "emergency_ro"}
 READ_ONLY_BRICK = "the disk of its brick {} is read-only"
@@ -80,6 +83,7 @@ def look(
             if (version := installed.replaced_version(pid))
         ],
         HOOK_UNUSABLE: list(hooks.troubles(hooksdir)),
+        NAMES_NOT_DURABLE: _undurable(volumes, processes),
         TLS_UNUSABLE: list(_tls(view, volumes)),
         OPTIONS_UNUSABLE: list(_options(volumes, peer)) if peer else [],
     }
@@ -92,6 +96,13 @@ def look(
         for code, texts in found.items()
         if texts
     ]
+
+
+def _undurable(volumes: Sequence[model.Volume], processes: Sequence[Serving]) -> list[str]:
+    """Only running bricks count, because the disk of another one may not be mounted."""
+    paths = {brick.path for volume in volumes for brick in volume.bricks()}
+    served = sorted(paths.intersection(process.key for process in processes))
+    return list(durable_names.troubles(mount_table.mounts(), served)) if served else []
 
 
 def _process_names(processes: Sequence[Serving]) -> dict[int, str]:

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
-from gd2raft.devices import lvm_report
+from gd2raft.devices import durable_names, lvm_report
 from gd2raft.devices.copies import thin_kernel
 from gd2raft.devices.copies.backend import Room, Unsuitable, Usage
 from gd2raft.devices.copies.thin_kernel import ActiveThin
@@ -129,6 +129,7 @@ class Thin:
             await _change("lvchange", "-ay", "-K", f"{found.vg_name}/{found.lv_name}")
         options = [each for each in location.options.split(",") if each not in ("", "ro", "nouuid")]
         options += ["nouuid"] if location.fstype == "xfs" else []
+        options += durable_names.missing(location.fstype, options)
         kind = location.fstype or "auto"
         return ("mount", "-t", kind, "-o", ",".join(options) or "rw", found.lv_dm_path)
 

@@ -29,7 +29,7 @@
   ansible.builtin.lineinfile:
     path: /etc/fstab
     regexp: ^LABEL=gd2bricks\s
-    line: LABEL=gd2bricks {{ gd2raft_brick_folder }} xfs noatime 0 0
+    line: LABEL=gd2bricks {{ gd2raft_brick_folder }} xfs noatime,wsync 0 0
 
 - name: Check whether the file system is mounted
   ansible.builtin.command: findmnt --noheadings {{ gd2raft_brick_folder }}

@@ -1,0 +1,1 @@
+"""Measures the cost of durable names on bricks."""

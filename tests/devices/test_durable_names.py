@@ -1,0 +1,71 @@
+"""Health names a mount exactly if a real shutdown of its file system undoes changes of names."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import struct
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from gd2raft import mount_table
+from gd2raft.devices import command_lines, durable_names
+
+pytestmark = [pytest.mark.system, pytest.mark.root]
+
+SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, struct.pack("I", 2)
+
+
+def run(*arguments: str | Path) -> None:
+    subprocess.run(arguments, check=True, capture_output=True)
+
+
+@pytest.mark.parametrize(
+    ("fstype", "options", "lacking"),
+    [
+        ("xfs", command_lines.MOUNT_OPTIONS, ""),
+        ("xfs", "dirsync,nouuid", ""),
+        ("xfs", "nouuid", "wsync"),
+        ("ext4", "dirsync", ""),
+        ("ext4", "commit=600", "dirsync"),
+    ],
+)
+def test_a_mount_that_health_accepts_keeps_its_names(
+    tmp_path: Path, fstype: str, options: str, lacking: str
+) -> None:
+    image, root = tmp_path / "image", tmp_path / "disk"
+    run("truncate", "-s", "320M", image)
+    run(f"mkfs.{fstype}", "-q", image)
+    run("mount", "--mkdir", "-o", f"loop,{options}", image, root)
+    try:
+        (brick := root / "brick").mkdir()
+        troubles = list(durable_names.troubles(mount_table.mounts(), [str(brick)]))
+        run("touch", brick / "journal", brick / "head.lock")
+        run("sync", "-f", root)
+        (brick / "journal").unlink()
+        (brick / "head.lock").rename(brick / "head")
+        fcntl.ioctl(directory := os.open(root, os.O_RDONLY), SHUTDOWN, NO_LOG_FLUSH)
+        os.close(directory)
+    finally:
+        run("umount", root)
+    # Another test's namespace may have inherited the mount, and with it the loop device.
+    run("cp", "--sparse=always", image, copy := tmp_path / "copy")
+    run("mount", "-o", f"loop,{options}", copy, root)
+    try:
+        assert sorted(os.listdir(brick)) == (["head.lock", "journal"] if lacking else ["head"])
+    finally:
+        run("umount", root)
+    assert troubles == [f"{root}, which holds {brick}, is mounted without {lacking}"] * bool(
+        lacking
+    )
+
+
+def test_btrfs_is_named_whatever_its_options_and_tmpfs_is_not() -> None:
+    table = [
+        mount_table.Mount("0:1", "/", "/", "btrfs", "/dev/sda", "rw,dirsync"),
+        mount_table.Mount("0:2", "/", "/run", "tmpfs", "tmpfs", "rw"),
+    ]
+    (text,) = durable_names.troubles(table, ["/run/brick", "/running"])
+    assert text.startswith("/, which holds /running, is btrfs")
