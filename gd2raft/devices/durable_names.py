@@ -14,6 +14,8 @@ from gd2raft.mount_table import Mount
 OPTIONS = {"xfs": "wsync", "ext4": "dirsync", "ext3": "dirsync"}
 IMPOSSIBLE = ("btrfs",)
 """These accept dirsync and sync, but lose names with both."""
+SCRATCH = "/tmp"
+"""A boot may empty it, so a brick there is a trial unless it has a file system of its own."""
 
 
 def missing(fstype: str, options: Iterable[str]) -> list[str]:
@@ -28,7 +30,8 @@ def troubles(table: Sequence[Mount], bricks: Iterable[str]) -> Iterator[str]:
     points, held = {mount.point: mount for mount in table}, dict[str, list[str]]()
     for brick in bricks:
         above = (brick, *map(str, PurePosixPath(brick).parents))
-        if point := next(filter(points.__contains__, above), ""):
+        point = next((path for path in above if path in points or path == SCRATCH), SCRATCH)
+        if point != SCRATCH:
             held.setdefault(point, []).append(brick)
     for point, paths in held.items():
         mount, subject = points[point], f"{point}, which holds {some(paths, 3)},"

@@ -62,10 +62,10 @@ def test_a_mount_that_health_accepts_keeps_its_names(
     )
 
 
-def test_btrfs_is_named_whatever_its_options_and_tmpfs_is_not() -> None:
+def test_btrfs_is_named_whatever_its_options_and_temporary_bricks_are_not() -> None:
     table = [
         mount_table.Mount("0:1", "/", "/", "btrfs", "/dev/sda", "rw,dirsync"),
         mount_table.Mount("0:2", "/", "/run", "tmpfs", "tmpfs", "rw"),
     ]
-    (text,) = durable_names.troubles(table, ["/run/brick", "/running"])
+    (text,) = durable_names.troubles(table, ["/run/brick", "/tmp/brick", "/running"])
     assert text.startswith("/, which holds /running, is btrfs")
