@@ -13,6 +13,7 @@ from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
+from gd2raft.rest.v1.health import Health
 from gd2raft.sunrpc.brickop import BrickOpClient
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -92,4 +93,14 @@ class FeatureContext(Membership, Protocol):
 
         `peers` may include this peer. A peer that cannot be reached has an answer with an error.
         """
+        ...
+
+    async def query_peer(
+        self, peer_id: str, query: str, arguments: Mapping[str, Any], timeout_s: float
+    ) -> Answered:
+        """Send a PeerQuery even if the peer is listed as offline, as all are without a leader."""
+        ...
+
+    async def health(self) -> Health:
+        """Return what `gd2 health` shows on this peer. It queries other peers."""
         ...

@@ -144,7 +144,7 @@ class _Attempt:
         self.method = method
         self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
         self.body = None if body is None else json.dumps(body).encode()
-        self.has_secret = has_secret(body)
+        self.has_secret = has_secret(body) or ("alerts" in path[:1] and "url" in (body or ()))
         self.write = method != "GET"
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s

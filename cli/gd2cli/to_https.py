@@ -17,6 +17,7 @@ PATH = "/v1/cluster/authority"
 WITH_SECRETS = (
     *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
     *("/v1/users", "/v1/tokens", "/v1/clients/certificate", "/v1/events/webhook"),
+    "/v1/alerts",
 )
 OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0

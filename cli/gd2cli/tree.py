@@ -186,6 +186,16 @@ TREE = {
             ),
         },
     ),
+    "alert": Branch(
+        "Notify people of problems by mail or chat.",
+        {
+            "add": Leaf("alert_commands:add", "Send alerts to a URL."),
+            "remove": Leaf("alert_commands:remove", "Stop sending alerts to a receiver."),
+            "list": Leaf("alert_commands:list", "List the receivers."),
+            "test": Leaf("alert_commands:test", "Send a test message."),
+            "heartbeat": Leaf("alert_commands:heartbeat", "Request a URL while all is well."),
+        },
+    ),
     "webhook": Branch(
         "Manage the URLs that events are sent to.",
         {

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
@@ -18,6 +18,7 @@ from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
+from gd2raft.rest.v1.health import Health
 from gd2raft.store.interface import Store
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed
 from gd2raft.sunrpc.messages import BrickOpReply
@@ -52,6 +53,9 @@ class DaemonFeatureContext:
         self._gluster = gluster
         self._queries = queries
         self._graph_check = graph_check
+
+    def connect_health(self, health: Callable[[], Awaitable[Health]]) -> None:
+        self._health = health
 
     @property
     def peer_id(self) -> str:
@@ -120,3 +124,11 @@ class DaemonFeatureContext:
         timeout_s: float,
     ) -> Mapping[str, Answered]:
         return await self._queries.ask(volume, query, arguments, peers=peers, timeout_s=timeout_s)
+
+    async def query_peer(
+        self, peer_id: str, query: str, arguments: Mapping[str, Any], timeout_s: float
+    ) -> Answered:
+        return await self._queries.ask_peer(peer_id, "", query, arguments, timeout_s)
+
+    async def health(self) -> Health:
+        return await self._health()

@@ -222,6 +222,13 @@ class RestServer:
         self._note(call, reply)
         return reply
 
+    async def pool_health(self) -> health.Health:
+        """Return the health for the daemon's own use, without logging or counting a request."""
+        request = LocalRequest(method="GET", path="/v1/health", user="")
+        reply = await self._health.get(LocalCall(request, self.api, self.limits))
+        assert isinstance(reply.body, health.Health)
+        return reply.body
+
     async def _reply(self, call: Call) -> Reply:
         try:
             return await self._answer(call)

@@ -25,6 +25,7 @@ DIRECTORIES = ("gd2raft", "cli/gd2cli", "volgen/gd2volgen")
 ONLY_IN = {
     "pysyncobj": ("gd2raft/store/raft",),
     "aiohttp": ("gd2raft/rest", "gd2raft/store/etcd"),
+    "apprise": ("gd2raft/features/alerts",),
     "cbor2": ("gd2raft/rpc", "gd2raft/store"),
     "jinja2": ("volgen/gd2volgen",),
     "click": ("cli/gd2cli",),

@@ -64,6 +64,7 @@ def test_a_starting_daemon_loads_no_library_for_unused_features(tmp_path: Path) 
     assert done.returncode == 0, done.stderr
     assert {"aiohttp", "aiohttp.web", "pysyncobj", "gd2raft.daemon.daemon"} <= set(loaded)
     unused = {
+        "apprise",
         "rich",
         "cryptography",
         "requests",

@@ -11,6 +11,8 @@ from plans_kit import MINIMAL, Planner
 from gd2cli.pool_file import PoolFile
 from gd2cli.problems import Problem
 from gd2cli.tree import WordsCommand
+from gd2raft.core import model
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 
 pytestmark = pytest.mark.fast
 
@@ -214,3 +216,19 @@ def test_a_mistake_in_the_options_is_explained(planner: Planner, options: str, a
 def test_aliases_cannot_expand_a_long_text_without_limit(planner: Planner, item: str) -> None:
     with pytest.raises(Problem, match="more than 8 MiB"):
         planner.apply(f"peers: [&long {'x' * 500_000}, {', '.join([item] * 100)}]")
+
+
+def test_alerts_are_set_changed_and_removed_without_showing_a_url(planner: Planner) -> None:
+    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    both = "{alerts: {a: {url: 'json://hush'}}, heartbeat: {url: 'https://hush'}}"
+    added = ["alert add - name a severity warning", "alert heartbeat -"]
+    assert planner.apply(both) == added
+    assert "hush" not in planner.spec()
+    assert planner.apply(both.replace("hush", "other")) == [f"! {line}" for line in added]
+    changed = planner.apply("alerts: {a: {severity: error}}")
+    assert changed == ["alert add '[hidden]' name a severity error"]
+    assert planner.apply("alerts: {a: {url: 'json://other'}}") == []
+    removed = planner.apply("{alerts: {a: {state: absent}}, heartbeat: {state: absent}}")
+    assert removed == ["! alert remove a", "! alert heartbeat off"]
+    with pytest.raises(Problem, match="missing or hidden"):
+        planner.apply("alerts: {a: {url: '[hidden]'}}")

@@ -43,6 +43,7 @@ GROUP: dict[str, Any] = {
 }
 TOKEN = {"user": "ann", "digest": "ab" * 32}
 USER = {"name": "ann", "role": "viewer"}
+ALERT = {"url": "https://alerts.example.com/a"}
 HOOK = {"url": "https://alerts.example.com/gluster"}
 FOUND = {
     "id": "44444444-1111-4111-8111-111111111111", "pool": "", "address": "node4:24008", "hostname": "node4", "client_address": "node4:24007",
@@ -326,6 +327,10 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
         Example({"volume": "v1", "tls": "on"}, (CREATED, all_features)),
         Example({"volume": "v1", "tls": "on"}, (CREATED, STARTED, all_features)),
     ),
+    "alert-add": (Example(ALERT, (all_features,)),),
+    "alert-remove": (Example({"name": "a"}, (all_features, ("alert-add", ALERT | {"name": "a"}))),),
+    "alert-heartbeat-set": (Example(ALERT, (all_features,)),),
+    "alert-heartbeat-remove": (Example({}, (all_features, ("alert-heartbeat-set", ALERT))),),
     "webhook-add": (Example(HOOK),),
     "webhook-remove": (Example(HOOK, (("webhook-add", HOOK),)),),
     "option-group-create": (Example(GROUP),),

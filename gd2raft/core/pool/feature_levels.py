@@ -77,6 +77,7 @@ Feature = Literal[
     "open-files",
     "tcp-timeouts",
     "automatic-checks",
+    "alerts",
     "repair-plans",
     "kept-copies",
 ]
@@ -143,6 +144,8 @@ FEATURES: Mapping[Feature, int] = {
     "tcp-timeouts": 7,
     # An older daemon would take the repair after a crash for one that an administrator has ordered.
     "automatic-checks": 7,
+    # An older daemon would send no alerts while it leads.
+    "alerts": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

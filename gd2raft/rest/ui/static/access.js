@@ -3,7 +3,7 @@
 import { all, ask, part } from "./api.js";
 import { h } from "./dom.js";
 import { clock } from "./format.js";
-import { act, action, card, command, dialog, field, loading, status, table, wrapped } from "./parts.js";
+import { act, action, card, choice, command, dialog, field, loading, status, table, wrapped } from "./parts.js";
 
 const ROLES = { viewer: "can only read", operator: "can also change volumes, but not delete them", admin: "can do everything" };
 const DAY_S = 86_400;
@@ -28,9 +28,6 @@ export function show() {
     card(["API tokens", users.length > 0 && action("Create a token", add_token())], table(["Token", "User", "Description", "Expires", ""], tokens, "There are no API tokens. Each token belongs to a user.")),
   ];
 }
-
-const choice = (label, name, options, chosen) =>
-  h("label", {}, label, h("select", { name }, options.map(([value, text]) => h("option", { value, selected: value === chosen }, text))));
 
 // A user whose volume was deleted stays restricted to it until another volume is chosen.
 const rights = ({ role = "viewer", volume = "" } = {}) => [

@@ -1,6 +1,7 @@
 // The frame around the pages: the session, navigation and the pool's overall health.
 
 import * as access from "./access.js";
+import * as alerts from "./alerts.js";
 import { ask, get } from "./api.js";
 import { h, morph } from "./dom.js";
 import * as events from "./events.js";
@@ -25,6 +26,7 @@ const PAGES = {
   jobs: ["Jobs", jobs],
   events: ["Events", events],
   health: ["Checks", health],
+  alerts: ["Alerts", alerts, "admin"],
   access: ["Access", access, "admin"],
 };
 

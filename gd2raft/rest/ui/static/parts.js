@@ -45,6 +45,9 @@ export const figure = (label, value, more) =>
 export const field = (label, name, attributes) =>
   h("label", {}, label, h("input", { name, required: true, autocomplete: "off", spellcheck: "false", ...attributes }));
 
+export const choice = (label, name, options, chosen) =>
+  h("label", {}, label, h("select", { name }, options.map(([value, text]) => h("option", { value, selected: value === chosen }, text))));
+
 // A button that opens a dialog.
 export const action = (text, wish, kind = "") => h("button", { type: "button", class: kind, onclick: () => dialog(wish) }, text);
 

@@ -1,0 +1,95 @@
+"""The receivers of alerts, what has been reported to each of them, and the heartbeat."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from gd2raft.core import model
+from gd2raft.core.keyspace import KeySpace
+
+RECEIVERS = f"{model.FEATURES}alerts/receivers/"
+LEDGERS = f"{model.FEATURES}alerts/ledgers/"
+HEARTBEAT = f"{model.FEATURES}alerts/heartbeat"
+
+Level = Literal["info", "warning", "error"]
+RANK = {"info": 0, "warning": 1, "error": 2}
+
+
+class Receiver(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`severity` is the lowest severity that is sent. An export may have emptied `url`."""
+
+    name: str
+    url: model.Secret = ""
+    severity: Level = "warning"
+
+
+class Incident(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A cause that has been reported.
+
+    `id` and `consequences` are ids of findings. `severity` is the highest that was reported.
+    `reported` is the time of the last message in epoch seconds. A `cleared` incident is remembered
+    for a while, and is `flapping` if it returns.
+    """
+
+    id: str
+    code: str
+    what: str
+    severity: str
+    reported: float
+    peer_id: str = ""
+    consequences: tuple[str, ...] = ()
+    cleared: bool = False
+    flapping: bool = False
+
+
+class Message(model.Record, frozen=True, kw_only=True):
+    """`kind` is a notification type of Apprise: info, success, warning or failure."""
+
+    title: str
+    body: str
+    kind: str = "info"
+
+
+class Ledger(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The incidents of one receiver, and the messages that it has not accepted yet."""
+
+    incidents: tuple[Incident, ...] = ()
+    outbox: tuple[Message, ...] = ()
+    failing_since: float = 0.0
+
+    def open_ids(self) -> set[str]:
+        return {each.id for each in self.incidents if not each.cleared}
+
+
+class Heartbeat(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    url: model.Secret = ""
+    failing_since: float = 0.0
+    error: str = ""
+
+
+KEY_SPACES = (
+    KeySpace(RECEIVERS, Receiver),
+    KeySpace(LEDGERS, Ledger),
+    KeySpace(HEARTBEAT, Heartbeat),
+)
+
+
+def receivers(view: model.View) -> list[Receiver]:
+    return model.read_all(view.reader, RECEIVERS, Receiver)
+
+
+def receiver(view: model.View, name: str) -> Receiver | None:
+    return model.read(view.reader, RECEIVERS + name, Receiver)
+
+
+def ledger(view: model.View, name: str) -> Ledger:
+    return model.read(view.reader, LEDGERS + name, Ledger) or Ledger()
+
+
+def heartbeat(view: model.View) -> Heartbeat | None:
+    return model.read(view.reader, HEARTBEAT, Heartbeat)
+
+
+def service_of(url: str) -> str:
+    """Return the scheme. Any other part may be a secret, because some services have no host."""
+    return url.partition("://")[0].lower()
