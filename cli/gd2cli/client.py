@@ -144,7 +144,9 @@ class _Attempt:
         self.method = method
         self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
         self.body = None if body is None else json.dumps(body).encode()
-        self.has_secret = has_secret(body) or ("alerts" in path[:1] and "url" in (body or ()))
+        alerts = to_https.has_alert_url(self.path, body)
+        self.has_secret = has_secret(body) or alerts
+        self.protected_as = to_https.ALERTS if alerts else self.path
         self.write = method != "GET"
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
@@ -200,9 +202,9 @@ class _Attempt:
                 if unreachable := look_alive(endpoint, self.settings.tls, alive_by):
                     raise NotSent(unreachable)
                 patience_s = SENT_S if alone else OTHERS_S
-            way, tls = to_https.way_for(self.path, endpoint, self.settings)
+            way, tls = to_https.way_for(self.protected_as, endpoint, self.settings)
             guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
-            if guarded and to_https.exposes(self.path, way):
+            if guarded and to_https.exposes(self.protected_as, way):
                 raise NeedsCacert(EXPOSED)
             if self.settings.api_token and to_https.readable_by_others(way):
                 raise NeedsCacert(EXPOSED)

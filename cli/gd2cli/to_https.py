@@ -14,10 +14,11 @@ from gd2cli.settings import Settings
 from gd2cli.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exchange
 
 PATH = "/v1/cluster/authority"
+ALERTS = "/v1/alerts"
 WITH_SECRETS = (
     *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
     *("/v1/users", "/v1/tokens", "/v1/clients/certificate", "/v1/events/webhook"),
-    "/v1/alerts",
+    ALERTS,
 )
 OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0
@@ -29,6 +30,21 @@ def readable_by_others(endpoint: Endpoint) -> bool:
 
 def exposes(path: str, endpoint: Endpoint) -> bool:
     return readable_by_others(endpoint) and path.startswith(WITH_SECRETS)
+
+
+def has_alert_url(path: str, body: object) -> bool:
+    """Return whether a request, or the pool file in it, can hold the secret URL of an alert.
+
+    >>> has_alert_url("/v1/pool-file/plan", {"file": {"alerts": {"a": {"url": "ntfy://b"}}}})
+    True
+    >>> [has_alert_url(f"{ALERTS}/heartbeat", body) for body in ({"url": "https://b"}, None)]
+    [True, False]
+    """
+    if not isinstance(body, dict):
+        return False
+    if isinstance(file := body.get("file"), dict):
+        return "alerts" in file or "heartbeat" in file
+    return path.startswith(ALERTS) and "url" in body
 
 
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
