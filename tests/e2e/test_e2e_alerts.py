@@ -139,6 +139,7 @@ def test_maintenance_is_not_reported_and_two_survivors_send_one_mail(
     receives(box, "NO_QUORUM", "NO_QUORUM has cleared")
 
 
+@pytest.mark.long
 def test_a_receiver_and_a_heartbeat_are_set_in_the_dashboard(
     box: Mailbox, make_pool: MakePool
 ) -> None:

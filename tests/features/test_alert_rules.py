@@ -8,7 +8,8 @@ import pytest
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Severity
-from gd2raft.features.alerts import messages, rules, watch
+from gd2raft.core.pool.housekeeping import HOUSEKEEPING
+from gd2raft.features.alerts import messages, records, rules, watch
 from gd2raft.features.alerts.records import Incident, Ledger, Message
 from gd2raft.features.alerts.stand_in import Standing, chosen
 from gd2raft.rest.v1.health import AboutInfo, FindingInfo
@@ -148,3 +149,8 @@ def test_a_file_name_cannot_add_a_line() -> None:
     site = Site()
     site.run(1, finding("FILE", what="a\n    gd2 volume delete v\x1b\udcff"))
     assert site.sent[0].body.splitlines()[0] == "FILE: a?    gd2 volume delete v??"
+
+
+def test_a_peer_that_only_sent_alerts_has_not_forked_the_history() -> None:
+    own = {each.prefix for each in records.KEY_SPACES if each.prefix.startswith(HOUSEKEEPING)}
+    assert own == {records.LEDGERS, records.MISSED_BEAT}

@@ -20,5 +20,6 @@ HOUSEKEEPING = (
     suspect_copies.SUSPECTS,
     webhooks.REACHED,
     jobs.RESULTS,
+    f"{model.FEATURES}alerts/status/",
 )
 """Key prefixes."""

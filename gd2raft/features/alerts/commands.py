@@ -130,13 +130,14 @@ def plan_remove(view: View, request: AlertRemove, ids: Ids) -> Plan:
 def plan_set_heartbeat(view: View, request: HeartbeatSet, ids: Ids) -> Plan:
     request.check_body()
     _require_level(view)
-    return Plan(changes=(plan.put(view, records.HEARTBEAT, records.Heartbeat(url=request.url)),))
+    stored = plan.put(view, records.HEARTBEAT, records.Heartbeat(url=request.url))
+    return Plan(changes=(stored, plan.delete(records.MISSED_BEAT)))
 
 
 def plan_remove_heartbeat(view: View, request: HeartbeatRemove, ids: Ids) -> Plan:
     if records.heartbeat(view) is None:
         raise NotFound("the pool has no heartbeat URL", code="no-heartbeat")
-    return Plan(changes=(plan.delete(records.HEARTBEAT),))
+    return Plan(changes=(plan.delete(records.HEARTBEAT), plan.delete(records.MISSED_BEAT)))
 
 
 ALL: tuple[Command[Any], ...] = (

@@ -51,9 +51,9 @@ def _failing_receivers(view: model.View) -> Iterator[Finding]:
 
 
 def _failing_heartbeat(view: model.View) -> Iterator[Finding]:
-    if (found := records.heartbeat(view)) and found.error:
+    if found := records.missed_beat(view):
         what = f"the request for the heartbeat URL failed: {found.error}"
-        yield Finding(HEARTBEAT_FAILING.name, what, About.POOL, since=found.failing_since)
+        yield Finding(HEARTBEAT_FAILING.name, what, About.POOL, since=found.since)
 
 
 CHECKS = (

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import time
 
-from msgspec.structs import replace
-
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.extension.controller import Controller
@@ -21,25 +19,17 @@ async def beat(context: FeatureContext) -> float | None:
         return None
     if not (await context.health()).healthy:
         return RETRY_S
-    old = model.load(key, item.value, records.Heartbeat)
-    error = await delivery.request(old.url)
-    if bool(error) != bool(old.error):
-        new = replace(old, error=error, failing_since=time.time() if error else 0.0)
-        commit = Commit((Expect(key, item.modified),), (Put(key, model.dump(new, item.value)),))
+    error = await delivery.request(model.load(key, item.value, records.Heartbeat).url)
+    if bool(error) != bool(records.missed_beat(context.view())):
+        put = Put(
+            records.MISSED_BEAT, model.dump(records.MissedBeat(since=time.time(), error=error))
+        )
+        same_url = (Expect(key, item.modified),)
+        commit = Commit(same_url, (put,)) if error else Commit(delete=(put.key,))
         await context.store.commit(commit, timeout_s=COMMIT_S)
     return RETRY_S if error else INTERVAL_S
 
 
-def _is_not_a_failure(context: FeatureContext, _: object) -> bool:
-    """Do not repeat a request at once because its failure was stored."""
-    found = records.heartbeat(context.view())
-    return found is None or not found.error
-
-
 CONTROLLER = Controller(
-    name="alert heartbeat",
-    reconcile=beat,
-    watches=(records.HEARTBEAT,),
-    is_relevant=_is_not_a_failure,
-    leader_only=True,
+    name="alert heartbeat", reconcile=beat, watches=(records.HEARTBEAT,), leader_only=True
 )

@@ -8,8 +8,9 @@ from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
 
 RECEIVERS = f"{model.FEATURES}alerts/receivers/"
-LEDGERS = f"{model.FEATURES}alerts/ledgers/"
+LEDGERS = f"{model.FEATURES}alerts/status/ledgers/"
 HEARTBEAT = f"{model.FEATURES}alerts/heartbeat"
+MISSED_BEAT = f"{model.FEATURES}alerts/status/heartbeat"
 
 Level = Literal["info", "warning", "error"]
 RANK = {"info": 0, "warning": 1, "error": 2}
@@ -63,14 +64,20 @@ class Ledger(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
 class Heartbeat(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     url: model.Secret = ""
-    failing_since: float = 0.0
-    error: str = ""
+
+
+class MissedBeat(model.Record, frozen=True, kw_only=True):
+    """The first of the requests that have failed since the last success."""
+
+    since: float
+    error: str
 
 
 KEY_SPACES = (
     KeySpace(RECEIVERS, Receiver),
     KeySpace(LEDGERS, Ledger),
     KeySpace(HEARTBEAT, Heartbeat),
+    KeySpace(MISSED_BEAT, MissedBeat),
 )
 
 
@@ -88,6 +95,10 @@ def ledger(view: model.View, name: str) -> Ledger:
 
 def heartbeat(view: model.View) -> Heartbeat | None:
     return model.read(view.reader, HEARTBEAT, Heartbeat)
+
+
+def missed_beat(view: model.View) -> MissedBeat | None:
+    return model.read(view.reader, MISSED_BEAT, MissedBeat)
 
 
 def service_of(url: str) -> str:

@@ -68,11 +68,11 @@ def _info(view: model.View, receiver: records.Receiver) -> AlertReceiverInfo:
 async def list_alerts(call: Call) -> Reply:
     """Show the receivers of alerts and the heartbeat, without their URLs."""
     view = call.view()
-    beat = records.heartbeat(view)
+    beat, missed = records.heartbeat(view), records.missed_beat(view)
     return Reply(
         body=AlertsInfo(
             receivers=[_info(view, each) for each in records.receivers(view)],
-            heartbeat=HeartbeatInfo(enabled=beat is not None, error=beat.error if beat else ""),
+            heartbeat=HeartbeatInfo(enabled=beat is not None, error=missed.error if missed else ""),
         )
     )
 
