@@ -62,6 +62,7 @@ def locked_entries(extra: str) -> dict[str, str]:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     direct = project["dependencies"] + project["optional-dependencies"].get(extra, [])
     users = {name: entry.partition("# via ")[2].split(", ") for name, entry in entries.items()}
+    users["pysocks"] = ["selenium"]  # It asks for urllib3[socks], and "via" omits extras.
     wanted = {*BUILD_TOOLS, *map(package_name, direct)}
     while more := {name for name in entries.keys() - wanted if wanted.intersection(users[name])}:
         wanted |= more
