@@ -60,6 +60,7 @@ def main_job(machine: SystemdMachine, install: str) -> None:
     assert machine.done(BRICKS) == pids, "the bricks were restarted with the daemon"
 
     machine.done(f"{gd2} volume quota v enable")  # The features are found in the installed tree.
+    machine.done(f"{gd2} --dry-run alert add json://127.0.0.1")  # So is Apprise. Nothing is sent.
     machine.done("umount /srv/v")
     machine.done(f"{gd2} volume stop v && {gd2} volume delete v")
     assert machine.type(BRICKS).out == ""

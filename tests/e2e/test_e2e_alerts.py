@@ -123,7 +123,7 @@ def test_maintenance_is_not_reported_and_two_survivors_send_one_mail(
     box: Mailbox, make_pool: MakePool
 ) -> None:
     pool = formed(make_pool(4))
-    voters = [peer for peer in pool.peers if peer.id in pool[0].status()["voters"]]
+    voters = [peer for peer in pool.peers if peer.id in pool[0].status["voters"]]
     first, second = (peer for peer in voters if peer is not pool.leader())
     pool[0].gd2_done("alert", "add", box.url)
     with mail_server() as notices:

@@ -35,7 +35,8 @@ class Complaints(logging.Handler):
         self.lines: list[str] = []
 
     def emit(self, record: logging.LogRecord) -> None:
-        if record.levelno >= logging.WARNING or self.lines:  # Details follow at the debug level.
+        # The server's own reason is logged at the debug level, while its exception is handled.
+        if record.levelno >= logging.WARNING or isinstance(sys.exception(), OSError):
             self.lines.append(record.getMessage().rstrip("."))
 
 
