@@ -329,7 +329,14 @@ ALONE = {
 }
 """Top-level commands that have no subcommands."""
 
-ABBREVIATIONS = {"a": "apply", "c": "cluster", "cl": "cluster", "d": "device", "t": "transaction"}
+ABBREVIATIONS = {
+    "a": "apply",
+    "c": "cluster",
+    "cl": "cluster",
+    "d": "device",
+    "t": "transaction",
+    "w": "webhook",
+}
 """Prefixes that were unambiguous in an earlier release, and must keep their meaning."""
 
 FOREIGN = Branch("Commands from an extension package.", {})
