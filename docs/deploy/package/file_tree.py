@@ -92,10 +92,10 @@ def download(requirements: str, python: tuple[int, int], directory: Path) -> Non
 
 
 def unpack(wheel: Path, target: Path) -> None:
-    """Unpack a wheel. None of our dependencies has data files or scripts that we need."""
+    """Unpack a wheel. None of our dependencies has data, scripts or translations that we need."""
     with zipfile.ZipFile(wheel) as archive:
         members = [name for name in archive.namelist() if ".data/" not in name.split("/")[0] + "/"]
-        archive.extractall(target, members)
+        archive.extractall(target, [name for name in members if not name.endswith(".mo")])
 
 
 def lay_out(root: Path, own: Path, here: list[Path]) -> None:
