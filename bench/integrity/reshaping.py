@@ -77,7 +77,7 @@ def until_moved(cell: Cell, *command: str, busy: bool = True) -> None:
             cell.workload.run()  # Keep the full pace until the files move.
         return {node.findtext("statusStr") for node in _progress(cell, *command)} == {"completed"}
 
-    wait_for("the files have been moved", completed, SETTLE_S, every=1.0)
+    wait_for("the files have been moved", completed, 2 * SETTLE_S, every=1.0)
 
 
 def _progress(cell: Cell, *command: str) -> list[ET.Element]:

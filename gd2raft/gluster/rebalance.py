@@ -38,6 +38,7 @@ from gd2raft.gluster.rebalance_process import (
     key_of,
     lists_well,
     progress_of,
+    reading_options,
     spec_of,
     volume_of,
 )
@@ -121,7 +122,7 @@ class Rebalances:
         if job is None or self._stored(job) or self._notes.of(job).result:
             return None
         if self._processes.status(key_of(volume.name)).pid:
-            return self._spec(job)
+            return self._spec(volume, job)
         if job.phase is not Phase.WANTED or self._is_paused(job):
             return None
         if (left_s := self._clients_learn_s(volume.name)) > 0:
@@ -132,7 +133,9 @@ class Rebalances:
             for brick in volume.bricks()
         ]
         return (
-            self._spec(job) if self._brick_readiness.complete(volume.name, job.id, places) else None
+            self._spec(volume, job)
+            if self._brick_readiness.complete(volume.name, job.id, places)
+            else None
         )
 
     def _offline_bricks(self, job: Job) -> list[str]:
@@ -185,9 +188,10 @@ class Rebalances:
         job = jobs.of_volume(self._membership.view(), volume)
         return job if job is not None and self._membership.peer_id in job.peers else None
 
-    def _spec(self, job: Job) -> ServiceSpec:
+    def _spec(self, volume: model.Volume, job: Job) -> ServiceSpec:
         me = self._membership.peer_id
-        return spec_of(job, me, self._commit_hash(job), self._host, self._port)
+        reading = reading_options(volume, self._notes.of(job).stalls)
+        return spec_of(job, me, self._commit_hash(job), self._host, self._port, reading)
 
     def _commit_hash(self, job: Job) -> int:
         return jobs.commit_hash_again(job.commit_hash, self._notes.of(job).misled)
@@ -310,7 +314,7 @@ class Rebalances:
         stalls = StallWatch()
         while (job := self._unreported(job_id)) is not None:
             try:
-                self._end_stalled(volume, stalls)
+                self._end_stalled(job, stalls)
                 if (result := self._notes.of(job).result) is not None:
                     await self._report(job, result)
                     await asyncio.sleep(RETRY_S)
@@ -351,7 +355,7 @@ class Rebalances:
         troubled_at = time.monotonic()
         while (job := self._unreported(job_id)) is not None and self._is_paused(job):
             if pid := self._processes.status(key_of(job.volume)).pid:
-                self._end_stalled(job.volume, stalls)
+                self._end_stalled(job, stalls)
                 with contextlib.suppress(BrickOpFailed):
                     await self._command(job.volume, STOP)
             if pid or self._offline_bricks(job):
@@ -392,8 +396,9 @@ class Rebalances:
         if not well:
             await self._command(job.volume, STOP)
 
-    def _end_stalled(self, volume: str, stalls: StallWatch) -> None:
+    def _end_stalled(self, job: Job, stalls: StallWatch) -> None:
         """Kill a process that hangs, and so cannot obey STOP. The supervisor starts another one."""
+        volume, note = job.volume, self._notes.of(job)
         run = self._runs.get(volume)
         if run and run.pid == self._processes.status(key_of(volume)).pid and stalls.is_stalled(run):
             log.warning(
@@ -403,6 +408,8 @@ class Rebalances:
                 pid=run.pid,
             )
             self._processes.signal(key_of(volume), signal.SIGKILL)
+            self._notes.keep(job, msgspec.structs.replace(note, stalls=note.stalls + 1))
+            self._changed(volume)
 
     def wake(self, volume: str) -> None:
         """Check the volume's job now instead of at the next poll, because its state changed."""

@@ -19,7 +19,8 @@ class Note(msgspec.Struct, frozen=True):
     `earlier` holds the counters of processes that have exited. `seen` and `pid` describe the
     process that was queried last. `failed_runs` counts the processes that failed or listed the
     wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
-    stopped, or not started, because a brick is offline.
+    stopped, or not started, because a brick is offline. `stalls` counts the processes that were
+    killed because they made no progress.
     """
 
     job: str
@@ -30,6 +31,7 @@ class Note(msgspec.Struct, frozen=True):
     failed_runs: int = 0
     misled: int = 0
     paused: bool = False
+    stalls: int = 0
 
 
 class Notes:

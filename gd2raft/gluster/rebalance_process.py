@@ -39,7 +39,17 @@ class Run(msgspec.Struct):
     judged: bool = False
 
 
-def spec_of(job: Job, peer_id: str, commit_hash: int, host: str, port: int) -> ServiceSpec:
+def reading_options(volume: model.Volume, stalls: int) -> tuple[str, ...]:
+    """Return options to read from another replica after each stall. See rebalance_stall.py."""
+    if not stalls or volume.kind != "replicate":
+        return ()
+    options = ("choose-local=off", f"read-subvolume-index={stalls % volume.set_size}")
+    return tuple(f"{volume.name}-replicate-*.{option}" for option in options)
+
+
+def spec_of(
+    job: Job, peer_id: str, commit_hash: int, host: str, port: int, reading: tuple[str, ...]
+) -> ServiceSpec:
     # With lookup-optimize, a process marks each directory as settled once it has found the files to
     # move, but before it has moved them. A process that finds a directory half marked by another
     # one then writes its own layout, which differs from the one that the other used to move its
@@ -67,6 +77,7 @@ def spec_of(job: Job, peer_id: str, commit_hash: int, host: str, port: int) -> S
         xlator_options=(
             *(f"*dht.{option}" for option in (*options, *own)),
             f"{job.volume}.log-level=INFO",
+            *reading,
         ),
         once=True,
     )

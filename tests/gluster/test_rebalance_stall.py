@@ -1,4 +1,4 @@
-"""A rebalance process counts as stalled only if it neither logs progress nor reads data."""
+"""A rebalance process counts as stalled only if it logs no progress, and is idle or loops."""
 
 from __future__ import annotations
 
@@ -15,6 +15,10 @@ pytestmark = pytest.mark.fast
 
 MOVING = "[{}] I [dht-rebalance.c:1533:dht_migrate_file] 0-v-dht: /f: attempting to move\n"
 STATUS = "[{}] I [dht-rebalance.c:4600:gf_defrag_status_get] 0-glusterfs: TIME: Estimated\n"
+SEEKS = (
+    'The message "W [client-rpc-fops_v2.c:1901:client4_0_seek_cbk] 0-v-client-2: remote operation '
+    'failed. [{{errno=6}}, {{error=No such device}}]" repeated 7075 times between [0.0] and [{}]\n'
+)
 
 
 @pytest.fixture
@@ -38,6 +42,13 @@ def stalled_after(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
 def test_a_process_that_copies_a_large_file_or_logs_progress_is_not_stalled(stalled_after) -> None:
     assert not stalled_after(10 * PATIENCE_S, read=1 << 20)
     assert not stalled_after(10 * PATIENCE_S, MOVING)
+
+
+def test_a_process_that_keeps_seeking_after_its_last_progress_is_stalled(stalled_after) -> None:
+    assert not stalled_after(100, SEEKS.replace("[{}]", "[0.0]"), read=1 << 20)
+    assert stalled_after(100, SEEKS, read=1 << 20)
+    assert not stalled_after(100, MOVING)
+    assert not stalled_after(100, read=1 << 20)
 
 
 def test_an_idle_process_is_stalled_and_the_next_one_gets_twice_the_time(stalled_after) -> None:

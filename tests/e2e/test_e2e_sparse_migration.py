@@ -1,0 +1,34 @@
+"""A migration ends although the replicas of sparse files have different holes."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(900)]
+
+SIZE, HEALED_BLOCK = 1 << 20, 128 << 10
+
+
+def test_a_sparse_file_whose_data_ends_later_on_another_replica_is_moved(make_pool) -> None:
+    pool = make_pool(2, "namespaces").start().form()
+    pool.made("v", replica=2)
+    mount, data = pool.mount("v"), os.urandom(4096)
+    names = [f"image{number}" for number in range(12)]
+    for name in names:
+        (mount.path / name).write_bytes(data)
+        os.truncate(mount.path / name, SIZE)
+        with (pool[1].brick_directory("v") / name).open("r+b") as copy:
+            copy.write(data.ljust(HEALED_BLOCK, b"\0"))  # Self-heal writes whole blocks.
+    mount.detach()
+    pool[0].gd2_done("volume", "add-brick", "v", *(peer.brick("new") for peer in pool), "force")
+    removal = ("volume", "remove-brick", "v", *(peer.brick("v") for peer in pool))
+    pool[0].gd2_done(*removal, "start")
+    until(lambda: pool[0].gd2("-y", *removal, "commit").code == 0, "all files move", 600, every=5)
+    assert "restarting a rebalance process" in pool[0].log.read_text()
+    files = (pool.mount("v").path).glob("image*")
+    # GlusterFS leaves the setgid and sticky bits on files whose move was cut off, as the manual says.
+    found = {file.name: (file.stat().st_mode & 0o777, file.read_bytes()) for file in files}
+    assert found == dict.fromkeys(names, (0o644, data.ljust(SIZE, b"\0")))
