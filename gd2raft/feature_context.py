@@ -104,3 +104,7 @@ class FeatureContext(Membership, Protocol):
     async def health(self) -> Health:
         """Return what `gd2 health` shows on this peer. It queries other peers."""
         ...
+
+    async def clock_offsets(self, peers: Sequence[str]) -> list[float | None]:
+        """Return the seconds by which each peer's clock is ahead, or None if it does not answer."""
+        ...

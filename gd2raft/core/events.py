@@ -82,6 +82,7 @@ KINDS: Mapping[str, Kind] = {
     "KEPT_RESTORED": Kind(_I, "the kept copy of {path} in volume {volume} was restored as {to}"),
     "KEPT_RESTORE_FAILED": Kind(_W, "the kept copy of {path} in volume {volume} was not restored"),
     "KEPT_PURGED": Kind(_I, "kept copies of volume {volume} were purged: {items} ({size})"),
+    "FILES_EXPIRED": Kind(_I, "peer {peer} has deleted old {kind}: {paths}"),
     "KEPT_EXPIRED": Kind(_I, "kept copies on brick {peer}:{brick} have expired: {items} ({size})"),
     "AFR_QUORUM_FAIL": Kind(_E, "a client reaches too few bricks of subvolume {subvol}"),
     "AFR_QUORUM_MET": Kind(_I, "a client reaches enough bricks of subvolume {subvol} again"),

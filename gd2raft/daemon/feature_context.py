@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar, cast
@@ -54,7 +55,12 @@ class DaemonFeatureContext:
         self._queries = queries
         self._graph_check = graph_check
 
-    def connect_health(self, health: Callable[[], Awaitable[Health]]) -> None:
+    def connect_monitoring(
+        self,
+        health: Callable[[], Awaitable[Health]],
+        clock_offset: Callable[[str], Awaitable[float | None]],
+    ) -> None:
+        self._clock_offset = clock_offset
         self._health = health
 
     @property
@@ -132,3 +138,6 @@ class DaemonFeatureContext:
 
     async def health(self) -> Health:
         return await self._health()
+
+    async def clock_offsets(self, peers: Sequence[str]) -> list[float | None]:
+        return await asyncio.gather(*map(self._clock_offset, peers))

@@ -17,7 +17,7 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, Finding, brick_name
-from gd2raft.core.monitoring import reachability
+from gd2raft.core.monitoring import clock_skew, reachability
 from gd2raft.core.monitoring.reachability import Check, VolumeClients
 from gd2raft.core.pool import older_messages
 from gd2raft.daemon.monitoring.machine import Machine
@@ -80,6 +80,12 @@ class NetworkChecks:
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._find())
         return await asyncio.shield(self._running)
+
+    async def clock_offset(self, peer_id: str) -> float | None:
+        """Return the seconds by which a peer's clock is ahead, or None if it does not answer."""
+        asked_at = time.time()
+        answer = await self._peers.reach(peer_id, methods.ReachQuery([]), CHECK_S)
+        return clock_skew.ahead_s(answer.time_s, asked_at, time.time()) if answer.time_s else None
 
     async def clients_without_daemon(self, volume: model.Volume) -> list[Finding]:
         """Return a finding for the mounts of a volume that are not connected to any daemon."""

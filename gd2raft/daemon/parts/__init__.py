@@ -219,7 +219,7 @@ class Parts:
             ),
             quorum_lost_at=lambda: self.observer.quorum_lost_at(),
         )
-        self.local.context.connect_health(self.rest.pool_health)
+        self.local.context.connect_monitoring(self.rest.pool_health, self.network.clock_offset)
         self.glusterd_files = keeper.GlusterdFiles(
             config,
             self.local.context,

@@ -102,7 +102,7 @@ class Run:
         # Each pass has new mounts, because a client keeps the times of a sharded file in its cache.
         async with comparison.connected(self._monitor) as sites:
             if suspects is None and sites.connection.as_client:
-                await sites.expire_kept()
+                await sites.expire_kept(self._monitor)
             for reason in await sites.compare(paths, self.progress.deep, report):
                 self.progress = self.progress.with_gap(reason)
         return found

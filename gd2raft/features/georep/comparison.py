@@ -14,12 +14,14 @@ import os
 import re
 import secrets
 import signal
+import time
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
+from gd2raft.extension import expiry
 from gd2raft.features.georep import differences, tools
 from gd2raft.features.georep.differences import Item
 from gd2raft.features.georep.monitors import UNPRIVILEGED_RSYNC, Monitor
@@ -64,8 +66,14 @@ class Sites(NamedTuple):
             failed |= await self._call("keep", files[start : start + KEEP_BATCH_MAX])
         return failed
 
-    async def expire_kept(self) -> None:
-        await self._call("expire_kept")
+    async def expire_kept(self, monitor: Monitor) -> None:
+        if not (theirs := (await self._call("expire_kept")).get("time")):
+            return  # An older secondary has applied its own clock.
+        clock = monitor.context.instance(expiry.Clock)
+        if (now := await clock.trusted_now(float(theirs) - time.time())) is not None:
+            deleted = sorted(await self._call("expire_kept", now))
+            kind = f"kept copies on {monitor.session.target}"
+            await expiry.record(monitor.context, kind, deleted, monitor.volume.name)
 
     async def _call(self, *request: object) -> dict[str, str]:
         """Wait for as long as the login lasts. ssh ends it if the secondary stops answering."""

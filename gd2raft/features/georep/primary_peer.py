@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring.exposition import head, sample
+from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import content_check, monitors, progress, records, tools
@@ -63,7 +65,9 @@ class PrimaryPeer:
         await asyncio.gather(*map(self._context.instance(Workers).watch, local))
         if local and time.monotonic() > self._clean_at:
             self._clean_at = time.monotonic() + CLEAN_S
-            await asyncio.to_thread(remove_old_changelogs, local, time.time())
+            if (now := await self._context.instance(expiry.Clock).trusted_now()) is not None:
+                removed = await asyncio.to_thread(remove_old_changelogs, local, now)
+                await expiry.record(self._context, "changelogs", removed)
         return WATCH_S if local else None
 
     async def _run_checks(self, local: list[Monitor]) -> None:
@@ -81,13 +85,14 @@ class PrimaryPeer:
         self._checks.clear()
 
 
-def remove_old_changelogs(local: list[Monitor], now: float) -> None:
+def remove_old_changelogs(local: list[Monitor], now: float) -> list[Path]:
     """Remove the changelogs that every session has sent and no session wants to keep."""
     limits: dict[str, float] = {}
+    removed = []
     for monitor in local:
         days = settings.number(monitor.session, settings.KEEP_DAYS)
         before = now - days * DAY_S if days else 0.0
-        progress.remove_archives(monitor.work, before)
+        removed += progress.remove_archives(monitor.work, before)
         position = monitor.session.position
         for brick in monitor.bricks:
             applied = progress.applied_position(brick.path, monitor.position_xattr)
@@ -95,7 +100,8 @@ def remove_old_changelogs(local: list[Monitor], now: float) -> None:
             sent = position.time if position and position.id != applied else synced
             limits[brick.path] = min(limits.get(brick.path, now), before, max(0, sent - DAY_S))
     for path, before in limits.items():
-        progress.remove_changelogs(path, before)
+        removed += progress.remove_changelogs(path, before)
+    return removed
 
 
 def _concerns_sessions(context: FeatureContext, event: Event) -> bool:

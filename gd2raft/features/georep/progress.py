@@ -151,16 +151,20 @@ def unsent(brick: str, sent_until: int) -> Iterator[tuple[int, Path]]:
             yield from ((n, day / f"CHANGELOG.{n}") for n in times if n - 1 > sent_until)
 
 
-def remove_changelogs(brick: str, before: float) -> None:
-    """Remove the changelogs of all days that ended before this time."""
-    for day in _days(brick):
-        if day.parts[-3:] < _day_of(before):
-            shutil.rmtree(day, ignore_errors=True)
+def remove_changelogs(brick: str, before: float) -> list[Path]:
+    """Remove the changelogs of all days that ended before this time, and return those days."""
+    old = [day for day in _days(brick) if day.parts[-3:] < _day_of(before)]
+    for day in old:
+        shutil.rmtree(day, ignore_errors=True)
+    return [day for day in old if not os.path.lexists(day)]
 
 
-def remove_archives(directory: Path, before: float) -> None:
+def remove_archives(directory: Path, before: float) -> list[Path]:
     """Remove gsyncd's monthly archives of processed changelogs, which nothing reads."""
+    removed = []
     for archive in directory.rglob("archive_*.tar"):
         with contextlib.suppress(OSError):
             if archive.stat().st_mtime < before:
                 archive.unlink()
+                removed.append(archive)
+    return removed

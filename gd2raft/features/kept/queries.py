@@ -11,8 +11,9 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.copies.entries import readable
+from gd2raft.extension import journal
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.kept import brick_files, journal
+from gd2raft.features.kept import brick_files
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.items import Node, Piece
 from gd2raft.features.kept.removal import Removed

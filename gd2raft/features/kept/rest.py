@@ -20,7 +20,8 @@ from gd2raft.core.storage.placement import shown
 from gd2raft.core.transactions.effects import Preview
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.wording import counted, listed
-from gd2raft.features.kept import catalog, items, journal, queries, records
+from gd2raft.extension import journal
+from gd2raft.features.kept import catalog, items, queries, records
 from gd2raft.features.kept.commands import PATH
 from gd2raft.features.kept.items import Item
 from gd2raft.rest.backend import Done

@@ -20,9 +20,10 @@ from gd2raft.core import events, model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import NotFound
+from gd2raft.extension import journal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.kept import catalog, journal, queries, records
+from gd2raft.features.kept import catalog, queries, records
 from gd2raft.features.kept.commands import is_on
 from gd2raft.features.kept.items import Piece
 from gd2raft.features.kept.records import Restore

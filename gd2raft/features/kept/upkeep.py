@@ -15,9 +15,10 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event, Put
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import counted
+from gd2raft.extension import expiry, journal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.kept import brick_index, items, journal, records
+from gd2raft.features.kept import brick_index, items, records
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.records import BrickKey, BrickUsage, Usage, key_of
 from gd2raft.features.kept.shelves import Shelves, Unreadable
@@ -49,11 +50,13 @@ class Upkeep:
     async def reconcile(self) -> float | None:
         delay_s = await self._measure()
         due = {key for key, known in self._measured.items() if 0 < known.due <= time.time()}
-        for volume, brick in self._bricks() if due else ():
+        if not due or (now := await self._context.instance(expiry.Clock).trusted_now()) is None:
+            return delay_s
+        for volume, brick in self._bricks():
             if key_of(brick) in due:
                 with contextlib.suppress(Unreadable):
-                    await self._expire(volume, brick)
-        return await self._measure() if due else delay_s
+                    await self._expire(volume, brick, now)
+        return await self._measure()
 
     def measure_soon(self, holder: model.Brick | None = None) -> asyncio.Task[None]:
         """Update the stored usage in the background. `holder` is known to have kept copies."""
@@ -137,15 +140,17 @@ class Upkeep:
             puts = (Put(key, model.dump(usage)),) if usage.bricks else ()
             await context.store.commit(Commit((), puts, () if puts else (key,)), timeout_s=COMMIT_S)
 
-    async def _expire(self, volume: model.Volume, brick: model.Brick) -> None:
-        shelves, now = self._context.instance(Shelves), time.time()
+    async def _expire(self, volume: model.Volume, brick: model.Brick, now: float) -> None:
+        shelves = self._context.instance(Shelves)
         found = await shelves.scan(volume, brick, DISK_S)
         kept = items.grouped(each.piece for each in found)
         # Items that are due within a minute go too, so that one repair causes few passes.
         expired = {item.id for item in kept if 0 < item.expires <= now + RETRY_S}
         doomed = [each for each in found if each.piece.item in expired]
         removed = await shelves.remove(volume, brick, doomed, DISK_S)
-        if count := len(expired - removed.errors.keys()):
+        gone = expired - removed.errors.keys()
+        expiry.log_deleted("kept copies", [i.path for i in kept if i.id in gone], volume.name)
+        if count := len(gone):
             data = {
                 "brick": brick.path,
                 "items": counted(count, "item"),

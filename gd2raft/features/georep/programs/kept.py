@@ -43,13 +43,23 @@ class Keeper:
                 failed[path] = error.strerror or str(error)
         return failed
 
-    def expire(self) -> None:
-        oldest = time.strftime(TIME_FORMAT, time.gmtime(time.time() - KEPT_DAYS * 86400))
+    def expire(self, now: float | None = None) -> dict[str, str]:
+        """Delete the copies that are old by both sites' clocks, and return their paths as keys.
+
+        Without the primary's time, delete nothing and return this site's time.
+        """
+        if now is None:
+            return {"time": str(time.time())}
+        oldest = time.strftime(TIME_FORMAT, time.gmtime(min(now, time.time()) - KEPT_DAYS * 86400))
+        deleted = {}
         with contextlib.suppress(OSError):
             for name in os.listdir(self._top):
                 if name < oldest:
                     shutil.rmtree(self._top / name, ignore_errors=True)
+                    if not os.path.lexists(self._top / name):
+                        deleted[f"/{DIRECTORY}/{name}"] = ""
             self._top.rmdir()
+        return deleted
 
     def _keep(self, path: str, whole: bool) -> None:
         source = self._view / path

@@ -1,4 +1,4 @@
-"""Records the events that no command records: purges, expiries and the ends of restores."""
+"""Records the events that no command records, such as purges and expiries."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from gd2raft.store.interface import StoreError
 
 COMMIT_S = 3.0
 
-log = structlog.get_logger("kept")
+log = structlog.get_logger("events")
 
 
 def put(event: Event) -> Put:
-    return Put(f"{model.EVENTS}kept.{uuid.uuid4().hex}", events.encoded(event))
+    return Put(f"{model.EVENTS}journal.{uuid.uuid4().hex}", events.encoded(event))
 
 
 async def record(context: FeatureContext, event: Event) -> dict[str, bool]:

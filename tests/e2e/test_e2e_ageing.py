@@ -1,0 +1,32 @@
+"""A pool that is left alone deletes what is old, and nothing else."""
+
+from __future__ import annotations
+
+import pytest
+from kit import kept
+from kit.checks import make, run, settle
+from kit.pool import MakePool
+from kit.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
+
+AHEAD = """
+import time
+time.time = lambda real=time.time: real() + 30 * 86400
+"""
+
+
+@pytest.mark.long
+def test_a_start_with_a_wrong_clock_deletes_no_kept_copy(make_pool: MakePool) -> None:
+    pool = make_pool(3).start().form()
+    vandal, peer, mount = make(pool, "replica3", "v"), pool[1], pool.mount("v")
+    (mount.path / "file").write_text("data")
+    settle(vandal, mount)
+    kept.set_aside(vandal.sets[0], "/file", last=False)
+    run(pool, "check", "v")
+    peer.altered(AHEAD, after_imports=True)
+    peer.kill()
+    peer.start()
+    until(lambda: "nothing is deleted by age" in peer.log.read_text(), "the clock is doubted", 120)
+    copies = (file for brick in vandal.sets[0] for file in (brick / kept.KEPT).glob("*/*/file"))
+    assert [file.read_text() for file in copies] == ["data"] * 3
