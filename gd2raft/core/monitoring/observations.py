@@ -46,6 +46,7 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     pending_heals: The number of entries in each brick's heal index, for the bricks that were asked.
     new_sources: The bricks that have just begun to list heals, and may have no condition yet.
     interrupted: The bricks that were asked and have writes that a crash has cut off.
+    now: The time of the observation in epoch seconds.
     quorum_lost_at: The time in epoch seconds, or 0 if unknown.
     """
 
@@ -63,6 +64,7 @@ class PoolObservation(msgspec.Struct, frozen=True, kw_only=True):
     pending_heals: Mapping[str, int] = {}
     new_sources: AbstractSet[str] = frozenset()
     interrupted: AbstractSet[str] = frozenset()
+    now: float = 0.0
 
 
 class Facts(NamedTuple):

@@ -20,6 +20,7 @@ ID_DIGITS = 12
 DAY_S = 24 * 3600
 LIFETIME_S = 90 * DAY_S
 LIFETIME_S_MAX = 3650 * DAY_S
+WARNING_S, SHORT_LIVED_S = 21 * DAY_S, 7 * DAY_S
 KEPT_S = 30 * DAY_S
 """How long an expired token is kept, so that the error can say why it no longer works."""
 
@@ -41,6 +42,11 @@ class ApiToken(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def id(self) -> str:
         return self.digest[:ID_DIGITS]
+
+    def needs_renewal(self, now: float) -> bool:
+        """Return whether to warn of the expiry. A short-lived token is meant to expire."""
+        lifetime_s, left_s = self.expires - self.created, self.expires - now
+        return lifetime_s > SHORT_LIVED_S and -KEPT_S < left_s <= min(WARNING_S, lifetime_s / 4)
 
 
 def digest_of(token: str) -> str:

@@ -83,6 +83,7 @@ class DaemonMetrics:
             return family
         status, view = self._pool.store.status(), self._pool.view()
         seen = PoolObservation(
+            now=time.time(),
             quorum=status.quorum,
             leader=status.leader,
             voters=len(status.voters),

@@ -230,6 +230,7 @@ async def look(
     online = api.online().keys()
     pending = {brick: count.get("entries", 0) for brick, count in heals.items()}
     return PoolObservation(
+        now=time.time(),
         quorum=status["quorum"],
         leader=status["leader"],
         voters=len(status["voters"]),

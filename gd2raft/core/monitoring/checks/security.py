@@ -14,8 +14,9 @@ from gd2raft.core.findings import (
 )
 from gd2raft.core.monitoring.observations import Facts
 from gd2raft.core.pool import feature_levels
-from gd2raft.core.security import exposure, volume_authority, volume_tls
+from gd2raft.core.security import api_tokens, exposure, volume_authority, volume_tls
 from gd2raft.core.security.rest_options import plain_http
+from gd2raft.core.wording import duration
 
 CERTIFICATE_ENDS = Code(
     "CERTIFICATE_ENDS",
@@ -25,6 +26,16 @@ CERTIFICATE_ENDS = Code(
     "gd2 volume get {volume} ssl.own-cert",
     events=Events("CERTIFICATE_ENDS", "CERTIFICATE_RENEWED"),
     remark="certificate expiring",
+)
+TOKEN_EXPIRES = Code(
+    "TOKEN_EXPIRES",
+    Severity.WARNING,
+    "An API token expires soon, or has expired in the last 30 days. The warning begins three weeks "
+    "ahead, but not before the last quarter of the token's lifetime. A token that was created for "
+    "a week or less is not reported.",
+    "Give its program a new token from `gd2 token create USER`. Then remove the old one with "
+    "`gd2 token revoke ID`.",
+    "gd2 token list",
 )
 TLS_PENDING = Code(
     "TLS_PENDING",
@@ -93,8 +104,18 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             what = f"the certificate of volume {name} on peer {host}: {condition.why}"
             yield Finding(code, what, About.VOLUME, name, peer_id, name, condition.since)
     yield from _of_keys(view)
+    yield from _of_tokens(view, facts.seen.now)
     for volume in facts.started:
         yield from _of_volume_tls(volume)
+
+
+def _of_tokens(view: model.View, now: float) -> Iterator[Finding]:
+    """Name only the id, because viewers may not read users or tokens."""
+    for token in api_tokens.all_tokens(view):
+        if token.needs_renewal(now) and api_tokens.owner(view, token):
+            span = duration(abs(token.expires - now))
+            when = f"expires in {span}" if now < token.expires else f"expired {span} ago"
+            yield Finding(TOKEN_EXPIRES.name, f"API token {token.id} {when}", About.POOL, token.id)
 
 
 def _of_keys(view: model.View) -> Iterator[Finding]:
