@@ -89,7 +89,7 @@ class Places(msgspec.Struct, frozen=True):
 
     def log_file(self, spec: BrickSpec | ServiceSpec | ProgramSpec) -> str:
         if isinstance(spec, BrickSpec):
-            return f"{self.logdir}/bricks/{_file_name(spec.brick_path)}.log"
+            return f"{self.logdir}/bricks/{brick_log_name(spec.brick_path)}"
         return f"{self.logdir}/{spec.log_file}"
 
 
@@ -332,6 +332,10 @@ def option_of(words: Sequence[str], part: str) -> str:
         if flag == "--xlator-option" and part in text:
             return text.partition(part)[2]
     return ""
+
+
+def brick_log_name(path: str) -> str:
+    return f"{_file_name(path)}.log"
 
 
 def _file_name(path: str, *, always_digest: bool = False) -> str:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import tomllib
+from pathlib import Path
+
 import pytest
 from kit import kept
 from kit.checks import make, run, settle
@@ -30,3 +34,22 @@ def test_a_start_with_a_wrong_clock_deletes_no_kept_copy(make_pool: MakePool) ->
     until(lambda: "nothing is deleted by age" in peer.log.read_text(), "the clock is doubted", 120)
     copies = (file for brick in vandal.sets[0] for file in (brick / kept.KEPT).glob("*/*/file"))
     assert [file.read_text() for file in copies] == ["data"] * 3
+
+
+def test_a_deleted_volume_leaves_no_directory_and_its_logs_expire(make_pool: MakePool) -> None:
+    pool = make_pool(2).start().form()
+    peer, settings = pool[0], tomllib.loads(pool[0].config.read_text())
+    rundir, logs = Path(settings["rundir"]), Path(settings["logdir"], "bricks")
+    for name in ("gone", "stays"):
+        pool.made(name, replica=2)
+        until((rundir / "shd" / name).exists, "the self-heal daemon has its directory")
+        peer.gd2_done("volume", "stop", name)
+    recent, stays = sorted(logs.iterdir())
+    (rotated := Path(f"{recent}.2.gz")).touch()
+    for file in (rotated, stays):
+        os.utime(file, (0, recent.stat().st_mtime - 29 * 86400))
+    peer.gd2_done("volume", "delete", "gone")
+    until(lambda: "logs of former bricks" in peer.gd2_done("events").prose, "an event records it")
+    assert sorted(logs.iterdir()) == [recent, stays]
+    until(lambda: not list(rundir.glob("*/gone")), "the directories are removed")
+    assert (rundir / "vols/stays").is_dir()

@@ -1,0 +1,82 @@
+"""Finds and removes the run directories and logs that no volume or process uses."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import time
+from collections.abc import Sequence, Set
+from pathlib import Path
+
+from gd2raft.core.glusterd.workdir import LOGDIR
+from gd2raft.extension import expiry
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.process.command_line import GLUSTER_RUN, brick_log_name
+
+SETTLE_S, LOOK_S, LOGS_KEPT_S = 2.0, 3600.0, 28 * 86400.0
+LOG = re.compile(r"(.+\.log)([.-]\d+)?(\.gz)?")
+"""A log, or one of its rotated copies."""
+
+
+async def sweep(context: FeatureContext) -> float:
+    await asyncio.sleep(SETTLE_S)  # Pid files go first, and many deletions share one pass.
+    _remove_run_directories(context)
+    directory, used = context.mounts.logdir / "bricks", _logs_in_use(context)
+    if await asyncio.to_thread(_old_logs, directory, used, time.time()):
+        now = await context.instance(expiry.Clock).trusted_now()
+        old = (
+            await asyncio.to_thread(_old_logs, directory, _logs_in_use(context), now) if now else []
+        )
+        await expiry.record(context, "logs of former bricks", await asyncio.to_thread(_remove, old))
+    return LOOK_S
+
+
+def _remove_run_directories(context: FeatureContext) -> None:
+    """Do not yield to the event loop, where a new volume of the same name could start."""
+    processes, view = context.processes, context.view()
+    used = {Path(processes.pid_file_of(key)).parent.name for key in processes.keys()}
+    for run in (context.mounts.rundir, *[Path(GLUSTER_RUN)] * context.has_glusterd_socket):
+        for directory in (*run.glob("vols/*"), *run.glob("shd/*")):
+            if directory.name not in used and view.volume(directory.name) is None:
+                with contextlib.suppress(OSError):  # It is not empty.
+                    directory.rmdir()
+
+
+def _logs_in_use(context: FeatureContext) -> set[str]:
+    """A shared process keeps the log of its first brick, even after that brick is deleted."""
+    running = map(context.processes.log_of, context.processes.keys())
+    bricks = context.view().brick_claims(context.peer_id)
+    return {*map(os.path.basename, running), *map(brick_log_name, bricks)}
+
+
+def _old_logs(directory: Path, used: Set[str], now: float) -> list[Path]:
+    found = []
+    for file in sorted(directory.glob("*")):
+        with contextlib.suppress(OSError):
+            name = LOG.fullmatch(file.name)
+            if name and name[1] not in used and now - file.lstat().st_mtime > LOGS_KEPT_S:
+                found.append(file)
+    return found
+
+
+def _remove(logs: Sequence[Path]) -> list[Path]:
+    """Remove the logs and their links in glusterd's directory, and return the removed logs."""
+    removed = []
+    for file in logs:
+        with contextlib.suppress(OSError):
+            file.unlink()
+            removed.append(file)
+            if (link := Path(LOGDIR, "bricks", file.name)).readlink() == file:
+                link.unlink()
+    return removed
+
+
+CONTROLLER = Controller(
+    name="clean-up after deleted volumes",
+    reconcile=sweep,
+    watches_own_volumes=True,
+    is_relevant=lambda _, event: event.value is None,
+)
