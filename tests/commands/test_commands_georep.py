@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -10,7 +13,8 @@ from pool_kit import Pool
 from gd2raft.core import model
 from gd2raft.core.plan import Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
-from gd2raft.features.georep import records
+from gd2raft.features.georep import ended_sessions, records
+from gd2raft.features.georep.programs.changelog_files import day_of
 
 FAR = "77777777-1111-4111-8111-111111111111"
 HOST = {"name": "far1", "peer_id": FAR, "keys": ["ssh-ed25519 " + "A" * 68]}
@@ -169,3 +173,33 @@ def test_a_check_needs_a_running_session_and_runs_once_at_a_time(pool: Pool) -> 
     pool.do("georep-pause", **ONLY)
     with pytest.raises(Refused, match="is paused"):
         pool.plan("georep-check", **ONLY)
+
+
+@pytest.mark.parametrize(("days", "deleted"), [(29, False), (31, True)])
+def test_changelogs_expire_after_a_delete_and_only_then_a_new_session_resyncs(
+    pool: Pool, tmp_path: Path, days: int, deleted: bool
+) -> None:
+    accept(pool)
+    pool.do("georep-stop", **ONLY)
+    pool.do("georep-delete", **ONLY)
+    (ended,) = model.read_all(pool.view().reader, records.ENDED, records.Ended)
+    old, recent = (day_of(str(tmp_path), ended.at + n * 86400) for n in (-400, 5))
+    for day in (old, recent):
+        day.mkdir(parents=True)
+    context = SimpleNamespace(
+        peer_id=pool.initiator,
+        view=pool.view,
+        started_volumes=lambda: [volume(pool)],
+        bricks=lambda _: [SimpleNamespace(path=str(tmp_path))],
+        store=SimpleNamespace(
+            commit=lambda commit, **_: asyncio.sleep(0, pool.commit(commit)),
+            linearizable=lambda **_: asyncio.sleep(0),
+        ),
+    )
+    asyncio.run(
+        ended_sessions.clean(context, ended_sessions.volumes(context), ended.at + days * 86400)
+    )
+    assert (old.exists(), recent.exists()) == (not deleted, True)
+    accept(pool)
+    assert bool(session(pool).position) == deleted
+    assert pool.list(records.ENDED) == []

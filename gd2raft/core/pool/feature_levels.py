@@ -78,6 +78,7 @@ Feature = Literal[
     "tcp-timeouts",
     "automatic-checks",
     "alerts",
+    "ended-sessions",
     "repair-plans",
     "kept-copies",
 ]
@@ -146,6 +147,8 @@ FEATURES: Mapping[Feature, int] = {
     "automatic-checks": 7,
     # An older daemon would send no alerts while it leads.
     "alerts": 7,
+    # An older daemon would keep the record of a deleted session when it deletes the volume.
+    "ended-sessions": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

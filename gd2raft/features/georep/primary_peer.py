@@ -13,7 +13,14 @@ from gd2raft.core.monitoring.exposition import head, sample
 from gd2raft.extension import expiry
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import content_check, monitors, progress, records, tools
+from gd2raft.features.georep import (
+    content_check,
+    ended_sessions,
+    monitors,
+    progress,
+    records,
+    tools,
+)
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.programs.changelog_files import read_mark
@@ -63,12 +70,14 @@ class PrimaryPeer:
         local = await self.write_files()
         await self._run_checks(local)
         await asyncio.gather(*map(self._context.instance(Workers).watch, local))
-        if local and time.monotonic() > self._clean_at:
+        ended = ended_sessions.volumes(self._context)
+        if (local or ended) and time.monotonic() > self._clean_at:
             self._clean_at = time.monotonic() + CLEAN_S
             if (now := await self._context.instance(expiry.Clock).trusted_now()) is not None:
                 removed = await asyncio.to_thread(remove_old_changelogs, local, now)
                 await expiry.record(self._context, "changelogs", removed)
-        return WATCH_S if local else None
+                await ended_sessions.clean(self._context, ended, now)
+        return WATCH_S if local else CLEAN_S if ended else None
 
     async def _run_checks(self, local: list[Monitor]) -> None:
         due = {(m.session.id, m.generation()): m for m in local if content_check.is_due(m)}

@@ -6,6 +6,7 @@ Keys, below features/georep/:
     checks/SESSION-ID              SiteCheck
     schedules/SESSION-ID           CheckSchedule
     resets/VOLUME/SECONDARY-ID     Reset, left by `delete reset-sync-time`
+    ended/VOLUME/SECONDARY-ID      Ended, left by `delete`
     marks/VOLUME                   Mark
     secondaries/VOLUME             Secondary, on the secondary
 """
@@ -22,6 +23,7 @@ from gd2raft.core.volumes.schedules import Schedule
 
 PREFIX = f"{model.FEATURES}georep/"
 SESSIONS, PROBLEMS, RESETS = f"{PREFIX}sessions/", f"{PREFIX}problems/", f"{PREFIX}resets/"
+ENDED = f"{PREFIX}ended/"
 MARKS, SECONDARIES = f"{PREFIX}marks/", f"{PREFIX}secondaries/"
 CHECKS, SCHEDULES = f"{PREFIX}checks/", f"{PREFIX}schedules/"
 
@@ -207,6 +209,13 @@ class Reset(Record, frozen=True, kw_only=True, omit_defaults=True):
     """The next session between the two volumes copies everything again."""
 
 
+class Ended(Record, frozen=True, kw_only=True):
+    """A deleted session, whose `keep-changelogs-days` still applies. `at` is in epoch seconds."""
+
+    at: float
+    keep_days: int
+
+
 class Mark(Record, frozen=True, kw_only=True, omit_defaults=True):
     """When indexing was enabled. gsyncd distrusts all progress marks that are older.
 
@@ -297,6 +306,7 @@ KEY_SPACES = (
     KeySpace(CHECKS, SiteCheck),
     KeySpace(SCHEDULES, CheckSchedule),
     KeySpace(RESETS, Reset),
+    KeySpace(ENDED, Ended),
     KeySpace(MARKS, Mark),
     KeySpace(SECONDARIES, Secondary),
 )

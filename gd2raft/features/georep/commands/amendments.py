@@ -36,6 +36,7 @@ def forget_volume(view: View, request: VolumeDelete, plan: Plan) -> Plan:
     name = request.volume
     resets = [key for key, _ in view.reader.list(f"{records.RESETS}{name}/")]
     keys = [k for k in (records.MARKS + name, records.SECONDARIES + name) if view.reader.get(k)]
+    keys += [key for key, _ in view.reader.list(f"{records.ENDED}{name}/")]
     sessions = [change for each in records.sessions(view, name) for change in common.removal(each)]
     return replace(plan, changes=(*plan.changes, *sessions, *map(plans.delete, keys + resets)))
 

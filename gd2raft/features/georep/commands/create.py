@@ -192,6 +192,8 @@ def _created(
     if view.reader.get(reset := f"{records.RESETS}{volume.name}/{session.secondary_id}"):
         session = replace(session, position=Position(id=ids.uuid()))
         changes += (plan.delete(reset),)
+    if view.reader.get(ended := f"{records.ENDED}{volume.name}/{session.secondary_id}"):
+        changes += (plan.delete(ended),)
     sharding.check(volume, session, receiver if feature_levels.enabled(view, "site-check") else "")
     if session.invited or records.session(view, volume.name, session.secondary_id) is None:
         # It continues from the marks of an earlier session, if the bricks have any.

@@ -1,0 +1,54 @@
+"""Keeps deleting a volume's old changelogs after its last session was deleted.
+
+Changelogs stay enabled, as with glusterd, because glusterfind or a new session may need them. A new
+session must not continue across deleted changelogs, so its reset is stored before any is deleted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from gd2raft.core import model
+from gd2raft.core.kv import Commit, Expect, Put
+from gd2raft.core.volumes.schedules import DAY_S
+from gd2raft.extension import expiry
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.georep import progress, records
+
+COMMIT_S = 10.0
+
+
+def volumes(context: FeatureContext) -> list[model.Volume]:
+    """Return this peer's started volumes that have a deleted session."""
+    ended = context.view().reader.list(records.ENDED)
+    names = {key.removeprefix(records.ENDED).partition("/")[0] for key, _ in ended}
+    return [volume for volume in context.started_volumes() if volume.name in names] if names else []
+
+
+async def clean(context: FeatureContext, ended: list[model.Volume], now: float) -> None:
+    for volume in ended:
+        await context.store.linearizable(timeout_s=COMMIT_S)  # A new session may exist.
+        if before := await _release(context, volume.name, now):
+            for brick in context.bricks(volume):
+                days = await asyncio.to_thread(progress.remove_changelogs, brick.path, before)
+                await expiry.record(context, "changelogs", days, volume.name)
+
+
+async def _release(context: FeatureContext, volume: str, now: float) -> float | None:
+    """Give up the sessions' positions if they are due, and return the time up to which to delete."""
+    view = context.view()
+    # A secondary that was promoted needs its changelogs for the way back.
+    if records.sessions(view, volume) or view.reader.get(records.SECONDARIES + volume):
+        return None
+    items = view.reader.list(f"{records.ENDED}{volume}/")
+    ended = [model.load(key, item.value, records.Ended) for key, item in items]
+    if not ended or any(not e.keep_days or now < e.at + e.keep_days * DAY_S for e in ended):
+        return None
+    resets = (records.RESETS + key.removeprefix(records.ENDED) for key, _ in items)
+    if puts := tuple(
+        Put(key, model.dump(records.Reset())) for key in resets if not view.reader.get(key)
+    ):
+        commit = Commit(tuple(Expect(key, item.modified) for key, item in items), puts)
+        if (await context.store.commit(commit, timeout_s=COMMIT_S)).outcome != "done":
+            return None
+    return now - max(each.keep_days for each in ended) * DAY_S
