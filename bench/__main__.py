@@ -71,6 +71,10 @@ BENCHMARKS = {
         "bench.georep.run",
         "Compare the set-up time, lag and idle cost of geo-replication with glusterd.",
     ),
+    "georep-speed": (
+        "bench.georep.throughput",
+        "Compare the throughput of geo-replication with an earlier release.",
+    ),
     "integrity": (
         "bench.integrity.run",
         "Check that no operation loses or corrupts data, on every volume type.",

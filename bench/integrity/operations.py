@@ -88,5 +88,12 @@ OPERATIONS = {
         _with_second_site("georep", second_site.georep),
         _with_second_site("georep-reshape", second_site.reshape),
         _with_second_site("georep-outages", second_site.outages, has_outage=True),
+        Operation(
+            "georep-power-cut",
+            second_site.power_cut,
+            pool_sizes=(PEERS, PEERS),
+            prepare=second_site.start_sshd,
+            cells_per_pool=4,
+        ),
     )
 }

@@ -89,6 +89,29 @@ def outages(cell: Cell) -> None:
     _judge_secondary(cell, "it was full")
 
 
+def power_cut(cell: Cell) -> None:
+    """Cut the power of the whole secondary as soon as the lag is 0. No limit excuses a loss."""
+    _connect(cell)
+    _cut_secondary(cell, "the first copy")
+    cell.attempt("georep", "resume", cell.volume)
+    _catch_up(cell)
+    cell.run_with_the_others()
+    cell.workload.work(CHANGES)
+    _catch_up(cell)
+    _cut_secondary(cell, "further changes")
+
+
+def _cut_secondary(cell: Cell, after: str) -> None:
+    """Judge the secondary with the session paused, because a new worker resends recent files."""
+    second = cell.pools[1]
+    peers = range(len(second.hosts))
+    cell.together(lambda: second.cut_power(peers))
+    cell.attempt("georep", "pause", cell.volume)
+    cell.together(lambda: second.boot(peers))
+    cell.together(lambda: start_sshd(second))
+    cell.judge(f"the secondary that lost power after {after}", pool=second)
+
+
 def _fill_secondary(cell: Cell) -> None:
     """Make changes while the secondary's disk is full, until health says so. Then make room."""
     second = cell.pools[1]

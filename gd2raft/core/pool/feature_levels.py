@@ -74,6 +74,7 @@ Feature = Literal[
     "directory-claims",
     "refusal-kinds",
     "brick-aliases",
+    "secondary-flush",
     "open-files",
     "tcp-timeouts",
     "automatic-checks",
@@ -139,6 +140,8 @@ FEATURES: Mapping[Feature, int] = {
     "refusal-kinds": 6,
     # A replacement keeps the old brick's name. An older daemon would give clients its path.
     "brick-aliases": 7,
+    # A secondary flushes its bricks after each batch of changes. An older daemon lacks the query.
+    "secondary-flush": 7,
     # Clients open files on the bricks at once. An older daemon would serve a different volfile.
     "open-files": 7,
     # New volumes get short timeouts. An older daemon would not exempt those that `gluster` creates.

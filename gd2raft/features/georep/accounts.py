@@ -70,7 +70,7 @@ class Accounts:
         if await asyncio.to_thread(_furnish, home, user, secondary):
             await _log_out(user)
         if secondary.user not in self._servers:
-            path, serve = home / "control.sock", partial(control.serve, self._context)
+            path, serve = home / receivers.CONTROL, partial(control.serve, self._context)
             self._servers[secondary.user] = await asyncio.start_unix_server(
                 partial(serve, home), path
             )

@@ -20,12 +20,13 @@ from gd2raft.core import model, plan
 from gd2raft.core.plan import Change, CommandError, Conflict, Refused, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.georep import changes, host_keys, keys, link, receivers, records, tools
+from gd2raft.features.georep import changes, flush, host_keys, keys, link, receivers, records, tools
 from gd2raft.features.georep.commands import common
 from gd2raft.features.georep.commands.create import Enrolled
 from gd2raft.features.georep.commands.failover import PROMOTE, GeorepPromote
 from gd2raft.features.georep.commands.invite import REVOKE, GeorepRevoke
 from gd2raft.features.georep.programs.gate import RECEIVE
+from gd2raft.features.georep.programs.receiver import FLUSH
 from gd2raft.features.georep.records import Secondary
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.queries.kind import QueryKind
@@ -45,9 +46,14 @@ async def serve(
             writer.write(f"{await receivers.start(context, home)}\n".encode())
             await writer.drain()
             return
+        answer: link.Response | flush.Flushed
         try:
-            message = msgspec.json.decode(text, type=link.Message)
-            answer = await _answer(context, home.name, role == b"session", message)
+            if role == FLUSH.encode():
+                boots = msgspec.json.decode(text, type=dict[str, str])
+                answer = await flush.run(context, _of_user(context.view(), home.name)[1], boots)
+            else:
+                message = msgspec.json.decode(text, type=link.Message)
+                answer = await _answer(context, home.name, role == b"session", message)
         except msgspec.MsgspecError:
             error = "the secondary's daemon does not understand the request"
             answer = link.Response(error=error, hint="upgrade gd2raft on the secondary")
@@ -57,13 +63,18 @@ async def serve(
         await writer.drain()
 
 
+def _of_user(view: model.View, user: str) -> tuple[Secondary, model.Volume]:
+    secondary = next((each for each in records.secondaries(view) if each.user == user), None)
+    if secondary is None or (volume := view.volume(secondary.volume)) is None:
+        raise Refused("the volume is no longer a secondary", hint="run `gd2 georep invite` there")
+    return secondary, volume
+
+
 async def _answer(
     context: FeatureContext, user: str, has_session_key: bool, message: link.Message
 ) -> link.Response:
     view = context.view()
-    secondary = next((each for each in records.secondaries(view) if each.user == user), None)
-    if secondary is None or (volume := view.volume(secondary.volume)) is None:
-        raise Refused("the volume is no longer a secondary", hint="run `gd2 georep invite` there")
+    secondary, volume = _of_user(view, user)
     if isinstance(message, link.Enrol):
         return await _enrol(context, volume, secondary, message)
     if not has_session_key or secondary.primary is None:

@@ -8,6 +8,7 @@ from gd2raft.features.georep import (
     admission,
     check_routes,
     failover,
+    flush,
     health,
     host_keys,
     monitors,
@@ -54,6 +55,7 @@ FEATURE = Feature(
     gluster_cli={**mountbroker.PROCEDURES, stock.NUMBER: stock.PROCEDURE},
     queries=(
         accounts.SYNC,
+        flush.QUERY,
         host_keys.OWN_HOST,
         primary_peer.READY,
         primary_peer.SETTLE,

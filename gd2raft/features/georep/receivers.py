@@ -18,6 +18,7 @@ READY_S = 45.0
 ISOLATE = ("unshare", "--mount", "--propagation=slave", "--pid", "--fork", "--kill-child")
 SOCKETS, JAIL = "receivers", "jail"
 """Directories in the account's home. Each receiver mounts its own tree on the second."""
+CONTROL = "control.sock"
 
 
 async def start(context: FeatureContext, home: Path) -> str:
@@ -31,6 +32,7 @@ async def start(context: FeatureContext, home: Path) -> str:
         "user": secondary.user,
         "place": str(home / JAIL),
         "socket": str(home / SOCKETS / name),
+        "control": str(home / CONTROL),
         "syncdaemon": str(tools.syncdaemon()),
         "client": [
             *("glusterfs", "-s", mounts.host, f"--volfile-server-port={mounts.port}"),

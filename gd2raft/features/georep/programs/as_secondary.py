@@ -31,7 +31,7 @@ class DataUnpickler(pickle.Unpickler):
 
 
 class Supervisor:
-    """Asks receiver.py for the two things that need more rights than the jail has."""
+    """Asks receiver.py for everything that needs more rights than the jail has."""
 
     def __init__(self, descriptor: int) -> None:
         self._file = socket.socket(fileno=descriptor).makefile("rw")
@@ -119,6 +119,7 @@ def adjust() -> None:
     patches.replace("resource.get_slv_dir_path", _entry_of_directory)
     server = patches.find("resource.Server")
     server.set_attributes = staticmethod(supervisor.set_attributes)
+    server.flush = staticmethod(lambda _gfids: supervisor.ask("flush"))
     server.open_view = staticmethod(open_view)
     keeper = kept.Keeper(Path("/view"), Path("/volume"), supervisor.unshard)
     server.keep, server.expire_kept = keeper.keep, keeper.expire

@@ -14,7 +14,7 @@ from typing import Any
 
 from . import attributes, patches
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS, Brick, gfid_of
-from .session_files import Notes
+from .session_files import Notes, printable
 from .shards import DIRECTORY
 from .transfers import GONE, OF_VOLUME, Transfers
 
@@ -36,10 +36,12 @@ class Delivery:
         """The latest operations on names, without those on shards."""
         self.on_applied: Callable[[list[Entry], list[Any]], None] = lambda *_: None
         self._server: Any = None
+        self._can_flush = True
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
-        patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_batch)
+        for engine in ("RsyncEngine", "TarSSHEngine"):
+            patches.wrap(f"primary.{engine}.syncdata_wait", self._finish_batch)
         patches.replace("primary.matching_disk_gfid", self._may_have_name)
         self.transfers.install()
 
@@ -59,7 +61,9 @@ class Delivery:
         return True
 
     def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
-        self._server = remote.server
+        if self._server is None:  # gsyncd creates three crawlers.
+            self._server = remote.server
+            self.flush()  # From now on, the secondary notices if one of its peers reboots.
         try:
             if self.has_receiver:
                 self._server.set_attributes([])
@@ -85,7 +89,28 @@ class Delivery:
         self.applied = wanted
         failures = self._call("entry_ops", wanted)
         self.on_applied(wanted, failures)
+        self.flush()  # gsyncd now records these operations as done, and would never repeat them.
         return failures
+
+    def flush(self, gfids: Iterable[str] = ()) -> None:
+        """Make the changes durable on the secondary, or raise so that the batch is repeated.
+
+        receiver.py flushes the whole volume, whereas root_gate.py can flush only the given files.
+        """
+        if not self._can_flush:
+            return
+        try:
+            for name, number in self._server.flush(sorted(gfids)) or ():
+                if number in OF_VOLUME:
+                    raise OSError(number, os.strerror(number))
+                if number not in GONE:
+                    self.skip(name, os.strerror(number))
+        except AttributeError:  # The secondary runs GlusterFS's own gsyncd, or an older gd2raft.
+            self._can_flush = False
+        except OSError as error:
+            reason = printable(error.strerror or str(error))
+            self._notes.explain(f"the secondary cannot write the changes to disk: {reason}")
+            raise
 
     def files_named(self, names: list[str]) -> dict[str, str]:
         """Return the secondary's gfid, or "", for each name that is readable and not a directory.
@@ -166,6 +191,7 @@ class Delivery:
         for start in range(0, len(gfids), BATCH_MAX):
             self._send_times(gfids[start : start + BATCH_MAX])
             self._send_attributes(gfids[start : start + BATCH_MAX])
+        self.flush(sent - set(self.transfers.failed))  # gsyncd moves its progress mark next.
         if done:
             self.transfers.finish_batch(sent)
         return done

@@ -25,6 +25,7 @@ import stat
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 from typing import Any
 
@@ -33,11 +34,16 @@ from .brick_files import BY_GFID, GFID, ROOT
 from .jail import PROGRAMS, SYNCDAEMON, Jail
 
 FIRST_CALL_S, MESSAGE_BYTES_MAX, REQUEST_BYTES_MAX = 30.0, 65536, 1 << 20
+FLUSH, FLUSH_S = "flush", 360.0
+"""The request that makes the daemon write the volume to its disks (flush.py), and its time limit."""
+RESTART_S, RETRY_S = 15.0, 1.0
+"""A failed flush is repeated for long enough that the restart of a daemon stops no worker."""
 
 
 class Receiver:
     def __init__(self, settings: dict[str, Any]) -> None:
-        self._name = settings["name"]
+        self._name, self._control = settings["name"], settings["control"]
+        self._boots: dict[str, str] = {}
         place, syncdaemon = Path(settings["place"]), Path(settings["syncdaemon"])
         self._jail = Jail(place, settings["user"], settings["client"], syncdaemon)
 
@@ -86,11 +92,31 @@ class Receiver:
                 try:
                     if request == "view":
                         self._jail.open_view()
+                    elif request == FLUSH:
+                        self._flush()
                     else:
                         self._set_attributes(*arguments)
                 except OSError as error:
                     answer = (error.errno, error.strerror)
                 print(json.dumps(answer), file=file, flush=True)
+
+    def _flush(self) -> None:
+        deadline = time.monotonic() + RESTART_S
+        while (answer := self._request_flush()).get("error"):
+            if time.monotonic() > deadline:
+                raise OSError(errno.EIO, answer["error"])
+            time.sleep(RETRY_S)
+        self._boots = answer["boots"]
+
+    def _request_flush(self) -> dict[str, Any]:
+        with socket.socket(socket.AF_UNIX) as daemon:
+            daemon.settimeout(FLUSH_S)
+            try:
+                daemon.connect(self._control)
+                daemon.sendall(f"{FLUSH} {json.dumps(self._boots)}\n".encode())
+                return dict(json.loads(daemon.makefile("rb").readline()))
+            except (OSError, ValueError):
+                return {"error": f"the daemon on {socket.gethostname()} does not answer"}
 
     def _set_attributes(self, gfid: str, wanted: dict[str, str]) -> None:
         """Give one file exactly these attributes. It is named by gfid, so no link is followed."""

@@ -67,6 +67,7 @@ class Resend:
         for path in absent:
             if is_complete() and not gfid_of(path):
                 _purge(server, path)
+        self._delivery.flush()
 
     def _records(self, server: Any, path: str, gfid: str) -> Iterator[str]:
         if status := self._brick.status(gfid):

@@ -11,6 +11,7 @@ import configparser
 import os
 import re
 import shlex
+import stat
 import sys
 from glob import glob
 from importlib import import_module
@@ -31,6 +32,22 @@ def mount_unbuffered(settings: Any) -> None:
     settings.get = with_option
 
 
+def flush(gfids: list[str]) -> list[tuple[str, int | None]]:
+    """Write these files to the bricks' disks, and return the path and number of each error.
+
+    Bricks ignore the `fsync` of a directory, so this cannot make names durable.
+    """
+    failures = []
+    for path in (f".gfid/{gfid}" for gfid in gfids):
+        try:
+            if stat.S_ISREG(os.lstat(path).st_mode):
+                with open(path, "rb", buffering=0) as file:
+                    os.fsync(file.fileno())
+        except OSError as error:
+            failures.append((path, error.errno))
+    return failures
+
+
 def run_gsyncd(words: list[str]) -> None:
     found = [path for place in PLACES for path in glob(f"{place}/glusterfs/python/syncdaemon")]
     if not found:
@@ -39,7 +56,9 @@ def run_gsyncd(words: list[str]) -> None:
     sys.path[0], sys.argv = found[0], words
     setattr(configparser.RawConfigParser, "readfp", configparser.RawConfigParser.read_file)  # noqa: B010
     mount_unbuffered(import_module("gsyncdconfig"))
-    import_module("gsyncd").main()
+    gsyncd = import_module("gsyncd")
+    import_module("resource").Server.flush = staticmethod(flush)
+    gsyncd.main()
 
 
 def main() -> None:
