@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,6 +13,8 @@ from kit.csi import MIB, SHARED, CallFailed, Driver
 from kit.machine import run_well
 from kit.pool import MakePool, open_pool
 from kit.waiting import pause, until
+
+from bench.peers.against import environment_of
 
 pytestmark = pytest.mark.real
 
@@ -174,6 +177,88 @@ def test_a_mount_outlives_the_driver_and_a_dead_one_is_replaced(driver: Driver) 
     assert (driver.publish(handle, "/run/kept") / "file").read_bytes() == DATA
     run_well(driver.machine, ["kill", "-KILL", str(*driver.clients(1))])
     driver.unpublish(handle, "/run/kept")
+
+
+def assert_memory_is_shared(first: Path, second: Path) -> None:
+    """SQLite's WAL mode keeps its index in such a map, and loses rows if there are two of them."""
+    (first / "map").write_bytes(b"old")
+    with (
+        (first / "map").open("r+b") as written,
+        (second / "map").open("rb") as read,
+        mmap.mmap(written.fileno(), 0) as one,
+        mmap.mmap(read.fileno(), 0, prot=mmap.PROT_READ) as other,
+    ):
+        assert other[:] == b"old"
+        one[:] = b"new"
+        assert other[:] == b"new"
+
+
+def test_the_pods_of_a_node_share_one_client_for_a_claim(driver: Driver) -> None:
+    handle, targets = driver.create("shared"), ["/run/first", "/run/second"]
+    with ThreadPoolExecutor() as threads:
+        assert_memory_is_shared(*threads.map(driver.publish, [handle] * 2, targets))
+    reader = driver.publish(handle, "/run/reader", readonly=True)
+    for target in targets:
+        driver.unpublish(handle, target)
+    with pytest.raises(CallFailed, match=r"FAILED_PRECONDITION.*mounted at /run/reader"):
+        driver.call("DeleteVolume", volume_id=handle)
+    assert_memory_is_shared(driver.publish(handle, "/run/first"), reader)
+    with pytest.raises(OSError, match="Read-only"):
+        (reader / "map").unlink()
+    run_well(driver.machine, ["kill", "-KILL", str(*driver.clients(1))])
+    assert_memory_is_shared(*(driver.publish(handle, target) for target in reversed(targets)))
+    for target in (*targets, "/run/reader"):
+        driver.unpublish(handle, target)
+    driver.clients(0)
+
+
+def test_only_pods_share_the_client_of_a_whole_volume(driver: Driver) -> None:
+    targets = ["/run/administrator", "/run/kubelet/pods/a", "/run/kubelet/pods/b"]
+    own, first, second = (driver.publish("gv0", target).stat().st_dev for target in targets)
+    assert own != first == second
+    for target in targets:
+        driver.unpublish("gv0", target)
+    driver.clients(0)
+
+
+@pytest.mark.long
+def test_a_new_pod_shares_the_client_that_release_0_9_0_has_started(
+    driver: Driver, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    handle = driver.create("upgraded")
+    with environment_of("0.9.0") as variables, monkeypatch.context() as patch:
+        path = f"PYTHONPATH={variables['PYTHONPATH']}"
+        patch.setattr(driver, "command", ["env", path, *driver.command])
+        driver.kill()
+        driver.start()
+        driver.publish(handle, "/run/reader", readonly=True)
+        old = driver.publish(handle, "/run/old")
+        clients = driver.clients(2)
+        driver.kill()
+    driver.start()
+    driver.publish(handle, "/run/reader", readonly=True)
+    assert_memory_is_shared(old, driver.publish(handle, "/run/new"))
+    assert driver.clients(2) == clients
+    for target in ("/run/old", "/run/new"):
+        driver.unpublish(handle, target)
+    write(driver.publish(handle, "/run/new") / "file", 1)  # The remaining client is read-only.
+    for target in ("/run/reader", "/run/new"):
+        driver.unpublish(handle, target)
+    driver.clients(0)
+
+
+def test_root_squash_is_named_before_anything_changes(driver: Driver, root: Path) -> None:
+    handle = driver.create("before")
+    (root / "csi/before/file").touch()
+    driver.pool[0].gd2_done("volume", "set", "gv0", "server.root-squash", "on")
+    try:
+        with pytest.raises(CallFailed, match=r"FAILED_PRECONDITION.*server.root-squash off"):
+            driver.create("squashed")
+        with pytest.raises(CallFailed, match=r"FAILED_PRECONDITION.*server.root-squash off"):
+            driver.call("DeleteVolume", volume_id=handle)
+    finally:
+        driver.pool[0].gd2_done("volume", "reset", "gv0", "server.root-squash")
+    assert "squashed" not in os.listdir(root / "csi") and os.listdir(root / "csi/before")
 
 
 def test_a_hung_mount_blocks_neither_other_calls_nor_its_removal(driver: Driver) -> None:

@@ -22,8 +22,8 @@ SERVICES = [s for file in (csi, registration) for s in file.DESCRIPTOR.services_
 Call = Callable[[Any], object]
 
 
-def table(peers: tuple[Endpoint, ...], driver_socket: Path) -> dict[str, Call]:
-    controller, node, release = Controller(peers), Node(peers), version("gd2raft")
+def table(peers: tuple[Endpoint, ...], kubelet: Path, driver_socket: Path) -> dict[str, Call]:
+    controller, node, release = Controller(peers), Node(peers, kubelet), version("gd2raft")
     return {
         "GetInfo": lambda _: registration.PluginInfo(
             type="CSIPlugin", name=NAME, endpoint=str(driver_socket), supported_versions=["1.0.0"]

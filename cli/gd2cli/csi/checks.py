@@ -8,7 +8,8 @@ from grpclib import GRPCError, Status
 
 from gd2cli.csi.generated import csi_pb2 as csi
 
-_busy: dict[str, int] = {}
+_busy: set[str] = set()
+_changed = threading.Condition()
 
 
 def invalid(message: str) -> GRPCError:
@@ -33,11 +34,15 @@ def unsupported(capabilities: Iterable[csi.VolumeCapability]) -> str:
 
 
 @contextmanager
-def exclusive(subject: str) -> Iterator[None]:
+def exclusive(subject: str, wait_s: float = 0.0) -> Iterator[None]:
     """Refuse other calls for this subject meanwhile, even after the caller has given up."""
-    if _busy.setdefault(subject, threading.get_ident()) != threading.get_ident():
-        raise GRPCError(Status.ABORTED, f"an earlier call for {subject} is still running")
+    with _changed:
+        if not _changed.wait_for(lambda: subject not in _busy, wait_s):
+            raise GRPCError(Status.ABORTED, f"an earlier call for {subject} is still running")
+        _busy.add(subject)
     try:
         yield
     finally:
-        del _busy[subject]
+        with _changed:
+            _busy.remove(subject)
+            _changed.notify_all()

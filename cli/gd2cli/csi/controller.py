@@ -24,6 +24,7 @@ class Controller(NamedTuple):
         limits = Limits(self.peers, request.secrets)
         with exclusive(str(handle)):
             found = limits.find(handle)
+            limits.require_root(handle.volume)
             if found and found.limit_bytes:
                 size, wanted = found.limit_bytes, request.capacity_range
                 if not wanted.required_bytes <= size <= (wanted.limit_bytes or size):
@@ -65,6 +66,10 @@ class Controller(NamedTuple):
         with exclusive(str(handle)):
             # The query also checks the credentials, which a mount does not.
             if handle.is_claim and limits.has_volume(handle.volume):
+                if used := mounts.showing(handle):
+                    message = f"{handle} is still mounted at {used[0].point}; stop its pods first"
+                    raise GRPCError(Status.FAILED_PRECONDITION, message)
+                limits.require_root(handle.volume)
                 self._remove_tree(handle)
                 limits.remove(handle)
         return csi.DeleteVolumeResponse()

@@ -5,14 +5,18 @@ import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from grpclib import GRPCError, Status
+
 from gd2cli.client import Client
 from gd2cli.csi.checks import invalid
 from gd2cli.csi.handles import Handle
 from gd2cli.problems import Problem
 from gd2cli.settings import Settings
 from gd2cli.wire import Endpoint, Tls
+from gd2raft.core.volumes.option_values import TRUE_WORDS
 
 SECRET_KEYS = ("user", "secret", "ca.crt")
+ANON_UID = "server.anonuid"
 LATEST = {"consistency": "linearizable"}  # A stale limit could make an expansion lower it.
 
 
@@ -42,8 +46,20 @@ class Limits:
         return any(v["name"] == name for v in self._client.get("volumes", query=LATEST).data)
 
     def is_sharded(self, volume: str) -> bool:
-        option = self._client.get("volumes", volume, "options", "features.shard").data
-        return option["value"].lower() in ("on", "yes", "true", "enable", "1")
+        return self._option(volume, "features.shard") in TRUE_WORDS
+
+    def require_root(self, volume: str) -> None:
+        """Refuse a volume in which the driver's mounts would lack root's rights."""
+        for name in ("server.root-squash", "server.all-squash"):
+            if self._option(volume, name) in TRUE_WORDS and self._option(volume, ANON_UID) != "0":
+                raise GRPCError(
+                    Status.FAILED_PRECONDITION,
+                    f"the driver cannot create or delete claims in volume {volume} while {name} "
+                    f"is on; run `gd2 volume set {volume} {name} off`, or use a static PV",
+                )
+
+    def _option(self, volume: str, name: str) -> str:
+        return str(self._client.get("volumes", volume, "options", name).data["value"]).lower()
 
     def find(self, handle: Handle) -> Directory | None:
         query = {"path": handle.path, **LATEST}

@@ -11,7 +11,7 @@ import signal
 import socket
 import subprocess
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -24,16 +24,27 @@ from gd2raft import mount_table
 TEMPORARY = Path("/run/gd2raft-csi")
 LOGS = Path("/var/log/glusterfs")
 CONNECT_S, MOUNT_S = 2.0, 90.0
-MS_BIND, MNT_DETACH, UMOUNT_NOFOLLOW = 4096, 2, 8
+MS_REMOUNT, MS_BIND, MNT_DETACH, UMOUNT_NOFOLLOW = 32, 4096, 2, 8
+RESTRICTIONS = {"ro": 1, "nosuid": 2, "nodev": 4, "noexec": 8}
+"""The options in which the mounts of one client can differ, with their flags for mount(2)."""
 _libc = ctypes.CDLL(None, use_errno=True)
+
+
+@contextmanager
+def temporary() -> Iterator[str]:
+    """Yield an empty directory, and remove it afterwards with whatever is mounted on it."""
+    path = tempfile.mkdtemp(dir=TEMPORARY)
+    try:
+        yield path
+    finally:
+        remove(path)
 
 
 @contextmanager
 def opened(peers: Sequence[Endpoint], handle: Handle, options: Sequence[str] = ()) -> Iterator[str]:
     """Start a client, and yield a path that keeps meaning the handle's directory."""
     with ExitStack() as stack:
-        path = tempfile.mkdtemp(dir=TEMPORARY)
-        stack.callback(remove, path)
+        path = stack.enter_context(temporary())
         _mount(peers, handle.volume, path, options)
         for name in (".", *handle.parts):
             try:  # A pod could have replaced a directory with a link to the node's own files.
@@ -90,8 +101,24 @@ def shows(mount: mount_table.Mount, handle: Handle) -> bool:
     return mount.source.endswith(f":/{handle.volume}") and mount.root == handle.path
 
 
+def showing(handle: Handle) -> list[mount_table.Mount]:
+    """Return this node's mounts of the handle, without the driver's temporary ones."""
+    found = (mount for mount in mount_table.mounts() if shows(mount, handle))
+    return [mount for mount in found if Path(mount.point).parent != TEMPORARY]
+
+
 def bind(directory: str, point: str) -> None:
-    if _libc.mount(directory.encode(), os.fsencode(point), None, ctypes.c_ulong(MS_BIND), None):
+    _call_mount(directory, point, MS_BIND)
+
+
+def restrict(point: str, options: Collection[str]) -> None:
+    """Give one mount exactly the RESTRICTIONS among these options. Its later binds inherit them."""
+    flags = sum(flag for name, flag in RESTRICTIONS.items() if name in options)
+    _call_mount("", point, MS_REMOUNT | MS_BIND | flags)
+
+
+def _call_mount(source: str, point: str, flags: int) -> None:
+    if _libc.mount(os.fsencode(source), os.fsencode(point), None, ctypes.c_ulong(flags), None):
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), point)
 
 

@@ -1,7 +1,13 @@
-"""The CSI node calls. Each target path gets its own GlusterFS client."""
+"""The CSI node calls.
+
+All target paths of a handle are binds of one GlusterFS client, so that the pods of a node share one
+page cache. The client is found in the mount table and not through NodeStageVolume, which also covers
+the target paths that an earlier release has published.
+"""
 
 import os
-from contextlib import nullcontext
+from contextlib import suppress
+from pathlib import Path
 from typing import NamedTuple
 
 from grpclib import GRPCError, Status
@@ -19,6 +25,7 @@ STAT_S = 50.0  # A client waits 42 s for a silent brick.
 
 class Node(NamedTuple):
     peers: tuple[Endpoint, ...]
+    kubelet: Path
 
     def publish(self, request: csi.NodePublishVolumeRequest) -> csi.NodePublishVolumeResponse:
         handle, target = handles.parse(request.volume_id), _target(request.target_path)
@@ -26,25 +33,43 @@ class Node(NamedTuple):
             raise invalid(reason)
         mode = request.volume_capability.access_mode.mode
         options = list(request.volume_capability.mount.mount_flags)
-        options += ["ro"] if request.readonly or mode in READERS else []
-        single = mode == Mode.SINGLE_NODE_SINGLE_WRITER
-        with exclusive(target), exclusive(str(handle)) if single else nullcontext():
+        options += ["ro"] if mode in READERS else []
+        read_only = request.readonly or _read_only(",".join(options))
+        with exclusive(target), exclusive(str(handle), mounts.MOUNT_S):
             if mount := mounts.at(target):
-                same_mode = _read_only(mount.options) == _read_only(",".join(options))
-                if not (mounts.shows(mount, handle) and same_mode):
+                if not (mounts.shows(mount, handle) and _read_only(mount.options) == read_only):
                     raise GRPCError(Status.ALREADY_EXISTS, f"{target} has a different mount")
-            elif single and any(_publishes(each, handle) for each in mount_table.mounts()):
+            elif mode == Mode.SINGLE_NODE_SINGLE_WRITER and self._published(handle):
                 raise GRPCError(Status.FAILED_PRECONDITION, f"another pod is using {handle}")
             if not (mount and _usage(target)):
-                self._mount(handle, target, options)
+                self._mount(handle, target, options, read_only)
         return csi.NodePublishVolumeResponse()
 
-    def _mount(self, handle: handles.Handle, target: str, options: list[str]) -> None:
-        # A dead mount stays until its replacement works, so no pod sees the directory below it.
+    def _published(self, handle: handles.Handle) -> list[mount_table.Mount]:
+        """Return the pods' mounts of a handle, with the writable ones first.
+
+        Outside the kubelet's directory, a whole volume or another pool's is the administrator's.
+        """
+        servers = tuple(f"{peer.host}:" for peer in self.peers)
+        found = (
+            mount
+            for mount in mounts.showing(handle)
+            if Path(mount.point).is_relative_to(self.kubelet.resolve())
+            or (handle.parts and mount.source.startswith(servers))
+        )
+        return sorted(found, key=lambda mount: _read_only(mount.options))
+
+    def _mount(
+        self, handle: handles.Handle, target: str, options: list[str], read_only: bool
+    ) -> None:
+        for mount in self._published(handle):
+            with suppress(FileNotFoundError):  # The other pod has just been removed.
+                if _attach(mount.point, handle, target, read_only):
+                    return
         with mounts.opened(self.peers, handle, options) as directory:
-            mounts.remove(target)
-            os.makedirs(target, 0o750)
-            mounts.bind(directory, target)
+            if not _attach(directory, handle, target, read_only):
+                message = f"the new mount of {handle} does not work; check `gd2 health`"
+                raise GRPCError(Status.UNAVAILABLE, message)
 
     def unpublish(self, request: csi.NodeUnpublishVolumeRequest) -> csi.NodeUnpublishVolumeResponse:
         require(request, "volume_id")
@@ -76,9 +101,21 @@ def _read_only(options: str) -> bool:
     return "ro" in options.split(",")
 
 
-def _publishes(mount: mount_table.Mount, handle: handles.Handle) -> bool:
-    """Ignore whole volumes, which the administrator or another call may also have mounted."""
-    return bool(handle.parts) and mounts.shows(mount, handle)
+def _attach(directory: str, handle: handles.Handle, target: str, read_only: bool) -> bool:
+    """Bind a directory to the target, unless its client is gone, dead or too restricted."""
+    with mounts.temporary() as draft:
+        mounts.bind(directory, draft)
+        if not ((mount := mounts.at(draft)) and mounts.shows(mount, handle) and _usage(draft)):
+            return False
+        options = set(mount.options.split(","))
+        mounts.restrict(draft, options | {"ro"} if read_only else options - {"ro"})
+        if not (mount := mounts.at(draft)) or _read_only(mount.options) != read_only:
+            return False  # The client itself is read-only.
+        # A dead mount stays until its replacement works, so no pod sees the directory below it.
+        mounts.remove(target)
+        os.makedirs(target, 0o750)
+        mounts.bind(draft, target)
+    return True
 
 
 def _usage(path: str) -> csi.VolumeUsage | None:

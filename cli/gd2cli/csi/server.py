@@ -52,7 +52,7 @@ def run(peers: tuple[Endpoint, ...], kubelet: Path) -> None:
 
 async def _serve(peers: tuple[Endpoint, ...], kubelet: Path) -> None:
     driver = kubelet / "plugins" / calls.NAME / "csi.sock"
-    services = _Services(calls.table(peers, driver))
+    services = _Services(calls.table(peers, kubelet, driver))
     for path in (driver, kubelet / "plugins_registry" / f"{calls.NAME}-reg.sock"):
         path.parent.mkdir(parents=True, exist_ok=True)
         await Server([services]).start(path=str(path))
