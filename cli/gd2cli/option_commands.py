@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from gd2cli.problems import NOT_FOUND, Problem
+from gd2cli.problems import NOT_FOUND, Problem, clean
 from gd2cli.spec import Spec
 from gd2cli.tables import Paint, table
+from gd2cli.volume_text import mount_options
 from gd2cli.words import Grammar, Parsed, Word, WordError, check_word, suggestion
 
 if TYPE_CHECKING:
@@ -48,7 +49,13 @@ def set_group(session: Session, name: str, rest: Sequence[str]) -> None:
             "a volume name and one option group name are needed", "gd2 volume set VOLUME group NAME"
         )
     answer = session.write("POST", "volumes", name, "options", body={"group": rest[0]})
-    session.show(answer, lambda _: f"volume set: group {rest[0]} was applied to {name}")
+    applied = f"volume set: group {rest[0]} was applied to {name}"
+    session.show(answer, lambda volume: applied + mount_advice(volume))
+
+
+def mount_advice(volume: dict[str, Any]) -> str:
+    needed = clean(mount_options(volume))
+    return f"\nMount the volume again on every client, with -o {needed}" if needed else ""
 
 
 def pairs(words: Sequence[str]) -> dict[str, str]:

@@ -38,10 +38,16 @@ def volume_text(volume: dict[str, Any], paint: Paint) -> str:
             for i, b in enumerate(bricks, 1)
         ),
         *([f"Thin-arbiter-path: {thin}"] if thin else []),
+        *([f"Mount options: {needed}"] if (needed := mount_options(volume)) else []),
         "Options Reconfigured:",
         *(f"{name}: {value}" for name, value in volume["options"].items()),
     ]
     return "\n".join([*map(clean, before), status, *map(clean, after)])
+
+
+def mount_options(volume: dict[str, Any]) -> str:
+    """Format the options that a volume's mounts need, for `mount -o`."""
+    return ",".join(f"{name}={value}" for name, value in volume.get("mount-options", {}).items())
 
 
 def brick_count(volume: dict[str, Any]) -> str:

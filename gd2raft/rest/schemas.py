@@ -14,6 +14,7 @@ from gd2raft.core import model
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices
+from gd2raft.core.volumes import multi_client
 from gd2raft.core.volumes.availability import usable
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
@@ -128,7 +129,10 @@ class SubvolumeInfo(Shape, frozen=True, kw_only=True):
 
 
 class VolumeInfo(Shape, frozen=True, kw_only=True):
-    """A volume. `capacity` is the requested size, or 0 if the bricks were given explicitly."""
+    """A volume. `capacity` is the requested size, or 0 if the bricks were given explicitly.
+
+    `mount-options` are the options that every mount of this volume needs, if it needs any.
+    """
 
     id: str
     name: str
@@ -146,6 +150,7 @@ class VolumeInfo(Shape, frozen=True, kw_only=True):
     metadata: dict[str, str]
     snap_list: list[str] = []
     capacity: int = 0
+    mount_options: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
 
 
 class VolumeStatus(Shape, frozen=True, kw_only=True):
@@ -343,6 +348,7 @@ def volume_info(view: model.View, volume: model.Volume) -> VolumeInfo:
         metadata=volume.metadata,
         snap_list=view.snapshot_names(volume.name),
         capacity=volume.capacity,
+        mount_options=multi_client.mount_options(volume.options) or msgspec.UNSET,
     )
 
 

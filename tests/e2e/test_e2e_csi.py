@@ -247,6 +247,19 @@ def test_a_new_pod_shares_the_client_that_release_0_9_0_has_started(
     driver.clients(0)
 
 
+def test_a_volume_for_several_clients_gets_its_mount_options(driver: Driver) -> None:
+    driver.pool.made("locked")
+    driver.pool[0].gd2_done("volume", "set", "locked", "group", "multi-client-locking")
+    for flags, mode in (([], "enable"), (["direct-io-mode=disable"], "disable")):
+        capability = SHARED | {"mount": {"mount_flags": flags}}
+        driver.publish("locked", "/run/locked", volume_capability=capability)
+        driver.clients(1)
+        (arguments,) = driver.machine.gluster_processes().values()
+        assert {f"--direct-io-mode={mode}", "--attribute-timeout=0"} <= set(arguments)
+        driver.unpublish("locked", "/run/locked")
+        driver.clients(0)
+
+
 def test_root_squash_is_named_before_anything_changes(driver: Driver, root: Path) -> None:
     handle = driver.create("before")
     (root / "csi/before/file").touch()

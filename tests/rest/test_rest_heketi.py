@@ -143,6 +143,21 @@ def test_only_a_pool_of_one_peer_can_be_deleted_as_a_cluster(rest: Rest) -> None
     assert get(rest, "/clusters") == {"clusters": [CLUSTER]}
 
 
+def test_a_volume_for_several_clients_lists_its_mount_options(rest: Rest) -> None:
+    equipped(rest)
+    path = f"/volumes/{hex_of(make_volume(rest).id)}"
+
+    def needed_after(**body: object) -> dict[str, str]:
+        needed = rest.ask("POST", "/v1/volumes/v1/options", body).json.get("mount-options", {})
+        listed = get(rest, path)["mount"]["glusterfs"]["options"]
+        assert listed.pop("backup-volfile-servers") and listed == needed
+        return needed
+
+    assert needed_after(group="db-workload", options={"performance.open-behind": "off"}) == {}
+    assert needed_after(group="multi-client-locking")["direct-io-mode"] == "enable"
+    assert needed_after(options={"performance.write-behind": "on"}) == {}
+
+
 def test_a_node_shows_its_devices_and_a_volume_its_bricks(rest: Rest) -> None:
     ids = equipped(rest)
     volume = make_volume(rest)

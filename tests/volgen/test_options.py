@@ -527,6 +527,7 @@ def test_every_option_in_a_group_exists_and_accepts_its_value() -> None:
         "samba",
         "nl-cache",
         "distributed-virt",
+        "multi-client-locking",
     } == groups.keys()
     for options in groups.values():
         for name, value in options.items():

@@ -7,6 +7,7 @@ The driver therefore mounts a volume's root temporarily. The client exits with i
 import ctypes
 import errno
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from grpclib import GRPCError, Status
 from gd2cli.csi.handles import Handle
 from gd2cli.wire import Endpoint
 from gd2raft import mount_table
+from gd2raft.core.volumes import multi_client
 
 TEMPORARY = Path("/run/gd2raft-csi")
 LOGS = Path("/var/log/glusterfs")
@@ -46,6 +48,9 @@ def opened(peers: Sequence[Endpoint], handle: Handle, options: Sequence[str] = (
     with ExitStack() as stack:
         path = stack.enter_context(temporary())
         _mount(peers, handle.volume, path, options)
+        if needed := _needed_options(path, handle.volume):
+            path = stack.enter_context(temporary())
+            _mount(peers, handle.volume, path, [*needed, *options])
         for name in (".", *handle.parts):
             try:  # A pod could have replaced a directory with a link to the node's own files.
                 descriptor = os.open(f"{path}/{name}", os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW)
@@ -68,6 +73,18 @@ def _mount(peers: Sequence[Endpoint], volume: str, point: str, options: Sequence
     if done.returncode or not at(point):  # `mount` can exit with 0 without mounting.
         message = f"cannot mount volume {volume}; check that it is started: {done.stdout}"
         raise GRPCError(Status.UNAVAILABLE, message)
+
+
+def _needed_options(point: str, volume: str) -> list[str]:
+    """Derive a volume's mount options from a client's graph, as a node has no credentials."""
+    graph = Path(point, ".meta/graphs/active")
+    xlators = os.listdir(graph)
+    caches = multi_client.CACHES.items()
+    options = {name: "off" for name, xlator in caches if f"{volume}-{xlator}" not in xlators}
+    client = next(name for name in xlators if re.search(r"-client-\d+$", name))
+    if "strict-locks" in os.listdir(settings := graph / client / "options"):
+        options[multi_client.STRICT_LOCKS] = (settings / "strict-locks").read_text().strip()
+    return [f"{name}={value}" for name, value in multi_client.mount_options(options).items()]
 
 
 def _answers(peer: Endpoint) -> bool:

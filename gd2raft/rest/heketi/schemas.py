@@ -16,6 +16,7 @@ from gd2raft.core import model
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.storage import devices, disk_copies, heketi
 from gd2raft.core.storage.devices import hex_of
+from gd2raft.core.volumes import multi_client
 
 KIB, GIB = 1 << 10, 1 << 30
 MANAGE = "heketi.manage"
@@ -323,7 +324,10 @@ def volume(view: model.View, found: model.Volume, cluster_id: str) -> Volume:
             glusterfs=GlusterMount(
                 hosts=hosts,
                 device=f"{hosts[0]}:{found.name}",
-                options={"backup-volfile-servers": ",".join(hosts[1:])},
+                options={
+                    "backup-volfile-servers": ",".join(hosts[1:]),
+                    **multi_client.mount_options(found.options),
+                },
             )
         ),
         bricks=[brick(found, each) for each in found.bricks()],

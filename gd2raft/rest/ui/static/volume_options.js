@@ -10,7 +10,9 @@ const BACKUP_SERVERS = 2;
 export function mounting(volume) {
   const [first, ...others] = new Set(volume.subvols.flatMap((s) => s.bricks.map((b) => b.host)));
   const backups = others.filter((host) => !host.includes(":")).slice(0, BACKUP_SERVERS); // The list is separated by colons.
-  const option = backups.length ? ` -o backup-volfile-servers=${backups.join(":")}` : "";
+  const needed = Object.entries(volume["mount-options"] ?? {}).map(([name, value]) => `${name}=${value}`);
+  if (backups.length) needed.push(`backup-volfile-servers=${backups.join(":")}`);
+  const option = needed.length ? ` -o ${needed.join(",")}` : "";
   return card("Mount", command(`mkdir -p /mnt/${volume.name} && mount -t glusterfs${option} ${first}:/${volume.name} /mnt/${volume.name}`));
 }
 
