@@ -192,6 +192,7 @@ class DaemonApi:
         return PeerReports(
             full_disks=frozenset(full | {self.peer_id} if status.disk_full else full),
             notices=[{"code": code, "peer": peer, "what": what} for code, peer, what in found],
+            silent=frozenset(others).difference(states),
         )
 
     # Extensions can reach these two released methods through `Call.api`.

@@ -110,6 +110,7 @@ class PeerReports(msgspec.Struct, frozen=True, kw_only=True):
     full_disks: frozenset[str]
     """The ids of the voters, and of this peer, if the disk of their log is full."""
     notices: Sequence[Mapping[str, str]]
+    silent: frozenset[str] = frozenset()  # The peers that were queried and did not answer.
     """Each notice has the keys `code` (as in `gd2 health`), `peer` and `what`."""
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import signal
+import sys
 from pathlib import Path
 
 import pytest
@@ -122,3 +123,40 @@ def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: Ma
     until(lambda: not pool[0].get("/v1/volumes/v/check")["due"], "the check has ended", 120)
     status = pool[0].gd2_done("volume", "check", "v", "status", "--wait").out
     assert "This run started automatically after the outage." in status
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("program", ["git", "sqlite"])
+def test_a_commit_survives_the_shutdown_of_one_file_system_that_lacks_wsync(
+    make_pool: MakePool, program: str
+) -> None:
+    pool = make_pool(3, "namespaces")
+    peer, image = pool[0], pool[0].directory / "image"
+    mount = f"mount --mkdir -o loop,nouuid {image} {peer.bricks}"
+    shell(peer, f"truncate -s 320M {image}; mkfs.xfs -q {image}; {mount}")
+    pool.start().form().made("v", replica=3)
+    pool.online("v")
+    git = "git -c core.fsync=all -c user.name=n -c user.email=n@example.org"
+    sql = f"{sys.executable} -c 'import sqlite3, sys; sqlite3.connect(\"db\").executescript(sys.argv[1])'"
+    commit, verify = {
+        "git": (
+            f"git init --template=; touch f; {git} add f; {git} commit -m one",
+            f"git fsck; git show HEAD:f; {git} commit --allow-empty -m two",
+        ),
+        "sqlite": (f"{sql} 'create table s (n); create table t (n)'", f"{sql} 'select * from t'"),
+    }[program]
+    cut = f"xfs_io -x -c shutdown {peer.bricks}"
+    shell(peer, f"cd {pool.mount('v').target}; {commit}; {cut}")
+    crash(peer)
+    pool.mounts[0].detach()
+    until(lambda: not peer.machine.run(["umount", str(peer.bricks)]).returncode, "it is unmounted")
+    shell(peer, mount)
+    until(lambda: "PEER_OFFLINE" in findings(pool[1]), "the pool has noticed the crash")
+    peer.start()
+    try:
+        until(lambda: pool[1].get("/v1/health")["healthy"], "the pool is healthy", 120, every=0.2)
+    finally:
+        print(report := pool[1].get("/v1/volumes/v/check"))
+    assert (report["cause"], report["result"]) == ("crash", "consistent")
+    assert "without wsync" in findings(pool[1])["NAMES_NOT_DURABLE"]["what"]
+    shell(peer, f"cd {pool.mount('v').target}; {verify}")

@@ -6,9 +6,9 @@ from rest_kit import OTHER, PEER, Rest
 
 from gd2raft.core import model
 from gd2raft.core.findings import ASKED_MAX, BY_NAME
-from gd2raft.core.monitoring.conditions import MACHINE, Condition, Conditions, key_of
+from gd2raft.core.monitoring.conditions import MACHINE, POOL, Condition, Conditions, key_of
 from gd2raft.core.security.rest_options import PLAIN_HTTP
-from gd2raft.rest.backend import BrickFacts
+from gd2raft.rest.backend import BrickFacts, PeerReports
 
 
 def health(rest: Rest) -> dict:
@@ -125,3 +125,18 @@ def test_a_consequence_names_its_cause_unless_only_the_cause_is_muted(rest: Rest
     assert rest.ask("POST", "/v1/health/mutes/BRICK_OFFLINE").status == 204
     assert [f["cause"] for f in health(rest)["findings"]] == [""]
     assert health(rest)["volume-states"] == {"v1": {"state": "unavailable", "remark": ""}}
+
+
+def test_health_waits_for_the_report_of_a_peer_that_has_just_returned(rest: Rest, monkeypatch):
+    crashed = {"code": "CHECK_PENDING", "peer": OTHER, "what": "it has crashed"}
+    slow = PeerReports(full_disks=frozenset(), notices=[], silent=frozenset({OTHER}))
+    answers = [slow, slow, PeerReports(full_disks=frozenset(), notices=[crashed])]
+
+    async def peer_reports() -> PeerReports:
+        return answers.pop(0)
+
+    monkeypatch.setattr(rest.api, "peer_reports", peer_reports)
+    assert health(rest)["healthy"], "another peer that is slow delays nothing"
+    was_offline = Conditions(found=(Condition(code="PEER_OFFLINE", name=OTHER),))
+    rest.do(lambda: rest.api.put(key_of(POOL), was_offline))
+    assert [each["code"] for each in health(rest)["findings"]] == ["CHECK_PENDING"]

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
 from gd2raft.core.events import Event
 from gd2raft.core.findings import Finding, Severity, catalog
-from gd2raft.core.monitoring import feature_checks, two_servers
+from gd2raft.core.monitoring import conditions, feature_checks, two_servers
 from gd2raft.core.monitoring.checks import (
     bricks,
     machine,
@@ -28,6 +28,7 @@ from gd2raft.core.monitoring.observations import StoredConditions, facts_of
 _CHECKS = (pool, machine, bricks, volumes, storage, operations, security)
 NOTICED_S = 10.0
 """Time within which a peer stores HEAL_PENDING after a brick was marked for healing."""
+RETURNED_S = 30.0
 Said = StoredConditions
 """The released name of this type."""
 
@@ -58,8 +59,8 @@ def reset_bricks(view: model.View) -> list[str]:
 
 def healing_volumes(view: model.View) -> list[model.Volume]:
     """Return the volumes that have a brick with pending heals."""
-    conditions = (c for peer in of_peers(view).values() for c in peer.found)
-    names = {condition.volume for condition in conditions if condition.code == "HEAL_PENDING"}
+    found = (c for peer in of_peers(view).values() for c in peer.found)
+    names = {condition.volume for condition in found if condition.code == "HEAL_PENDING"}
     return list(filter(None, map(view.volume, sorted(names))))
 
 
@@ -75,15 +76,26 @@ def just_emptied_volumes(view: model.View, now: float) -> list[model.Volume]:
     Their peers need a moment to store HEAL_PENDING, so the caller must query their heal indices.
     """
     names = set()
-    for key, item in sorted(view.reader.list(model.EVENTS), key=lambda pair: -pair[1].created):
-        event = model.load(key, item.value, Event)
-        if abs(now - event.at) > NOTICED_S:
-            break
+    for event in _events_within(view, now, NOTICED_S):
         more_copies = event.name == "VOLUME_ADD_BRICK" and "replica" in event.data
         if more_copies or event.name in ("BRICK_REPLACE", "BRICK_RESET_COMMIT"):
             names.add(event.volume)
     volumes = filter(None, map(view.volume, sorted(names)))
     return [volume for volume in volumes if volume.state is model.VolumeState.STARTED]
+
+
+def just_returned_peers(view: model.View, now: float) -> set[str]:
+    """Return the ids of the peers that are recorded as offline, or were so a moment ago."""
+    peers = {condition.name for condition in conditions.stored(view, POOL).found}
+    events = _events_within(view, now, RETURNED_S)
+    return peers | {str(event.data.get("uuid")) for event in events if event.name == "PEER_CONNECT"}
+
+
+def _events_within(view: model.View, now: float, seconds: float) -> Iterator[Event]:
+    for key, item in sorted(view.reader.list(model.EVENTS), key=lambda pair: -pair[1].created):
+        if abs(now - (event := model.load(key, item.value, Event)).at) > seconds:
+            return
+        yield event
 
 
 def _dated(finding: Finding, stored: StoredConditions) -> Finding:

@@ -19,6 +19,7 @@ from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObser
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
+from gd2raft.rest.backend import PeerReports
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
 from gd2raft.rest.reply import Reply
@@ -30,6 +31,7 @@ SAY_THEMSELVES = 2
 """The feature level from which daemons record their own problems in core.conditions."""
 HEALING_ASKED_MAX, COUNT_S = 20, 2.0
 """Heal progress is shown for this many volumes, if their peers answer within this time."""
+RETURNED_PATIENCE_S, ASK_AGAIN_S = 4.0, 0.1
 ROUTES = Routes()
 
 
@@ -218,6 +220,7 @@ async def look(
     asked = volumes_to_ask_for(view)
     emptied = health_checks.just_emptied_volumes(view, time.time())
     unsettled = health_checks.replicated_volumes(view, api.online().keys()) if booting else []
+    online_before = set(api.online())
     reports, failing, heals, facts = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
@@ -227,6 +230,7 @@ async def look(
     down = {
         brick: fact.error for found in facts for brick, fact in found.items() if not fact.online
     }
+    reports = await _with_returned_peers(call, reports, online_before)
     online = api.online().keys()
     pending = {brick: count.get("entries", 0) for brick, count in heals.items()}
     return PoolObservation(
@@ -246,6 +250,21 @@ async def look(
         new_sources={b.id for volume in emptied for b in volume.bricks() if pending.get(b.id)},
         interrupted={brick for brick, count in heals.items() if count.get("interrupted")},
     )
+
+
+async def _with_returned_peers(call: Call, reports: PeerReports, asked: set[str]) -> PeerReports:
+    """Query again while a peer that has just returned is unheard, as only it knows of its crash."""
+    deadline = time.monotonic() + RETURNED_PATIENCE_S
+    while (
+        time.monotonic() < deadline and len(online := set(call.api.online())) <= findings.ASKED_MAX
+    ):
+        if silent := online & reports.silent:
+            silent &= health_checks.just_returned_peers(call.view(), time.time())
+        if online <= asked and not silent:
+            break
+        await asyncio.sleep(ASK_AGAIN_S)
+        asked, reports = online, await call.api.peer_reports()
+    return reports
 
 
 def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
