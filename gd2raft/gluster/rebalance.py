@@ -30,6 +30,7 @@ from gd2raft.core.volumes.jobs import Job, Kind, Phase, Progress, Status
 from gd2raft.core.wording import some
 from gd2raft.gluster.brick_readiness import WAIT_S as BRICKS_WAIT_S
 from gd2raft.gluster.brick_readiness import BrickReadiness
+from gd2raft.gluster.half_moved import HalfMoved
 from gd2raft.gluster.rebalance_notes import Notes
 from gd2raft.gluster.rebalance_process import (
     Run,
@@ -104,6 +105,7 @@ class Rebalances:
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._brick_readiness = BrickReadiness(changed)
         self._runs: dict[str, Run] = {}  # by volume
+        self.half_moved: HalfMoved | None = None
 
     async def close(self) -> None:
         for timer in self._timers.values():
@@ -155,7 +157,13 @@ class Rebalances:
                 "pausing a rebalance while bricks are offline", volume=job.volume, bricks=bricks
             )
             self._notes.keep(job, msgspec.structs.replace(note, paused=True))
+        elif not note.paused and self._may_have_died_unseen(job):
+            self._notes.keep(job, msgspec.structs.replace(note, paused=True))
         return self._notes.of(job).paused
+
+    def _may_have_died_unseen(self, job: Job) -> bool:
+        has_run = job.volume in self._runs or self._processes.status(key_of(job.volume)).pid
+        return not has_run and self.half_moved is not None and self.half_moved.may_have_missed(job)
 
     def _clients_learn_s(self, volume: str) -> float:
         """Return the seconds until clients have loaded the new layout, or 0 if they have."""
@@ -362,13 +370,19 @@ class Rebalances:
                 troubled_at = time.monotonic()
             elif time.monotonic() >= troubled_at + CLIENTS_LEARN_S:
                 log.info("continuing a rebalance, as all bricks are online", volume=job.volume)
-                self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), paused=False))
+                found = await self.half_moved.search(job) if self.half_moved else set()
+                note = self._notes.of(job)
+                flagged = tuple(found.union(note.flagged))
+                self._notes.keep(job, msgspec.structs.replace(note, paused=False, flagged=flagged))
                 self._brick_readiness.forget(job.volume)
                 self._changed(job.volume)
             await asyncio.sleep(RETRY_S)
 
     async def _report(self, job: Job, result: Progress) -> None:
         """Commit this peer's final result to the store. Raises StoreError."""
+        if self.half_moved and (flagged := self._notes.of(job).flagged):
+            await self.half_moved.restore(job, flagged)
+            self._notes.keep(job, msgspec.structs.replace(self._notes.of(job), flagged=()))
         key, store = jobs.job_key(job.id), self._membership.store
         if (item := store.get(key)) is not None:
             put = Put(jobs.result_key(job.id, self._membership.peer_id), model.dump(result))
@@ -397,7 +411,7 @@ class Rebalances:
             await self._command(job.volume, STOP)
 
     def _end_stalled(self, job: Job, stalls: StallWatch) -> None:
-        """Kill a process that hangs, and so cannot obey STOP. The supervisor starts another one."""
+        """Kill a process that hangs, and so cannot obey STOP. The job continues after a pause."""
         volume, note = job.volume, self._notes.of(job)
         run = self._runs.get(volume)
         if run and run.pid == self._processes.status(key_of(volume)).pid and stalls.is_stalled(run):
@@ -408,7 +422,9 @@ class Rebalances:
                 pid=run.pid,
             )
             self._processes.signal(key_of(volume), signal.SIGKILL)
-            self._notes.keep(job, msgspec.structs.replace(note, stalls=note.stalls + 1))
+            self._notes.keep(
+                job, msgspec.structs.replace(note, stalls=note.stalls + 1, paused=True)
+            )
             self._changed(volume)
 
     def wake(self, volume: str) -> None:

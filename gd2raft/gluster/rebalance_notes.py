@@ -9,6 +9,7 @@ import structlog
 
 from gd2raft.core.volumes.jobs import Job, Progress, Status
 from gd2raft.durable_files import write_atomically
+from gd2raft.gluster.half_moved import Flagged
 
 log = structlog.get_logger("rebalance")
 
@@ -20,7 +21,7 @@ class Note(msgspec.Struct, frozen=True):
     process that was queried last. `failed_runs` counts the processes that failed or listed the
     wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
     stopped, or not started, because a brick is offline. `stalls` counts the processes that were
-    killed because they made no progress.
+    killed because they made no progress. `flagged` lists the files whose move may have been cut off.
     """
 
     job: str
@@ -32,6 +33,7 @@ class Note(msgspec.Struct, frozen=True):
     misled: int = 0
     paused: bool = False
     stalls: int = 0
+    flagged: tuple[Flagged, ...] = ()
 
 
 class Notes:

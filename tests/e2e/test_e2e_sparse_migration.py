@@ -29,6 +29,5 @@ def test_a_sparse_file_whose_data_ends_later_on_another_replica_is_moved(make_po
     until(lambda: pool[0].gd2("-y", *removal, "commit").code == 0, "all files move", 600, every=5)
     assert "restarting a rebalance process" in pool[0].log.read_text()
     files = (pool.mount("v").path).glob("image*")
-    # GlusterFS leaves the setgid and sticky bits on files whose move was cut off, as the manual says.
-    found = {file.name: (file.stat().st_mode & 0o777, file.read_bytes()) for file in files}
+    found = {file.name: (file.stat().st_mode & 0o7777, file.read_bytes()) for file in files}
     assert found == dict.fromkeys(names, (0o644, data.ljust(SIZE, b"\0")))

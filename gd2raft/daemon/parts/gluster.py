@@ -19,6 +19,7 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster.generations.counter import Counter
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.gate import Gate
+from gd2raft.gluster.half_moved import HalfMoved
 from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
@@ -96,6 +97,7 @@ class GlusterParts:
             certificates=VolumeTls(config.state, pool),
             global_threading=config.globalthreading,
         )
+        self.gluster.rebalances.half_moved = HalfMoved(self.context)
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )
