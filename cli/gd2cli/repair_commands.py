@@ -1,4 +1,4 @@
-"""gd2 volume replace-brick and reset-brick: replace a lost brick, or service a brick's disk."""
+"""gd2 volume replace-brick, reset-brick and isolate-brick, for a brick with a faulty disk."""
 
 from __future__ import annotations
 
@@ -125,7 +125,34 @@ def _trust(session: Session, name: str, brick: str) -> None:
     )
 
 
+def isolate_brick(session: Session, words: Parsed) -> None:
+    name, (peer, path) = words.name(0), brick_of(words.name(1))
+    if words.flag("force"):
+        session.confirm("If the other copies do not suffice, clients will get errors.")
+    body = {"peerid": peer, "path": path, **words.given("force")}
+    session.show(
+        session.write("POST", "volumes", name, "isolate-brick", body=body),
+        lambda _: (
+            f"volume isolate-brick: {name}: success\nClients no longer wait for the brick. "
+            "`gd2 health` reports it until it is back and healed."
+        ),
+    )
+
+
 COMMANDS = {
+    "isolate-brick": Spec(
+        Grammar(
+            "VOLUME BRICK [force]",
+            names=("VOLUME", "BRICK"),
+            words=(Word("force", help="Proceed even if the volume cannot spare the brick."),),
+        ),
+        "Make clients continue without a brick that hangs.\n\n"
+        "The brick's process is killed, and its connections are reset even if the process cannot "
+        "exit. The brick restarts and is healed when its disk responds again. With brick "
+        "multiplexing, this applies to all bricks of the process.",
+        isolate_brick,
+        examples=("gd2 volume isolate-brick data node3:/bricks/data",),
+    ),
     "replace-brick": Spec(
         Grammar(
             "VOLUME SOURCE-BRICK NEW-BRICK commit [force] [accept-loss]",

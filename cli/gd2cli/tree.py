@@ -93,6 +93,9 @@ TREE = {
                 "repair_commands:reset-brick",
                 "Take a brick out of service, or bring it back.",
             ),
+            "isolate-brick": Leaf(
+                "repair_commands:isolate-brick", "Make clients continue without a hung brick."
+            ),
             "add-brick": Leaf(
                 "brick_commands:add-brick", "Add bricks or capacity to a volume (also: expand)."
             ),

@@ -1,4 +1,4 @@
-"""Watches this peer's bricks for full disks, pending heals, expiring certificates and hangs.
+"""Watches this peer's bricks for full disks, pending heals and expiring certificates.
 
 The kernel reports writes to a disk and changes to a heal index or a certificate, and a timer fires
 when a certificate nears its expiry. Everything is also polled, in case kernel notifications are
@@ -22,7 +22,6 @@ from gd2raft.observe.brick_disk import (
     look_at,
     percent_if_full,
 )
-from gd2raft.observe.brick_pulse import Pulse, pulse_of
 from gd2raft.process.file_watch import DirectoryWatch, WriteWatch
 from gd2raft.rpc.methods import Notice
 from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
@@ -41,13 +40,12 @@ Notices = Callable[[], Awaitable[Sequence[Notice]]]
 
 
 class DiskWatch:
-    """Calls `on_change` when `disks`, `pulses`, `ending` or `notices` change."""
+    """Calls `on_change` when `disks`, `ending` or `notices` change."""
 
     def __init__(
         self, certificate_ends: CertificateEnds, notices: Notices, on_change: Callable[[], None]
     ) -> None:
         self.disks: dict[str, Disk] = {}
-        self.pulses: dict[str, Pulse] = {}
         self.ending: dict[str, str] = {}  # An expiry text by volume, or "" if it is not near.
         self.notices: Sequence[Notice] = ()
         self._bricks: list[WatchedBrick] = []
@@ -114,8 +112,7 @@ class DiskWatch:
 
     def _summary(self) -> object:
         disks = {path: d._replace(due={}) for path, d in self.disks.items()}
-        hanging = {path for path, pulse in self.pulses.items() if pulse.hangs}
-        return disks, hanging, self.ending, self.notices
+        return disks, self.ending, self.notices
 
     def _look(self, files: DirectoryWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
         """Check all bricks. Return when to check again, and the CPU time used. This blocks."""
@@ -131,8 +128,6 @@ class DiskWatch:
             elif disk.searches or disk.interrupted or (disk.due and brick.lists_writes):
                 due = min(due, now + WRITTEN_S)
         self.disks = disks
-        self.pulses = {b.path: pulse_of(b, self.pulses.get(b.path, Pulse()), now) for b in bricks}
-        due = min([due, *(pulse.due for pulse in self.pulses.values())])
         cpu_s = time.thread_time() - began  # Excludes the slow import for the first certificate.
         return min(due, self._look_at_certificates(files, bricks)), cpu_s
 

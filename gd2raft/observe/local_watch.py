@@ -28,8 +28,8 @@ from gd2raft.core.volumes.heal_blockers import STALLED
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
-from gd2raft.observe.brick_pulse import Pulse
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
+from gd2raft.observe.hang_watch import RECORDED, HangWatch
 from gd2raft.observe.heal_leftovers import HealLeftovers, directory_of
 from gd2raft.observe.link_watch import LinkWatch
 from gd2raft.observe.notebook import Notebook
@@ -63,6 +63,7 @@ class LocalWatch:
         self._search = SplitBrainSearch(context, self.changed)
         self._leftovers = HealLeftovers(context)
         self._links = LinkWatch(self.changed)
+        self._hangs = HangWatch(context, self.changed)
         self._context = context
         self._membership = membership
         self._processes = processes
@@ -81,6 +82,7 @@ class LocalWatch:
         self._tasks = [
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
+            start_supervised("watch for hung bricks", self._hangs.run),
             start_supervised("split-brain search", lambda: self._search.run(self._pending)),
             start_supervised("removal of self-heal's leftovers", self._leftovers.run),
             start_supervised("sampling of bricks' links", self._links.run),
@@ -126,6 +128,7 @@ class LocalWatch:
         hiding = {path for path, disk in self._files.disks.items() if disk.hides_names}
         self._leftovers.watch([(v, brick) for v, brick in bricks if brick.path in hiding])
         self._links.watch({b.path: self._processes.status(b.path).pid for _, b in bricks})
+        self._hangs.watch([brick for _, brick in bricks])
         self._files.watch(
             [self._watched(v, brick, reported.get(v.name, frozenset())) for v, brick in bricks]
         )
@@ -169,7 +172,7 @@ class LocalWatch:
             elif known.name in paths and known.code == "HEAL_PENDING":
                 disks[known.name] = disk._replace(heals=True)
             elif known.name in paths and known.code == "BRICK_HANGS":
-                self._files.pulses[known.name] = Pulse(hangs=True)
+                self._hangs.stalls[known.name] = RECORDED
             elif known.name in paths and known.code == LINKS_BROKEN:
                 self._links.broken[known.name] = known.why
             elif known.name in paths and known.code == "SPLIT_BRAIN":
@@ -198,8 +201,9 @@ class LocalWatch:
             )
             yield down, self._is_down(key, was=down.key in noted)
             plain = msgspec.structs.replace(down, why="", reason="")
-            if status.online and (pulse := self._files.pulses.get(key)):
-                yield msgspec.structs.replace(plain, code="BRICK_HANGS"), pulse.hangs
+            if status.online:
+                why = self._hangs.stalls[key].why
+                yield msgspec.structs.replace(plain, code="BRICK_HANGS", why=why), bool(why)
             if (example := self._links.broken.get(key)) is not None:
                 yield msgspec.structs.replace(plain, code=LINKS_BROKEN, why=example), bool(example)
             if (disk := self._files.disks.get(key)) is not None:

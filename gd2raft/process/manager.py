@@ -18,7 +18,7 @@ from pathlib import Path
 
 from structlog.typing import FilteringBoundLogger as Log
 
-from gd2raft.process import adoption, members, procfs
+from gd2raft.process import adoption, connections, members, procfs
 from gd2raft.process.command_line import CommandLine, Launch, Places, key_of_signed_in, launch_of
 from gd2raft.process.inherited import Inherited
 from gd2raft.process.ports import PortRange
@@ -38,6 +38,7 @@ from gd2raft.tasks import wait_until
 
 _THREADS = 4
 _ADOPT_S = 60.0
+_EXIT_S = 1.0
 
 
 class ProcessManager:
@@ -232,6 +233,24 @@ class ProcessManager:
         if supervisor := self._supervisors.get(key):
             supervisor.withdraw()
 
+    async def isolate(self, key: str) -> None:
+        """Kill a brick's process and disconnect its clients, without waiting for the exit.
+
+        Raises OSError if the process survives and its connections cannot be reset.
+        """
+        if not (pid := self.status(key).pid):
+            return
+        # Our threads may all be waiting for the hung disk, and these calls touch no disk.
+        sockets = procfs.sockets_of(pid)
+        for each in self.keys_of_process(key):
+            self._supervisors[each].isolate()
+        try:
+            connections.reset(sockets | procfs.sockets_of(pid))
+        except OSError:
+            await asyncio.sleep(_EXIT_S)
+            if self.status(key).pid == pid:
+                raise
+
     def resume(self, selects: Callable[[str], bool] = lambda key: True) -> None:
         """Start the processes that an administrator stopped, if `selects` accepts their key."""
         for key, supervisor in list(self._supervisors.items()):
@@ -298,6 +317,13 @@ class ProcessManager:
         """Return the status of a brick by its path, or of a service by its name."""
         supervisor = self._supervisors.get(key)
         return supervisor.status() if supervisor else ProcessStatus(key=key)
+
+    def keys_of_process(self, key: str) -> set[str]:
+        """Return the keys of all that runs in the same process, or none if there is no process."""
+        pid = self.status(key).pid
+        return {
+            k for k, each in self._supervisors.items() if each.handle and each.handle.pid == pid
+        }
 
     def is_shared(self, key: str) -> bool:
         """Return whether the key runs in a process that others can share."""

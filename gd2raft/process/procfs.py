@@ -125,6 +125,21 @@ def descriptors_of(pid: int, path: str, numbers: Iterable[str] | None = None) ->
     return [number for number, name in open_files(pid, numbers).items() if name in names]
 
 
+def is_suspended(pid: int) -> bool:
+    """Return whether a signal or a debugger has stopped the process."""
+    return _read(f"/proc/{pid}/stat", 128).rpartition(b") ")[2][:1] in (b"T", b"t")
+
+
+def sockets_of(pid: int) -> set[int]:
+    """Return the inodes of the process's sockets, even if only some of its threads are left."""
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            found = set(map(int, _socket_inodes(int(thread))))
+            if found and open_files(int(thread)):  # Otherwise it exited while it was being read.
+                return found
+    return set()
+
+
 def listens(pid: int, port: int) -> bool:
     """Return whether the process listens on this TCP port on any address."""
     return bool(inodes := _listening_inodes(pid, port)) and any(

@@ -16,6 +16,7 @@ import resource
 import signal
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
+from signal import Signals
 from typing import Protocol
 
 import msgspec
@@ -75,7 +76,7 @@ class Member:
     def signal(self, number: signal.Signals) -> None:
         """Signal the whole process, which affects all its members."""
         if not self.ended:
-            self.process.handle.signal(number)
+            self.process.signal(number)
 
     def release(self) -> None:
         """Do nothing, because the process is released for all its members at once."""
@@ -114,6 +115,11 @@ class SharedProcess:
         """Stop watching the process and leave it running."""
         await cancel_tasks(*self._tasks)
         self.handle.release()
+
+    def signal(self, number: Signals) -> None:
+        if number == signal.SIGKILL:  # A hung disk can delay the exit, and nothing may join now.
+            self._close()
+        self.handle.signal(number)
 
     def line_for(self, key: str, note: Note) -> CommandLine:
         return msgspec.structs.replace(

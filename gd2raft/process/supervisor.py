@@ -38,6 +38,7 @@ from gd2raft.tasks import cancel_tasks, loop_time, wait_until
 Running = Handle | Member
 """A process, or a place in a shared process."""
 _STARTS_BEFORE_A_PROBLEM = 2  # One start may lose a race for its port.
+_ISOLATED = "it was isolated, and restarts when its disk responds"
 
 
 class Supervisor:
@@ -55,6 +56,7 @@ class Supervisor:
         self._signed_out = False  # By the current or the last process, after it was online.
         self._restart_anyway = False  # The current process is exiting, and must be replaced.
         self._unexplained: Running | None = None  # An adopted brick whose SIGNOUT may still arrive.
+        self._isolated = False  # The current or the last process was killed by `isolate`.
         self._resources = resources
         self._sharing = sharing
         self._backoff = Backoff(resources.timing)
@@ -98,6 +100,17 @@ class Supervisor:
         self._withdrawn = True
         self._touch()
 
+    def isolate(self) -> None:
+        """Kill the process, and count it as offline even while a hung disk delays its exit.
+
+        Its successor waits for that exit, so that a late write cannot undo what was healed.
+        """
+        if self.handle is not None:
+            self.handle.signal(signal.SIGKILL)
+            self._isolated, self._online_since, self._last_error = True, 0.0, _ISOLATED
+            self._resources.log.info("brick isolated", key=self.key, pid=self.handle.pid)
+            self._touch()
+
     def resume(self) -> None:
         """Start the process again if an administrator stopped it, or is stopping it right now."""
         self._restart_anyway |= self._signed_out
@@ -123,7 +136,9 @@ class Supervisor:
         self._fit = self._is_as_wanted(handle)
         self._port = line.port
         self._log_offset = log_offset
-        self._signed_out = self._restart_anyway = False
+        self._signed_out = self._restart_anyway = self._isolated = False
+        if self._last_error == _ISOLATED:
+            self._last_error = ""
         self._end_manual_stop()
         self._online_at = None
         timing = self._resources.timing
@@ -207,7 +222,7 @@ class Supervisor:
 
     def as_wanted(self) -> bool:
         if self.wanted is None:
-            return self.handle is None and not self._spawning
+            return (self.handle is None or self._isolated) and not self._spawning
         return self._rests or (self.online and self._fits() and not self._stopping)
 
     def may_load(self, settings: str) -> bool:
@@ -237,6 +252,8 @@ class Supervisor:
     def _reason(self) -> str:
         if self.stopped:
             return Reason.STOPPED
+        if self._last_error == _ISOLATED:
+            return Reason.ISOLATED
         refusal = self._refusal
         return refusal.reason if refusal and refusal.cause == self._last_error else ""
 
@@ -267,7 +284,7 @@ class Supervisor:
         )
 
     def _state(self) -> State:
-        if self._stopping:
+        if self._stopping or (self._isolated and self.handle is not None):
             return "stopping"
         if self.handle is not None:
             return "online" if self.online else "starting"
@@ -295,7 +312,9 @@ class Supervisor:
         self._resources.done(self.key)
 
     async def _next(self) -> None:
-        if self.handle is not None:
+        if self.handle is not None and self._isolated:
+            await self._until(lambda: self.handle is None or not self._isolated, None)
+        elif self.handle is not None:
             await (self._stop() if self.instructed and not self._fits() else self._watch())
         elif self.wanted is None or self._rests:
             await self._until(
@@ -321,7 +340,7 @@ class Supervisor:
         handle, online = self.handle, self.online
 
         def changed() -> bool:
-            if self.handle is not handle or self.online != online:
+            if self.handle is not handle or self.online != online or self._isolated:
                 return True
             return self.instructed and not self._fits()
 
@@ -444,6 +463,8 @@ class Supervisor:
             and not self._stopping
         ):
             self.finished = True
+        elif self._isolated:
+            self._restarts += 1
         elif self._was_stopped(handle):
             self._stay_down(handle)
         elif not self._stopping:
@@ -518,7 +539,7 @@ class Supervisor:
             )
 
     def _come_online(self) -> None:
-        if not self._online_since and self.handle is not None:
+        if not self._online_since and self.handle is not None and not self._isolated:
             self._online_since = time.time()
             self._failed_starts = 0
             self._signed_out = self._restart_anyway = False

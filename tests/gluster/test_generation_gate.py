@@ -70,6 +70,7 @@ def test_a_hearing_that_began_before_the_trust_does_not_hold_the_brick(tmp_path,
         context = SimpleNamespace(
             peer_id="a",
             state_dir=tmp_path,
+            instance=lambda factory: factory(context),
             view=lambda: model.View(store),
             online=lambda: frozenset("ab"),
             processes=SimpleNamespace(

@@ -13,7 +13,7 @@ import pytest
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, handle_of
 from gd2raft.observe import brick_disk
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
-from gd2raft.observe.brick_pulse import FILE, OPTION, Pulse, pulse_of
+from gd2raft.observe.hang_watch import RECORDED, Stall
 from gd2raft.process import interrupted_writes
 
 MEMBERS = frozenset({"v-client-0", "v-client-1"})
@@ -103,29 +103,23 @@ def test_a_disk_is_nearly_full_from_90_percent_until_it_has_space_again(
 
 
 @pytest.mark.parametrize(
-    ("looks", "hangs"),
+    ("stall", "calls", "hangs"),
     [
-        ([(0, 1, "30"), (94, 1, "30"), (95, 1, "30"), (200, 1, "30"), (201, 2, "30")], "00110"),
-        ([(0, 5, "30"), (90, 1, "30"), (180, 1, "30")], "000"),  # the clock was set back
-        ([(0, 1, "300"), (200, 1, "1"), (208, 1, "1"), (209, 1, "2")], "0011"),
-        ([(0, 1, "0"), (1000, 1, "0"), (1001, 1, "30")], "000"),
-        ([(0, None, "30"), (1000, None, "30")], "00"),
+        (Stall(), "aaaaaa.", "0000110"),
+        (Stall(), "aaaabbbbcccc", "000000000000"),  # The disk is slow, but calls return.
+        (Stall(), "aaaaab", "000010"),
+        (RECORDED, "aa.", "110"),
+        (RECORDED, ".a", "00"),
     ],
 )
-def test_a_brick_counts_as_hung_from_its_third_missed_health_check_until_the_next_one(
-    tmp_path: Path, looks: list[tuple[int, int | None, str]], hangs: str
+def test_a_brick_hangs_while_five_looks_in_a_row_find_the_same_blocked_call(
+    stall: Stall, calls: str, hangs: str
 ) -> None:
-    (tmp_path / FILE).parent.mkdir()
-    results, pulse = "", Pulse()
-    for now, written, interval in looks:
-        if written:
-            (tmp_path / FILE).touch()
-            os.utime(tmp_path / FILE, (written, written))
-        brick = WatchedBrick(str(tmp_path), "v", {OPTION: interval}, True, False, MEMBERS)
-        pulse = pulse_of(brick, pulse, now)
-        results += str(int(pulse.hangs))
+    results, obstacles = "", {name: object() for name in "abc"}
+    for call in calls:
+        stall = stall.after(obstacles.get(call))
+        results += str(int(bool(stall.why)))
     assert results == hangs
-    assert not pulse_of(brick._replace(online=False), pulse, 9999).hangs
 
 
 @pytest.mark.root

@@ -61,6 +61,7 @@ REPAIRS = (
     "volume-reset-brick-commit",
     "volume-reset-brick-refill",
     "volume-reset-brick-trust",
+    "volume-isolate-brick",
     "volume-barrier",
     "takeover-back",
     "volume-profile-start",

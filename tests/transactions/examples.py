@@ -378,6 +378,7 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
             {**BRICK_2, "force": True}, (CREATED, STARTED, ("volume-reset-brick-start", BRICK_2))
         ),
     ),
+    "volume-isolate-brick": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
     "volume-reset-brick-refill": (Example(BRICK_2, (all_features, CREATED, STARTED)),),
     "volume-reset-brick-trust": (Example(BRICK_2, (all_features, CREATED, STARTED, rolled_back)),),
     "volume-reset-brick-start": (Example(BRICK_2, (CREATED, STARTED)),),

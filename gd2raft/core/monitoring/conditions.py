@@ -38,6 +38,7 @@ class Reason(enum.StrEnum):
 
     STOPPED = "stopped"
     NO_DISK = "no-disk"
+    ISOLATED = "isolated"
 
 
 class Condition(model.Record, frozen=True, kw_only=True, omit_defaults=True):

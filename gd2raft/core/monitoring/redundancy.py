@@ -125,6 +125,7 @@ def degraded(
     `faults` explains the stale copies that self-heal will not repair.
     """
     lasting = {b: f.why for b, f in (faults or {}).items() if f.serving and not f.passing}
+    lasting |= {b: f.why for b, f in (faults or {}).items() if f == rating.HANGS}
     suspects = {b.id: "holds a stale copy" for b, _ in suspect_copies.of_volume(view, volume)}
     copies, suspects = {**dict.fromkeys(suspects, Copy.STALE), **copies}, lasting | suspects
     lacking = availability.incomplete(volume, copies)

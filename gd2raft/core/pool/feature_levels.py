@@ -80,6 +80,7 @@ Feature = Literal[
     "automatic-checks",
     "alerts",
     "ended-sessions",
+    "brick-isolation",
     "repair-plans",
     "kept-copies",
 ]
@@ -152,6 +153,8 @@ FEATURES: Mapping[Feature, int] = {
     "alerts": 7,
     # An older daemon would keep the record of a deleted session when it deletes the volume.
     "ended-sessions": 7,
+    # An older daemon lacks the command and its step.
+    "brick-isolation": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

@@ -120,6 +120,7 @@ def _damaged(own: Evidence, others: Sequence[Evidence]) -> Fault | None:
 
 
 _RESET = Fault(Copy.OFFLINE, "is stopped until `reset-brick ... commit`", passing=False)
+HANGS = Fault(Copy.UNKNOWN, "hangs", passing=False)
 _UNREAD = Fault(Copy.UNKNOWN, "does not respond", passing=True)
 _JOINING = Fault(
     Copy.JOINING, "has just started, and not all clients have reconnected to it", passing=True
@@ -127,6 +128,7 @@ _JOINING = Fault(
 RULES: Sequence[Rule] = (
     _rolled_back,
     when(lambda own: own.reset, _RESET),
+    when(lambda own: "BRICK_HANGS" in own.conditions and not own.is_absent, HANGS),
     lambda own, _: own.seen,
     _accused,
     when(lambda own: own.unread, _UNREAD),

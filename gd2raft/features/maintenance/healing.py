@@ -40,6 +40,13 @@ def unhealed(
                 yield volume, brick, faults[brick.id]
 
 
+async def start_heal(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
+    (number,) = sets_with(volume, {brick.id})
+    sets = {other.peer_id: [number] for other in volume.subvols[number].bricks}
+    wanted = HealWanted(type="index", sets=sets)
+    await HEAL_LAUNCH.send(context, volume, wanted, peers=list(sets), timeout_s=QUERY_S)
+
+
 class Healing:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
@@ -60,7 +67,7 @@ class Healing:
             return INTERVAL_S
         for volume, brick, fault in left:
             if fault.copy is Copy.STALE and fault.passing:
-                await self._start_heal(volume, brick)
+                await start_heal(context, volume, brick)
         faults = [fault for _, _, fault in left]
         stalled = bool(faults) and faults == self._last
         self._interval_s = min(INTERVAL_MAX_S, self._interval_s * 1.2) if stalled else INTERVAL_S
@@ -70,12 +77,6 @@ class Healing:
     def _is_due(self) -> bool:
         peer = self._context.view().peer(self._context.peer_id)
         return peer is not None and peer.maintenance is not None and peer.maintenance.healing
-
-    async def _start_heal(self, volume: model.Volume, brick: model.Brick) -> None:
-        (number,) = sets_with(volume, {brick.id})
-        sets = {other.peer_id: [number] for other in volume.subvols[number].bricks}
-        wanted = HealWanted(type="index", sets=sets)
-        await HEAL_LAUNCH.send(self._context, volume, wanted, peers=list(sets), timeout_s=QUERY_S)
 
     async def _remove_record(self) -> None:
         """Remove the record, unless a new maintenance has begun in the meantime."""

@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.maintenance import admission, commands, healing, health, rest
+from gd2raft.features.maintenance import (
+    admission,
+    commands,
+    healing,
+    health,
+    hung_bricks,
+    isolation,
+    rest,
+)
 
 FEATURE = Feature(
     name="maintenance",
-    commands=(commands.ENTER, commands.EXIT),
+    commands=(commands.ENTER, commands.EXIT, isolation.COMMAND),
     amend=dict.fromkeys(commands.NEED_BRICKS, commands.check_peers_in_service),
     health=(health.CHECK,),
-    admission=admission.ENTRIES,
+    admission=(*admission.ENTRIES, hung_bricks.ADMISSION),
     routes=rest.ROUTES,
-    controllers=(healing.CONTROLLER,),
+    steps=(isolation.STEP,),
+    controllers=(healing.CONTROLLER, hung_bricks.CONTROLLER),
 )

@@ -18,10 +18,9 @@ from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations import stamp_file
 from gd2raft.process import interrupted_writes
+from gd2raft.process.disk_calls import DiskCalls
 
 T = TypeVar("T")
-THREADS_MAX = 64
-"""Each brick on a hung disk blocks one thread, so the daemon's shared threads are not used."""
 DISK_S = 10.0
 
 log = structlog.get_logger("generations")
@@ -151,7 +150,7 @@ class LocalBrick:
             return stamp
 
         # This has no deadline, because an abandoned write could overtake a later one.
-        self.stamp = await self._bricks.in_thread(lambda: write(stamp))
+        self.stamp = await self._bricks.calls.run(path, lambda: write(stamp))
         self._has_run = True
         self.seen = {brick: g for brick, g in self.seen.items() if news.get(brick) != g}
         if advance:
@@ -177,7 +176,7 @@ class LocalBrick:
 
     async def _on_disk(self, work: Callable[[], T]) -> T:
         async with asyncio.timeout(DISK_S):  # TimeoutError is an OSError.
-            return await self._bricks.in_thread(work)
+            return await self._bricks.calls.run(self.brick.path, work)
 
 
 class LocalBricks:
@@ -187,7 +186,7 @@ class LocalBricks:
         self.context = context
         self.on_verdict: Callable[[], None] = lambda: None
         self.known: dict[str, LocalBrick] = {}
-        self._threads = ThreadPoolExecutor(THREADS_MAX, thread_name_prefix="stamp")
+        self.calls = context.instance(DiskCalls)
         self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")
 
     def of(self, volume: model.Volume, brick: model.Brick) -> LocalBrick:
@@ -217,9 +216,6 @@ class LocalBricks:
     def remember(self, brick_id: str, memory: Memory) -> None:
         self._memory_thread.submit(stamp_file.remember, self.context.state_dir, brick_id, memory)
 
-    def in_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
-        return asyncio.get_running_loop().run_in_executor(self._threads, work)
-
     async def close(self) -> None:
-        self._threads.shutdown(wait=False, cancel_futures=True)
+        self.calls.close()
         self._memory_thread.shutdown(wait=False)

@@ -55,15 +55,12 @@ BRICK_OFFLINE = Code(
 BRICK_HANGS = Code(
     "BRICK_HANGS",
     Severity.WARNING,
-    "A brick process exists but has missed three of its own health checks. The process is "
-    "suspended or its file system is frozen. Clients wait for the brick or continue without "
-    "it. Detection takes about two minutes, "
-    "and is off if `storage.health-check-interval` is 0.",
-    "Find the brick's pid with `gd2 volume status VOLUME`. If the process is in state T, resume "
-    "it with `kill -CONT PID`. In state D it is waiting for its disk, so check `dmesg`, or run "
-    "`fsfreeze -u` if the file system was frozen. Otherwise run `kill -9 PID`, and the brick is "
-    "restarted. With multiplexing, that also interrupts every brick with the same pid.",
-    "ssh {peer} ps -eLo pid,stat,wchan:30,comm | grep ' [DT]'",
+    "A brick's disk has not responded for 20 seconds, or its process is suspended. Clients wait "
+    "for the brick, even if the other copies are good "
+    "([a disk that hangs](../operate/failures.md#a-disk-that-hangs)).",
+    "Isolate the brick, so that clients continue with the other copies. Then check `dmesg` on its "
+    "peer. The brick restarts and is healed when its disk responds again.",
+    "gd2 volume isolate-brick {volume} {name}",
     events=Events("BRICK_HANGS", "BRICK_WORKS"),
     state=Serving.DEGRADED,
 )
@@ -121,6 +118,10 @@ HEAL_PENDING = Code(
     state=Serving.DEGRADED,
     caused_by=("VOLUME_DEGRADED", "VOLUME_OFFLINE", "VOLUME_UNKNOWN"),
 )
+_HANGS_ALONE = Advice(
+    "The volume has no other copy. Check `dmesg` on the brick's peer. Thaw a frozen file system "
+    "with `fsfreeze -u`, and resume a suspended process with `kill -CONT`."
+)
 _PREDICATES = {
     BRICK_FULL.name: " is nearly full",
     BRICK_HANGS.name: " hangs",
@@ -139,7 +140,9 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             brick = brick_name(view, found) if found else f"{view.host(peer_id)}:{name}"
             state = " is full" if condition.percent >= NO_ROOM_PERCENT else _PREDICATES[code]
             what = f"volume {volume}: brick {brick}{state}{_because(condition.why)}"
-            yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since)
+            hung = view.volume(volume) if code == BRICK_HANGS.name else None
+            advice = _HANGS_ALONE if hung and hung.kind == "distribute" else Advice()
+            yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since, *advice)
     for started in facts.started if facts.down else ():
         for offline in (brick for brick in started.bricks() if brick.id in facts.down):
             yield from _of_offline_brick(view, facts, started, offline)
@@ -180,6 +183,11 @@ def _advice(view: model.View, facts: Facts, volume: model.Volume, brick: model.B
     reason = (stored and stored.reason) or older_messages.offline_reason(facts.down[brick.id])
     if reason == Reason.STOPPED:
         return Advice.to_run("Start the brick again", "volume", "start", volume.name, "force")
+    if reason == Reason.ISOLATED:
+        return Advice(
+            "Check `dmesg` on its peer. The brick restarts when its disk responds again. If the "
+            "disk is lost, move the brick with `gd2 volume replace-brick`."
+        )
     return _advice_without_disk(volume, name) if reason == Reason.NO_DISK else Advice()
 
 

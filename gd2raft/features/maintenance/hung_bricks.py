@@ -1,0 +1,107 @@
+"""Isolates this peer's hung bricks where a volume asks for that, and heals those that return."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import structlog
+
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.core import model
+from gd2raft.core.kv import Event
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.monitoring.conditions import Reason
+from gd2raft.core.plan import CommandError
+from gd2raft.core.volumes.availability import Copy
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.extension.admission import Admission
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.maintenance import healing, isolation
+from gd2raft.gluster.survey import Surveyor, sets_with
+
+OPTION = "user.isolate-hung-bricks"
+AGAIN_S, COMMAND_S = 5.0, 60.0
+
+log = structlog.get_logger("isolation")
+
+
+class HungBricks:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._clean: dict[str, int] = {}
+        """For each brick that was isolated, by id, how many surveys have found it complete since."""
+
+    async def reconcile(self) -> float | None:
+        context, again = self._context, False
+        found = conditions.stored(context.view(), context.peer_id).found
+        hanging = {each.brick for each in found if each.code == "BRICK_HANGS"}
+        self._clean |= {each.brick: 0 for each in found if each.reason == Reason.ISOLATED}
+        for volume in context.started_volumes() if hanging or self._clean else ():
+            for brick in context.bricks(volume):
+                if not context.processes.status(brick.path).online:
+                    continue
+                if brick.id in hanging and _is_unattended(volume):
+                    again = True
+                    await self._isolate(volume, brick)
+                elif brick.id in self._clean:
+                    again = True
+                    await self._heal(volume, brick)
+        return AGAIN_S if again else None
+
+    async def _isolate(self, volume: model.Volume, brick: model.Brick) -> None:
+        context = self._context
+        served = await isolation.survey_process(context, brick.path)
+        if not all(_may_isolate(context.view(), each) for each in served):
+            return
+        request = isolation.VolumeIsolateBrick(
+            volume=volume.name, peerid=brick.peer_id, path=brick.path
+        )
+        try:
+            await context.run_command(isolation.COMMAND.name, request, COMMAND_S)
+        except CommandError as error:
+            log.warning(
+                "cannot isolate a hung brick, trying again; see `gd2 health`",
+                brick=brick.path,
+                cause=error.message,
+            )
+
+    async def _heal(self, volume: model.Volume, brick: model.Brick) -> None:
+        """Start self-heal until the brick is complete, for the reason given in healing.py."""
+        fault = (await Surveyor.of_daemon(self._context).faults(volume, {brick.id})).get(brick.id)
+        self._clean[brick.id] = 0 if fault and fault.passing else self._clean[brick.id] + 1
+        if self._clean[brick.id] >= healing.CLEAN_SURVEYS:
+            del self._clean[brick.id]
+        elif fault and fault.copy is Copy.STALE and fault.passing:
+            await healing.start_heal(self._context, volume, brick)
+
+
+def _is_unattended(volume: model.Volume) -> bool:
+    return bool(truth(volume.options.get(OPTION, "off")))
+
+
+def _may_isolate(view: model.View, served: isolation.Served) -> bool:
+    """Require that all other copies are good, even in a set that could spare a second brick."""
+    volume, bricks, faults = served
+    others = {b.id for n in sets_with(volume, bricks) for b in volume.subvols[n].bricks} - bricks
+    return _is_unattended(volume) and others.isdisjoint(faults) and not served.obstacles(view)
+
+
+def _misspelled(view: model.View, request: VolumeSet) -> Iterator[str]:
+    if truth(request.options.get(OPTION, "off")) is None:
+        yield f"{OPTION} is neither on nor off, so it counts as off"
+
+
+def _is_relevant(context: FeatureContext, event: Event) -> bool:
+    own = conditions.key_of(context.peer_id)
+    return event.key == own or not event.key.startswith(conditions.FOUND)
+
+
+ADMISSION = Admission(requests=(VolumeSet,), cautions=_misspelled)
+CONTROLLER = Controller(
+    name="hung bricks",
+    reconcile=lambda context: context.instance(HungBricks).reconcile(),
+    watches=(conditions.FOUND,),
+    watches_own_volumes=True,
+    is_relevant=_is_relevant,
+)
