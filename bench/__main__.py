@@ -51,6 +51,10 @@ BENCHMARKS = {
         "bench.reboot.run",
         "Measure client errors and stalls during a rolling reboot, compared with glusterd.",
     ),
+    "outage": (
+        "bench.outage.run",
+        "Measure how long clients wait for a dead server, a dead client or a hung disk.",
+    ),
     "snapshot": (
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",
