@@ -133,7 +133,7 @@ TREE = {
             "group": Leaf("option_commands:group", "Manage named groups of volume options."),
         },
         # The abbreviations were unambiguous in earlier releases.
-        {"expand": "add-brick", "g": "get", "t": "top", "rep": "replace-brick"},
+        {"expand": "add-brick", "g": "get", "i": "info", "t": "top", "rep": "replace-brick"},
     ),
     "snapshot": Branch(
         "Take, mount, restore and schedule volume snapshots.",
