@@ -79,7 +79,7 @@ FAILOVER_SLOW = Code(
     "FAILOVER_SLOW",
     Severity.INFO,
     "A volume with redundancy has GlusterFS's default timeouts. When a server loses power, its "
-    "clients wait for up to a minute ([short timeouts](../operate/failures.md#short-timeouts)).",
+    "clients wait for about a minute ([short timeouts](../operate/failures.md#short-timeouts)).",
     "Set short TCP timeouts. Open files are not affected, and each client gets the timeouts when "
     f"it next mounts the volume. To keep the defaults, set `{tcp_timeouts.CLIENT_TIMEOUT}` to 0.",
     tcp_timeouts.set_command("{volume}"),
@@ -121,7 +121,7 @@ def _of_timeouts(view: model.View, volume: model.Volume) -> Iterator[Finding]:
     name, chosen = volume.name, tcp_timeouts.CLIENT_TIMEOUT in volume.options
     if chosen or not tcp_timeouts.are_useful(name, volume.kind):
         return
-    what = f"clients of volume {name} wait for up to a minute when a server loses power"
+    what = f"clients of volume {name} wait for about a minute when a server loses power"
     found = Finding(FAILOVER_SLOW.name, what, About.VOLUME, name, volume=name)
     if truth(view.global_options().get(MULTIPLEX, "off")):
         # The bricks' own timers would move them to new processes, which interrupts open files.
