@@ -13,8 +13,6 @@ from bench.integrity.volume_types import TYPES
 from bench.rig.sides import NotDone
 
 PASSED, LIMIT, REFUSED, FAILED = "ok", "limit", "refused", "FAILED"
-GUARANTEES = "operate/guarantees.md"
-"""The page of the manual that also shows the table."""
 
 
 class Result(NamedTuple):
@@ -115,4 +113,3 @@ def write_docs(runs: Sequence[Run]) -> None:
     facts = [run.totals() for run in runs] + limits_met(runs)
     outcomes = report.markdown(table(runs))
     report.write_section("integrity", "Data integrity", facts, outcomes)
-    report.replace_section(report.DOCS / GUARANTEES, "integrity", outcomes)

@@ -14,7 +14,7 @@ from bench.common import report
 from bench.integrity import disks, limits, run
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import pools
-from bench.integrity.results import GUARANTEES, Result, Run, write_docs
+from bench.integrity.results import Result, Run, write_docs
 from bench.integrity.volume_types import TYPES
 
 
@@ -86,13 +86,9 @@ def test_saved_runs_are_rendered_with_the_worst_outcome_of_each_cell(
 
 
 @pytest.mark.fast
-def test_the_table_is_written_to_the_results_and_to_the_guarantees(
+def test_the_table_is_written_to_the_results(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    guarantees = tmp_path / GUARANTEES
-    guarantees.parent.mkdir()
-    guarantees.write_text((report.DOCS / GUARANTEES).read_text())
-    monkeypatch.setattr(report, "DOCS", tmp_path)
     monkeypatch.setattr(report, "PAGE", tmp_path / "RESULTS.md")
     excused = Result(
         "shrink", "arbiter", "limit", f"{limits.REPEATED_APPEND.reason} ('f' is too long)"
@@ -100,7 +96,6 @@ def test_the_table_is_written_to_the_results_and_to_the_guarantees(
     write_docs([Run(7, [Result("grow", "arbiter", "refused"), excused], 9)])
     assert "record twice as it moves the file: `shrink/arbiter`.\n" in report.PAGE.read_text()
     assert "| grow | refused |" in report.PAGE.read_text()
-    assert "| grow | refused |" in guarantees.read_text().partition("## What is not covered")[0]
 
 
 @pytest.mark.fast
