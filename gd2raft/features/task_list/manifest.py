@@ -3,6 +3,6 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.workers import queries, rest
+from gd2raft.features.task_list import queries, rest
 
-FEATURE = Feature(name="workers", routes=rest.ROUTES, queries=(queries.WORKERS,))
+FEATURE = Feature(name="task_list", routes=rest.ROUTES, queries=(queries.WORKERS,))

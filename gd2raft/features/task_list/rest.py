@@ -5,7 +5,7 @@ from __future__ import annotations
 from gd2raft.commands import lookup
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.core.plan import Refused
-from gd2raft.features.workers.queries import WORKERS, WorkerInfo
+from gd2raft.features.task_list.queries import WORKERS, WorkerInfo
 from gd2raft.rest.call import Call
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import Parameter, Routes
