@@ -26,6 +26,8 @@ from typing import Literal
 
 import msgspec
 
+from gd2raft.brick import marks
+from gd2raft.brick.heal_index import file_of
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, is_entry
 from gd2raft.devices.pause import Pauses
@@ -33,7 +35,6 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
-from gd2raft.process.heal_index import file_of
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import BrickLocks, Rejected
 
@@ -80,7 +81,9 @@ class BrickDrain:
         self._opened = contextlib.AsyncExitStack()
         self._locks: BrickLocks | None = None
         self._requests: dict[str, asyncio.Task[bool]] = {}
-        self._held: dict[str, bytes | None] = {}  # The counters at the time of locking, by gfid.
+        self._held: dict[
+            str, tuple[int, int] | None
+        ] = {}  # The counters at the time of locking, by gfid.
         self._turn = asyncio.Lock()
         self._ended = False
         self._blocking_since: float | None = None
@@ -173,7 +176,7 @@ class BrickDrain:
             )
         return gfids
 
-    def _counters(self, gfids: Collection[str]) -> dict[str, bytes | None]:
+    def _counters(self, gfids: Collection[str]) -> dict[str, tuple[int, int] | None]:
         return {gfid: _counter(self._brick.path, gfid) for gfid in gfids}
 
 
@@ -185,15 +188,15 @@ async def _is_granted(locks: BrickLocks, lock: Lock) -> bool:
     return True
 
 
-def _counter(brick: str, gfid: str) -> bytes | None:
+def _counter(brick: str, gfid: str) -> tuple[int, int] | None:
     """Return an inode's trusted.ec.dirty, or None if the inode has been deleted."""
     try:
-        return os.getxattr(file_of(brick, gfid), "trusted.ec.dirty", follow_symlinks=False)
+        return marks.fragment_dirty(file_of(brick, gfid))
     except FileNotFoundError:
         return None
     except OSError as error:
-        if error.errno in (errno.ENODATA, errno.ENAMETOOLONG):
-            return b""
+        if error.errno == errno.ENAMETOOLONG:
+            return 0, 0
         raise
 
 

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from gd2raft import mount_table
-from gd2raft.gluster.scan.tree import Tree
+from gd2raft.brick.tree import Tree
 from gd2raft.process import procfs
 
 PATH_BYTES_MAX = 150

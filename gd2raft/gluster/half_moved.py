@@ -20,14 +20,14 @@ from pathlib import Path
 import msgspec
 import structlog
 
+from gd2raft.brick.inside_volume import inside
+from gd2raft.brick.tree import gfid_of
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.gluster.inside_volume import inside
 from gd2raft.gluster.scan.attributes import LINK_TO
-from gd2raft.gluster.scan.tree import gfid_of
 
 FLAGS = stat.S_ISGID | stat.S_ISVTX
 CLIENT_PID = -4

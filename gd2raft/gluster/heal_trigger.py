@@ -15,9 +15,10 @@ import signal
 
 import structlog
 
+from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.membership import Membership
-from gd2raft.process import ProcessManager, heal_index
+from gd2raft.process import ProcessManager
 from gd2raft.sunrpc.brickop import BrickOpClient, BrickOpFailed, HealOp
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised
 

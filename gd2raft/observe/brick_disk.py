@@ -10,15 +10,13 @@ import itertools
 import math
 import os
 import stat
-import struct
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from gd2raft.brick import heal_index, interrupted_writes, marks, unlisted_marks
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
-from gd2raft.observe import unlisted_marks
 from gd2raft.observe.heal_leftovers import has_names
-from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
@@ -172,10 +170,9 @@ def _write_explains_s(brick: WatchedBrick, gfid: str) -> float | None:
     missed a change. For a directory any count means that, unless clients are configured to mark
     directories in advance.
     """
-    handle = f"{brick.path}/{handle_of(gfid)}"
-    with contextlib.suppress(OSError, struct.error):
-        found = os.stat(handle)
-        dirty = max(struct.unpack(">qq", os.getxattr(handle, "trusted.ec.dirty")))
+    with contextlib.suppress(OSError):
+        found = os.lstat(file := heal_index.file_of(brick.path, gfid))
+        dirty = max(marks.fragment_dirty(file))
         in_advance = (
             stat.S_ISREG(found.st_mode) or "disperse.optimistic-change-log" in brick.options
         )

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 import msgspec
 
+from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import (
     LINKS_BROKEN,
@@ -35,7 +36,7 @@ from gd2raft.observe.link_watch import LinkWatch
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
 from gd2raft.observe.stalled_files import StalledFiles
-from gd2raft.process import ProcessManager, heal_index
+from gd2raft.process import ProcessManager
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
 SHARE_MAX = 0.05

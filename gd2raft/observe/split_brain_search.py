@@ -11,12 +11,12 @@ import asyncio
 import contextlib
 import os
 import stat
-import struct
 import uuid
 from collections.abc import Callable, Mapping, Sequence
 
 import msgspec
 
+from gd2raft.brick import marks
 from gd2raft.core import model
 from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import suspect_copies
@@ -64,7 +64,7 @@ def is_split(copies: Mapping[str, Blame]) -> bool:
 async def answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) -> FileMarks:
     """Read the marks of the wanted files from this peer's bricks."""
     bricks = volume.subvols[wanted.subvolume].bricks
-    names = {f"trusted.afr.{volume.pending_name(brick)}": brick.id for brick in bricks}
+    names = {volume.pending_name(brick): brick.id for brick in bricks}
     return FileMarks(
         {
             brick.id: await asyncio.to_thread(_read, brick.path, wanted.gfids, names)
@@ -78,13 +78,10 @@ def _read(path: str, gfids: Sequence[uuid.UUID], names: Mapping[str, str]) -> di
     found = {}
     for gfid in map(str, gfids):
         file = f"{path}/{handle_of(gfid)}"
-        with contextlib.suppress(OSError, struct.error):
+        with contextlib.suppress(OSError):
             if not stat.S_ISREG(os.lstat(file).st_mode):
                 continue
-            counts = {
-                names[name]: struct.unpack_from(">II", os.getxattr(file, name))
-                for name in names.keys() & os.listxattr(file)
-            }
+            counts = {names[name]: n[:2] for name, n in marks.read(file).items() if name in names}
             found[gfid] = (
                 frozenset(brick for brick, (data, _) in counts.items() if data),
                 frozenset(brick for brick, (_, metadata) in counts.items() if metadata),

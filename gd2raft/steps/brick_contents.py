@@ -9,11 +9,12 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from gd2raft.brick.marks import AFR, EC
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.steps.brick_paths import explained, mark_of
 from gd2raft.steps.step import StepFailed
 
-HISTORY = ("trusted.afr.", "trusted.ec.", "trusted.glusterfs.dht", "trusted.glusterfs.quota.")
+HISTORY = (AFR, EC, "trusted.glusterfs.dht", "trusted.glusterfs.quota.")
 """Prefixes of the attributes that describe a brick's place in its former set and volume."""
 
 

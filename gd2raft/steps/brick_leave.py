@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
+from gd2raft.brick import heal_index
 from gd2raft.commands.brick_change import reset_commit
 from gd2raft.commands.step_kinds import (
     BRICK_ONLINE,
@@ -18,7 +19,6 @@ from gd2raft.commands.step_kinds import (
     StopJob,
 )
 from gd2raft.core import model
-from gd2raft.process import heal_index
 from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 

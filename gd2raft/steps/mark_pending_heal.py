@@ -20,9 +20,9 @@ import asyncio
 import os
 from pathlib import Path
 
+from gd2raft.brick import pending_marks
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
 from gd2raft.core.pool import feature_levels
-from gd2raft.gluster import pending_marks
 from gd2raft.gluster.diagnostics import dirty_root
 from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed

@@ -15,6 +15,8 @@ import asyncio
 import os
 import uuid
 
+from gd2raft.brick import pending_marks
+from gd2raft.brick.marks import against
 from gd2raft.commands.step_kinds import (
     FILL_REPLICA,
     MARK_REPLACED,
@@ -23,7 +25,6 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
 )
 from gd2raft.core.volumes.option_values import truth
-from gd2raft.gluster import pending_marks
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
@@ -97,7 +98,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
 
 def _begun(arguments: MarkReplica) -> bool:
     """Return whether healing has started, which clears part of the mark on the root."""
-    names = {f"trusted.afr.{client}" for client in arguments.clients}
+    names = {against(client) for client in arguments.clients}
     marks = names.intersection(os.listxattr(arguments.path))
     return all(os.getxattr(arguments.path, name) != pending_marks.PENDING for name in marks)
 

@@ -24,6 +24,7 @@ from copies_kit import (
     sound,
 )
 
+from gd2raft.brick import tree
 from gd2raft.core.copies import distribution, plan
 from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.data import CONTRADICTED
@@ -34,7 +35,6 @@ from gd2raft.core.copies.judge import judge
 from gd2raft.core.copies.plan import Wish
 from gd2raft.core.copies.sites import Site, options_of
 from gd2raft.core.copies.verdicts import Choice
-from gd2raft.gluster.scan import tree
 
 pytestmark = pytest.mark.fast
 

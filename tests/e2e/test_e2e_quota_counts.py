@@ -19,8 +19,8 @@ from kit.pool import MakePool
 from kit.quota_counts import MIB, Counted, add_to_total
 from kit.waiting import until
 
+from gd2raft.brick.tree import directory_link
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.gluster.scan.tree import directory_link
 from gd2raft.gluster.scan.usage_counts import Counts, Miscount
 
 pytestmark = pytest.mark.real

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from gd2raft.brick import interrupted_writes
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, handle_of
 from gd2raft.observe import brick_disk
 from gd2raft.observe.brick_disk import INDEX, Disk, WatchedBrick, look_at
 from gd2raft.observe.hang_watch import RECORDED, Stall
-from gd2raft.process import interrupted_writes
 
 MEMBERS = frozenset({"v-client-0", "v-client-1"})
 

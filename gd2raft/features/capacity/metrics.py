@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
+from gd2raft.brick import heal_index
 from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.capacity.disks import Reads, measure, own_volumes
 from gd2raft.gluster.brick_status import copy_sets, set_size, shares_of
-from gd2raft.process import heal_index
 from gd2raft.queries.built_in import PROFILE, ProfileWanted
 from gd2raft.rest.backend import BrickFacts
 

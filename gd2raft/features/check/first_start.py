@@ -12,12 +12,12 @@ import itertools
 import os
 import time
 
+from gd2raft.brick.tree import gfid_of
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, records
-from gd2raft.gluster.scan.tree import gfid_of
 
 SETTLE_S, COMMAND_S = 30.0, 60.0
 NAMES_MAX = 1000

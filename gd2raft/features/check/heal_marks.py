@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from gd2raft.brick.marks import EC_DIRTY, EC_VERSION, against
 from gd2raft.core.copies.entries import DIRTY, NAMES, SetShape
 from gd2raft.core.copies.evidence import File
 from gd2raft.core.copies.verdicts import Verdict
 
-EC_VERSION, EC_DIRTY = "trusted.ec.version", "trusted.ec.dirty"
 Deltas = dict[str, list[int]]
 Changes = list[tuple[int, Deltas]]
 
@@ -35,7 +35,7 @@ def accusing(
     """Mark on the good copies that the bad ones need self-heal, which puts the file on its list."""
     if shape.is_dispersed:
         return [(at, {EC_DIRTY: _counters(1, counters, 2)}) for at in good if bad]
-    accusation = {f"trusted.afr.{shape.clients[at]}": _counters(1, counters, 3) for at in bad}
+    accusation = {against(shape.clients[at]): _counters(1, counters, 3) for at in bad}
     return [(at, accusation) for at in good]
 
 
@@ -43,7 +43,7 @@ def acquitting(shape: SetShape, file: File, good: Collection[int], counter: int)
     """Withdraw the accusations against good replicas, as in a split-brain."""
     names = [shape.clients[at] for at in good]
     return [
-        (at, {f"trusted.afr.{name}": _counters(-counts[counter], [counter], 3)})
+        (at, {against(name): _counters(-counts[counter], [counter], 3)})
         for at, look in file.copies.items()
         for name, counts in look.marks.items()
         if name in names and counts[counter]
@@ -81,7 +81,7 @@ def listing(shape: SetShape, file: File) -> Changes:
     if shape.is_dispersed:
         return [(at, {EC_DIRTY: [1, 1]}) for at in file.copies]
     return [
-        (at, {f"trusted.afr.{name}": [int(file.is_directory and counts[NAMES] > 0), 0, 0]})
+        (at, {against(name): [int(file.is_directory and counts[NAMES] > 0), 0, 0]})
         for at, look in file.copies.items()
         for name, counts in look.marks.items()
         if name == DIRTY or name in shape.clients

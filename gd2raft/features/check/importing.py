@@ -13,11 +13,11 @@ import stat
 import uuid
 from collections.abc import AsyncIterator
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.lookups import MOUNT_S, TRUSTED_CLIENT
-from gd2raft.gluster.inside_volume import inside
 from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.requests import Attributes, Impossible
 from gd2raft.process.mount import MountFailed

@@ -13,6 +13,7 @@ import re
 import time
 from collections.abc import Iterable
 
+from gd2raft.brick.marks import EC
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.scan.requests import Impossible
@@ -58,7 +59,7 @@ def _touch(file: bytes, dispersed: bool) -> None:
         os.lstat(file)
     while dispersed:  # The disperse xlator creates the name in the background.
         try:
-            os.getxattr(file, "trusted.ec.heal", follow_symlinks=False)
+            os.getxattr(file, f"{EC}heal", follow_symlinks=False)
             return
         except OSError as error:
             if error.errno != errno.ENOTCONN or time.monotonic() > deadline:

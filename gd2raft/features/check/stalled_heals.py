@@ -11,11 +11,12 @@ import contextlib
 import itertools
 import os
 import random
-import struct
 import time
 import uuid
 from collections import Counter
 
+from gd2raft.brick import heal_index, interrupted_writes, marks
+from gd2raft.brick.tree import GFID, Tree, gfid_of
 from gd2raft.core import model
 from gd2raft.core.copies.entries import readable, shard_of
 from gd2raft.core.kv import Event
@@ -28,9 +29,7 @@ from gd2raft.core.wording import some
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import records
-from gd2raft.gluster.scan.tree import GFID, Tree, attribute, gfid_of
 from gd2raft.observe.stalled_files import StalledFiles
-from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.queries.built_in import HEAL_LAUNCH, HEAL_STATISTICS, HealWanted, Nothing
 
 INTERVAL_S = 10.0
@@ -125,7 +124,7 @@ def _read(volume: model.Volume, brick: model.Brick, pid: int) -> Reading:
     for gfid in gfids or interrupted_writes.find(brick.path, members, running=True):
         with contextlib.suppress(FileNotFoundError):
             status = os.lstat(file := os.fsencode(heal_index.file_of(brick.path, gfid)))
-            dirty = struct.unpack_from(">qq", attribute(file, "trusted.ec.dirty").ljust(16, b"\0"))
+            dirty = marks.fragment_dirty(file)
             stamp = status.st_mtime_ns, status.st_size
             files[gfid] = Listed(stamp, gfid in opened, max(dirty) > 1)
     return Reading(files, further)

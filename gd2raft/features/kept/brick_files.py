@@ -11,9 +11,10 @@ import uuid
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from gd2raft.brick.inside_volume import inside
+from gd2raft.brick.marks import EC_CONFIG, EC_SIZE
 from gd2raft.core.volumes.brick_layout import KEPT
 from gd2raft.features.kept.items import Kind, Node
-from gd2raft.gluster.inside_volume import inside
 
 ACLS = ("system.posix_acl_access", "system.posix_acl_default")
 _TIMES = struct.Struct(">BQ6q")
@@ -91,8 +92,8 @@ def _kind(status: os.stat_result, xattrs: Mapping[str, bytes], shelf: Shelf | No
     )
     if not status.st_size and (links or shelf.arbiter):
         return "stub"
-    encoded = any(xattrs.get("trusted.ec.size", b""))
-    marked = "trusted.gfid" in xattrs or "trusted.ec.config" in xattrs
+    encoded = any(xattrs.get(EC_SIZE, b""))
+    marked = "trusted.gfid" in xattrs or EC_CONFIG in xattrs
     return "fragment" if shelf.dispersed and (encoded or (marked and status.st_size)) else "file"
 
 

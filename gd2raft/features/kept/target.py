@@ -15,11 +15,11 @@ import stat
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.features.kept.commands import NAME_BYTES_MAX
 from gd2raft.features.kept.items import Node
 from gd2raft.features.kept.queries import CHUNK_BYTES
 from gd2raft.features.kept.versions import Segment, Version
-from gd2raft.gluster.inside_volume import inside
 
 HOLE_BYTES = 64 << 10
 """A run of zeros of this size is not written."""

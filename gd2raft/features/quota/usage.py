@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.features.quota.commands.common import PREFIX
-from gd2raft.gluster.inside_volume import inside
 
 CLIENT_PID = -5
 """The special client pid for setting limits.

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
 import hashlib
 import os
 import stat
@@ -18,10 +17,11 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
+from gd2raft.brick import marks, pending_marks
+from gd2raft.brick.tree import attribute
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
-from gd2raft.core.volumes.copy_comparison import DIRTY, Entry, Listing, position
+from gd2raft.core.volumes.copy_comparison import Entry, Listing, position
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.gluster import pending_marks
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
 
 PAGE_ENTRIES_MAX = 2000
@@ -124,10 +124,10 @@ def _entry(root: bytes, path: str, *, digest: bool) -> Entry | None:
     file = root + path.encode("latin-1")
     try:
         status = os.lstat(file)
-        entry = Entry(stat.S_IFMT(status.st_mode), _attribute(file, "trusted.gfid").hex())
+        entry = Entry(stat.S_IFMT(status.st_mode), attribute(file, "trusted.gfid").hex())
         if stat.S_ISREG(status.st_mode):
             entry = _with_data(entry, file, status, digest=digest)
-        return msgspec.structs.replace(entry, marks=_marks(file))
+        return msgspec.structs.replace(entry, marks=tuple(marks.read(file)))
     except (FileNotFoundError, NotADirectoryError):
         return None
 
@@ -135,9 +135,9 @@ def _entry(root: bytes, path: str, *, digest: bool) -> Entry | None:
 def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: bool) -> Entry:
     modified = status.st_mtime
     with contextlib.suppress(struct.error):
-        seconds, nanoseconds = CTIME_TIMES.unpack_from(_attribute(file, "trusted.glusterfs.mdata"))
+        seconds, nanoseconds = CTIME_TIMES.unpack_from(attribute(file, "trusted.glusterfs.mdata"))
         modified = seconds + nanoseconds / 1e9
-    version = _attribute(file, "trusted.ec.version").hex()
+    version = attribute(file, marks.EC_VERSION).hex()
     readable = digest and not version and status.st_size <= DIGEST_BYTES_MAX
     return msgspec.structs.replace(
         entry,
@@ -151,20 +151,3 @@ def _with_data(entry: Entry, file: bytes, status: os.stat_result, *, digest: boo
 def _digest(file: bytes) -> str:
     with open(os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as opened:
         return hashlib.file_digest(opened, "sha256").hexdigest()
-
-
-def _marks(file: bytes) -> tuple[str, ...]:
-    return tuple(
-        DIRTY if name == "trusted.ec.dirty" else name.removeprefix("trusted.afr.")
-        for name in os.listxattr(file, follow_symlinks=False)
-        if name.startswith(("trusted.afr.", "trusted.ec.dirty")) and any(_attribute(file, name))
-    )
-
-
-def _attribute(file: bytes, name: str) -> bytes:
-    try:
-        return os.getxattr(file, name, follow_symlinks=False)
-    except OSError as error:
-        if error.errno != errno.ENODATA:
-            raise
-        return b""

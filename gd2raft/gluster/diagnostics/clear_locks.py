@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
-from gd2raft.gluster.inside_volume import inside
 from gd2raft.queries.built_in import LocksCleared, LocksWanted
 
 CLIENT_PID = -4

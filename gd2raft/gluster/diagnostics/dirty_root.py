@@ -6,6 +6,7 @@ import contextlib
 
 import msgspec
 
+from gd2raft.brick import marks
 from gd2raft.core import model
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
@@ -13,7 +14,7 @@ from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
 
 CONNECTION_S = 8.0
-DIRTY = {"trusted.ec.dirty": (2, 2)}
+DIRTY = {marks.EC_DIRTY: (2, 2)}
 """The counters for names and for attributes. A count of 1 could be a client's change in flight.
 
 Any client that opens the root heals its attributes and clears their counter. The counter for

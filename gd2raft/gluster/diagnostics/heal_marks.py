@@ -7,29 +7,26 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
 import itertools
 import os
-import struct
 import time
 import uuid
 from collections.abc import Iterable, Iterator, Mapping
 
+from gd2raft.brick import interrupted_writes, marks
+from gd2raft.brick.heal_index import file_of
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, UNLISTED_MARKS, is_entry
 from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.gate import Gate
-from gd2raft.process import interrupted_writes
-from gd2raft.process.heal_index import file_of
 from gd2raft.queries.built_in import MarksWanted
 
 SEARCH_S, DISK_S = 4.0, 8.0
 INDEX_PASSES = 4
 FRAGMENTS_MAX = 200
-BEING_HEALED = 1 << 62
-"""The bit that is set in a fragment's data version while it is being rebuilt."""
+GONE = (FileNotFoundError, NotADirectoryError)
 
 
 async def read(
@@ -44,11 +41,11 @@ async def read(
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(DISK_S):
                 running = bool(context.processes.status(brick.path).pid)
-                marks = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids, running)
+                seen = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids, running)
                 own = brick.peer_id == context.peer_id
-                if own and not marks.lost and await context.instance(Gate).is_stale(volume, brick):
-                    marks = Marks(lost=True, stale=True)
-            found[brick.id] = marks
+                if own and not seen.lost and await context.instance(Gate).is_stale(volume, brick):
+                    seen = Marks(lost=True, stale=True)
+            found[brick.id] = seen
 
     wanted = arguments.get("bricks") or [
         b.id for b in subvol.bricks if b.peer_id == context.peer_id
@@ -66,7 +63,7 @@ def _marks(
         searching = os.path.lexists(f"{path}/{UNLISTED_MARKS}")  # This must precede the index.
         if subvol.type is model.SubvolumeType.REPLICATE:
             members = {brick.id: volume.pending_name(brick) for brick in subvol.bricks}
-            pending = _pending(path, {b: f"trusted.afr.{name}" for b, name in members.items()})
+            pending = _pending(path, members)
             files = interrupted_writes.find(path, frozenset(members.values()), running=running)
             interrupted = not pending and any(files)
             return Marks(pending=pending, interrupted=interrupted, index_incomplete=searching)
@@ -76,14 +73,14 @@ def _marks(
         return Marks(lost=True)
 
 
-def _pending(brick: str, attributes: Mapping[str, str]) -> list[str]:
+def _pending(brick: str, members: Mapping[str, str]) -> list[str]:
     found: set[str] = set()
     deadline = time.monotonic() + SEARCH_S
     for gfid in _indexed(brick):
-        for other in attributes.keys() - found:
-            if any(_attribute(brick, gfid, attributes[other]) or b""):
-                found.add(other)
-        if len(found) >= len(attributes) - 1 or time.monotonic() > deadline:
+        with contextlib.suppress(*GONE):
+            accused = marks.read(file_of(brick, gfid))
+            found |= {other for other, name in members.items() if name in accused}
+        if len(found) >= len(members) - 1 or time.monotonic() > deadline:
             break
     return sorted(found)
 
@@ -91,9 +88,9 @@ def _pending(brick: str, attributes: Mapping[str, str]) -> list[str]:
 def _versions(brick: str, gfids: Iterable[str]) -> dict[str, Version]:
     found = {}
     for gfid in gfids:
-        if (value := _attribute(brick, gfid, "trusted.ec.version")) is not None:
-            data, metadata = struct.unpack_from(">QQ", value.ljust(16, b"\0"))
-            if not data & BEING_HEALED:
+        with contextlib.suppress(*GONE):
+            data, metadata = marks.fragment_version(file_of(brick, gfid))
+            if not data & marks.BEING_HEALED:
                 found[gfid] = (data, metadata)
     return found
 
@@ -112,15 +109,3 @@ def _indexed(brick: str) -> Iterator[str]:
                 if entry.name not in seen and is_entry(entry.name):
                     seen.add(entry.name)
                     yield entry.name
-
-
-def _attribute(brick: str, gfid: str, name: str) -> bytes | None:
-    """Return an extended attribute: empty if it is not set, or None if the file is missing."""
-    try:
-        return os.getxattr(file_of(brick, gfid), name, follow_symlinks=False)
-    except (FileNotFoundError, NotADirectoryError):
-        return None
-    except OSError as error:
-        if error.errno != errno.ENODATA:
-            raise
-        return b""

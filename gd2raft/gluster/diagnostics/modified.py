@@ -7,10 +7,10 @@ import os
 import stat
 import struct
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.inside_volume import inside
 from gd2raft.queries.built_in import FileWanted
 
 TIMES = "trusted.glusterfs.mdata"

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping
 
+from gd2raft.brick import heal_index, interrupted_writes
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.process import heal_index, interrupted_writes
 from gd2raft.queries.built_in import Crawls, EntryCount, HealLaunched, HealWanted, Nothing
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply

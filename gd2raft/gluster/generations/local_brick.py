@@ -12,12 +12,12 @@ from typing import TypeVar
 import structlog
 from msgspec.structs import replace
 
+from gd2raft.brick import interrupted_writes
 from gd2raft.core import model
 from gd2raft.core.volumes import generations, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations import stamp_file
-from gd2raft.process import interrupted_writes
 from gd2raft.process.disk_calls import DiskCalls
 
 T = TypeVar("T")

@@ -7,16 +7,16 @@ import os
 import stat
 from collections.abc import Iterable
 
+from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_SIZE, EC_VERSION
+from gd2raft.brick.tree import attribute
 from gd2raft.gluster.scan import usage_counts
 from gd2raft.gluster.scan.requests import Attributes
-from gd2raft.gluster.scan.tree import attribute
 
-AFR, EC_CONFIG = "trusted.afr.", "trusted.ec.config"
 LAYOUT, LINK_TO = "trusted.glusterfs.dht", "trusted.glusterfs.dht.linkto"
 SHARD, BIT_ROT = "trusted.glusterfs.shard.", "trusted.bit-rot."
 _USERS = ("user.", "system.posix_acl_", "security.capability", "security.NTACL", "trusted.")
 _PRIVATE = (
-    *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, "trusted.ec.", BIT_ROT),
+    *("trusted.gfid", "trusted.pgfid.", "trusted.glusterfs.", AFR, EC, BIT_ROT),
     *("trusted.distribute.", "trusted.tier.", "trusted.gd2.", "trusted.SGI_", "trusted.io-stats"),
     *("trusted.reten_state", "trusted.start_time", "trusted.worm_file"),
     *("trusted.replace-brick", "trusted.add-brick"),
@@ -26,7 +26,7 @@ _OF_NEW_COPIES = (
     *("trusted.glusterfs.dht.mds", "trusted.glusterfs.mdata", f"{usage_counts.PREFIX}limit-"),
     *("trusted.reten_state", "trusted.start_time", "trusted.worm_file", "security.selinux"),
 )
-_VERSIONS = ("trusted.ec.version", "trusted.ec.size")
+_VERSIONS = (EC_VERSION, EC_SIZE)
 
 
 def is_compared(key: str) -> bool:

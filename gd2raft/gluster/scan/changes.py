@@ -16,6 +16,8 @@ from collections.abc import Callable, Collection, Iterator
 
 import msgspec
 
+from gd2raft.brick.marks import AFR
+from gd2raft.brick.tree import GFID, GFID2PATH, Tree, gfid_of, status_of
 from gd2raft.core.copies.entries import RANGE_BYTES, readable
 from gd2raft.gluster.scan import (
     attributes,
@@ -25,12 +27,11 @@ from gd2raft.gluster.scan import (
     links,
     usage_counts,
 )
-from gd2raft.gluster.scan.attributes import AFR, BIT_ROT, LINK_TO
+from gd2raft.gluster.scan.attributes import BIT_ROT, LINK_TO
 from gd2raft.gluster.scan.directories import Refresh
 from gd2raft.gluster.scan.keeping import Keeper
 from gd2raft.gluster.scan.reader import Reader
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Change, Impossible
-from gd2raft.gluster.scan.tree import GFID, GFID2PATH, Tree, gfid_of, status_of
 
 IN_USE = "a client has the file open; close it, for example by stopping its VM, and repair again"
 OLDER_PEER = "a repair requires gd2raft 1.0.0 on all peers of the volume"

@@ -15,9 +15,9 @@ from collections.abc import Iterator
 
 import xxhash
 
+from gd2raft.brick.tree import GONE, attribute
 from gd2raft.core.copies.contents import PLANE_BITS, PLANES, Piece
 from gd2raft.core.copies.entries import CHUNK_BYTES, RANGE_BYTES, UNREADABLE, Summed
-from gd2raft.gluster.scan.tree import GONE, attribute
 
 ZERO_RUN = bytes(4)
 PLANE_BYTES = CHUNK_BYTES // PLANES

@@ -8,11 +8,11 @@ import stat
 import uuid
 from collections.abc import Callable, Iterator
 
+from gd2raft.brick.tree import Tree, gfid_of, opened, status_of
 from gd2raft.core.copies.entries import readable
 from gd2raft.gluster.scan import digests, links
 from gd2raft.gluster.scan.keeping import Keeper
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible
-from gd2raft.gluster.scan.tree import Tree, gfid_of, opened, status_of
 
 Refresh = Callable[[str, bytes], None]
 

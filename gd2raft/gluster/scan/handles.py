@@ -11,9 +11,7 @@ import stat
 import time
 from collections.abc import Iterator
 
-from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
-from gd2raft.gluster.scan.requests import ListNameless, Nameless, Resolved
-from gd2raft.gluster.scan.tree import (
+from gd2raft.brick.tree import (
     Tree,
     gfid_of,
     opened,
@@ -21,6 +19,8 @@ from gd2raft.gluster.scan.tree import (
     sorted_names,
     status_of,
 )
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
+from gd2raft.gluster.scan.requests import ListNameless, Nameless, Resolved
 
 INDICES = (INDEX, DIRTY_INDEX)
 STILL_OPEN, LOSING_SHARDS = ".glusterfs/unlink", ".shard/.remove_me"

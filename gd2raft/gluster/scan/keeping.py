@@ -15,11 +15,11 @@ import uuid
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from gd2raft.brick.tree import Tree, status_of
 from gd2raft.core.copies.entries import RANGE_BYTES, readable
 from gd2raft.core.volumes.brick_layout import KEPT
 from gd2raft.gluster.scan import attributes
 from gd2raft.gluster.scan.requests import Change
-from gd2raft.gluster.scan.tree import Tree, status_of
 
 
 class Keeper:

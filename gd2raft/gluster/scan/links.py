@@ -9,8 +9,8 @@ import uuid
 
 import xxhash
 
+from gd2raft.brick.tree import GFID, GFID2PATH, Tree, directory_link, gfid_of, status_of
 from gd2raft.gluster.scan import attributes, handles
-from gd2raft.gluster.scan.tree import GFID, GFID2PATH, Tree, directory_link, gfid_of, status_of
 
 
 def set_gfid(name: bytes, gfid: str) -> None:

@@ -14,24 +14,9 @@ from collections.abc import Generator, Iterator
 import xxhash
 from msgspec.structs import replace
 
-from gd2raft.core.copies.entries import (
-    DATA,
-    DIRTY,
-    NAMES,
-    RANGE_BYTES,
-    Entry,
-    Fault,
-    Look,
-    Marks,
-    Twin,
-    readable,
-)
-from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.gluster.scan import digests, flags, handles, usage_counts
-from gd2raft.gluster.scan.attributes import AFR, EC_CONFIG, LAYOUT, LINK_TO, is_compared
-from gd2raft.gluster.scan.requests import CHANGED, Busy, ListPage, Page, Setup
-from gd2raft.gluster.scan.tree import (
+from gd2raft.brick import marks
+from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION
+from gd2raft.brick.tree import (
     GONE,
     Tree,
     attribute,
@@ -43,6 +28,22 @@ from gd2raft.gluster.scan.tree import (
     sorted_names,
     status_of,
 )
+from gd2raft.core.copies.entries import (
+    DATA,
+    DIRTY,
+    NAMES,
+    RANGE_BYTES,
+    Entry,
+    Fault,
+    Look,
+    Twin,
+    readable,
+)
+from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.gluster.scan import digests, flags, handles, usage_counts
+from gd2raft.gluster.scan.attributes import LAYOUT, LINK_TO, is_compared
+from gd2raft.gluster.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 
 PAGE_ENTRIES_MAX = 1000
 PAGE_PATH_BYTES_MAX = 300_000
@@ -52,7 +53,7 @@ PAGE_FILE_BYTES_MAX = 1 << 30
 PAGE_S = 1.0
 RESERVE = 0.01
 """The share of a brick that GlusterFS keeps free by default."""
-TRACES = ("trusted.gfid2path.", "trusted.glusterfs.", AFR, "trusted.ec.")
+TRACES = ("trusted.gfid2path.", "trusted.glusterfs.", AFR, EC)
 
 Walk = Generator[Entry, None, None]
 
@@ -179,7 +180,7 @@ class Reader:
                 gfid,
                 0 if is_directory else status.st_size,
                 xxhash.xxh3_64_hexdigest(f"{attributes} {placement}".encode()),
-                _version(name) if self._setup.dispersed and not is_directory else "",
+                marks.fragment_state(name) if self._setup.dispersed and not is_directory else "",
                 self._digest(name, status) if deep else "",
                 placement,
                 fault or self._handle_fault(name, status, gfid, parent_gfid),
@@ -227,9 +228,9 @@ class Reader:
                 found,
                 parent=parent,
                 immutable=bool(flags.protecting(name if found.entry else b".")),
-                parent_version=attribute(directory, "trusted.ec.version")[:8].hex().lstrip("0"),
+                parent_version=attribute(directory, EC_VERSION)[:8].hex().lstrip("0"),
                 parent_changed_ns=_changed_by_client_ns(directory),
-                parent_marks=marks_of(b"."),
+                parent_marks=marks.read(b"."),
                 parent_indexed=self._is_listed(b".", parent),
                 free=self._free(),
             )
@@ -305,7 +306,7 @@ class Reader:
         length = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
         return Look(
             entry=entry,
-            marks=marks_of(name),
+            marks=marks.read(name),
             indexed=self._is_listed(name, entry.gfid),
             served=any(key.startswith(TRACES) for key in keys),
             signed="trusted.bit-rot.signature" in keys,
@@ -323,7 +324,7 @@ class Reader:
         """Return whether self-heal has a file on its list, and knows enough to heal it."""
         if not (gfid and handles.is_indexed(self._tree, gfid)):
             return False
-        counts = [each for client, each in marks_of(name).items() if client != DIRTY]
+        counts = [each for client, each in marks.read(name).items() if client != DIRTY]
         by_record = any(c[NAMES] for c in counts) and not any(c[DATA] for c in counts)
         return not (self._setup.granular and by_record) or handles.has_names(self._tree, gfid)
 
@@ -355,21 +356,6 @@ class Reader:
 def _visible(name: bytes, keys: list[str]) -> str:
     values = [(key, attribute(name, key)) for key in sorted(keys) if is_compared(key)]
     return xxhash.xxh3_64_hexdigest(repr(values).encode())
-
-
-def _version(name: bytes) -> str:
-    version, size = attribute(name, "trusted.ec.version"), attribute(name, "trusted.ec.size")
-    return (version.ljust(16, b"\0") + size.ljust(8, b"\0")).hex()
-
-
-def marks_of(name: bytes) -> Marks:
-    marks: Marks = {}
-    for key in os.listxattr(name, follow_symlinks=False):
-        if key.startswith(AFR) and any(value := attribute(name, key)):
-            marks[key.removeprefix(AFR)] = struct.unpack(">iii", value[:12].ljust(12, b"\0"))
-        elif key == "trusted.ec.dirty" and any(value := attribute(name, key)):
-            marks[DIRTY] = (int(any(value[:8])), int(any(value[8:])), 0)
-    return marks
 
 
 def _changed_by_client_ns(directory: int) -> int:

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from gd2raft.brick.tree import GONE, Tree, attribute, gfid_of, opened
 from gd2raft.gluster.scan.requests import Busy
-from gd2raft.gluster.scan.tree import GONE, Tree, attribute, gfid_of, opened
 from gd2raft.sunrpc.brick_access import Lock
 
 if TYPE_CHECKING:

@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING, BinaryIO
 import msgspec
 import psutil
 
+from gd2raft.brick.tree import Tree
 from gd2raft.core.copies.entries import RANGE_BYTES, Summed
 from gd2raft.gluster.scan import attributes, digests, handles, requests, usage_counts
 from gd2raft.gluster.scan.changes import Changes
 from gd2raft.gluster.scan.reader import Reader
 from gd2raft.gluster.scan.requests import Busy, Impossible, Reply, Setup
-from gd2raft.gluster.scan.tree import Tree
 from gd2raft.sunrpc.brick_access import Lock
 
 if TYPE_CHECKING:

@@ -16,8 +16,9 @@ import os
 import time
 from collections.abc import Iterator
 
+from gd2raft.brick import heal_index
+from gd2raft.brick.marks import against
 from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, is_entry
-from gd2raft.process import heal_index
 
 ENTRIES_MAX = 1000
 ABANDONED_S = 60.0
@@ -34,7 +35,7 @@ def note_start(brick: str) -> None:
 
 def find(brick: str, members: frozenset[str], *, running: bool) -> Iterator[str]:
     """Yield the gfids of marked files that no change in progress explains, some of them twice."""
-    marks = {f"trusted.afr.{name}" for name in (*members, "dirty")}
+    marks = {against(name) for name in (*members, "dirty")}
     for entry in _entries(brick) if members else ():
         if not heal_index.is_marked(brick, entry.name, marks):
             continue

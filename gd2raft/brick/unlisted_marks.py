@@ -14,8 +14,9 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from gd2raft.brick import heal_index
+from gd2raft.brick.marks import EC_DIRTY, against
 from gd2raft.core.volumes.brick_layout import UNLISTED_MARKS
-from gd2raft.process import heal_index
 
 POSITION = UNLISTED_MARKS
 PART_S = 0.5
@@ -31,7 +32,7 @@ def begin(brick: str) -> None:
 def advance(brick: str, members: frozenset[str]) -> bool:
     """Search the next part, and return whether a search remains unfinished."""
     position, deadline = Path(brick, POSITION), time.monotonic() + PART_S
-    marks = {"trusted.ec.dirty", *(f"trusted.afr.{member}" for member in members)}
+    marks = {EC_DIRTY, *(against(member) for member in members)}
     with contextlib.suppress(OSError):
         for directory in _directories(f"{brick}/.glusterfs", position.read_text()):
             for gfid in os.listdir(f"{brick}/.glusterfs/{directory}"):

@@ -10,9 +10,9 @@ import errno
 import os
 from collections.abc import Iterator
 
+from gd2raft.brick.inside_volume import inside
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.gluster.inside_volume import inside
 
 NAMES_IN_MEMORY = 50_000
 """A larger directory is read several times, so that memory does not grow with its size."""
@@ -27,7 +27,7 @@ def is_hidden(name: str) -> bool:
     return is_internal(name) and name != "lost+found"
 
 
-def attribute(file: bytes | int, name: str) -> bytes:
+def attribute(file: str | bytes | int, name: str) -> bytes:
     """Return an extended attribute, or b"" if it is not set."""
     try:
         return os.getxattr(file, name, follow_symlinks=isinstance(file, int))

@@ -8,18 +8,18 @@ import os
 import struct
 from collections.abc import Iterable
 
+from gd2raft.brick import heal_index
+from gd2raft.brick.marks import AFR_DIRTY, against
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
-from gd2raft.process import heal_index
 
 PENDING = struct.pack(">III", 1, 1, 1)
-DIRTY = "trusted.afr.dirty"
 ENTRIES_DIRTY = struct.pack(">III", 0, 0, 1)
 
 
 def mark(brick: str, clients: Iterable[str]) -> None:
     """Make the brick the heal source for everything on the named clients. Raises OSError."""
     for client in clients:
-        os.setxattr(brick, f"trusted.afr.{client}", PENDING)
+        os.setxattr(brick, against(client), PENDING)
     index_root(brick)
 
 
@@ -27,7 +27,7 @@ def unmark(brick: str, clients: Iterable[str]) -> None:
     """Undo `mark`. The index entry stays until self-heal finds nothing to do. Raises OSError."""
     for client in clients:
         try:
-            os.removexattr(brick, f"trusted.afr.{client}")
+            os.removexattr(brick, against(client))
         except OSError as error:
             if error.errno != errno.ENODATA:
                 raise
@@ -38,12 +38,12 @@ def mark_empty(brick: str) -> None:
 
     Raises OSError.
     """
-    os.setxattr(brick, DIRTY, ENTRIES_DIRTY)
+    os.setxattr(brick, AFR_DIRTY, ENTRIES_DIRTY)
 
 
 def unmark_empty(brick: str) -> None:
     with contextlib.suppress(OSError):
-        os.removexattr(brick, DIRTY)
+        os.removexattr(brick, AFR_DIRTY)
 
 
 def index_root(brick: str) -> None:

@@ -12,12 +12,12 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from gd2raft.brick import marks
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
 
 EXAMINED_MAX = 5000
 """The marks of this many entries are read. Any further entries are assumed to need healing."""
-_AFR = "trusted.afr."
 _AGAINST_BRICK = re.compile(r".+-client-\d+")
 
 
@@ -62,22 +62,17 @@ def add(path: str, gfid: str) -> None:
 def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     """Return whether a file has marks, and all of them are against bricks that have left the set."""
     try:
-        file = file_of(path, gfid)
-        marked = [
-            name.removeprefix(_AFR)
-            for name in os.listxattr(file, follow_symlinks=False)
-            if name.startswith(_AFR) and any(os.getxattr(file, name, follow_symlinks=False))
-        ]
+        marked = marks.read(file_of(path, gfid))
     except OSError:
         return False
     return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
 
 
-def is_marked(path: str, gfid: str, marks: set[str]) -> bool:
-    """Return whether one of the attributes `marks` of a file has a count above zero."""
+def is_marked(path: str, gfid: str, attributes: set[str]) -> bool:
+    """Return whether one of these attributes of a file has a count above zero."""
     try:
         file = file_of(path, gfid)
-        present = marks.intersection(os.listxattr(file, follow_symlinks=False))
+        present = attributes.intersection(os.listxattr(file, follow_symlinks=False))
         return any(any(os.getxattr(file, name, follow_symlinks=False)) for name in present)
     except OSError:  # It has just been deleted.
         return False

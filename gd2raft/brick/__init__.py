@@ -1,0 +1,1 @@
+"""Reads and changes a brick's directory, whether or not its process runs. All functions block."""
