@@ -22,7 +22,7 @@ from bench.crowd import immortal
 from bench.crowd.crowd import Crowd
 from bench.peers import detach as peers_detach
 from bench.peers.pool import CURRENT_S, FAST_RATE, Pool
-from gd2raft.replication import fan_out
+from gd2raft.log_shipping import fan_out
 
 JOIN = (
     "join.ask",

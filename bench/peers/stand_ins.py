@@ -22,8 +22,8 @@ from bench.rig.sides import NotDone
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Operation, Put
 from gd2raft.core.pool.membership import FAN_OUT
+from gd2raft.log_shipping.follower import LEASE_EVERY_S
 from gd2raft.peers.membership.member_list import PEERS_GUARD
-from gd2raft.replication.follower import LEASE_EVERY_S
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

@@ -19,8 +19,8 @@ from bench.common import arguments, report
 from bench.common.report import percentile
 from gd2raft.core.pool.liveness import Liveness
 from gd2raft.core.pool.membership import FAN_OUT, choices, voters_wanted
-from gd2raft.replication.feed import STATE_AT_REST_S
-from gd2raft.replication.follower import LEASE_EVERY_S, RETRY_S
+from gd2raft.log_shipping.feed import STATE_AT_REST_S
+from gd2raft.log_shipping.follower import LEASE_EVERY_S, RETRY_S
 
 NETWORKS = {"rack": (0.00005, 0.0003), "site": (0.0002, 0.002), "world": (0.005, 0.08)}
 """One-way delays in seconds, from and to, drawn separately for each pair of peers."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 import hmac
 
 from gd2raft.core.security.former_peers import FORMER_PEERS
+from gd2raft.log_shipping.null_log import WHY
 from gd2raft.peers.history.continuity import Continuity
 from gd2raft.peers.history.history_client import Other, proof_of_secret
 from gd2raft.peers.membership.pool_membership import PoolMembership
-from gd2raft.replication.null_log import WHY
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Handlers

@@ -13,9 +13,9 @@ import structlog
 
 from gd2raft.core.kv import Expect
 from gd2raft.daemon.monitoring.machine import Machine
+from gd2raft.log_shipping.feed import BATCH_BYTES, message_of
+from gd2raft.log_shipping.follower import UNKNOWN_WAIT_S
 from gd2raft.peers.membership.pool_membership import PoolMembership
-from gd2raft.replication.feed import BATCH_BYTES, message_of
-from gd2raft.replication.follower import UNKNOWN_WAIT_S
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.dispatch import Deferred, Handlers

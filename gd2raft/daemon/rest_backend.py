@@ -40,13 +40,13 @@ from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.gluster import option_groups
 from gd2raft.gluster.brick_status import volume_size
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.peers.cluster_status import cluster_status
 from gd2raft.peers.joining.token_join import TokenJoin
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import etcd_notices, snapshot_command
 from gd2raft.process import installed
-from gd2raft.replication.null_log import NoLog
 from gd2raft.rest.backend import BrickFacts, Compacted, PeerReports, RequestContext, SizeInfo, Watch
 from gd2raft.rest.recovery_backend import Recovery
 from gd2raft.store.interface import Compacted as StoreCompacted

@@ -30,13 +30,13 @@ from gd2raft.core.kv import Event, Expect
 from gd2raft.core.plan import Change, make_commit
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.devices import Device, Space
-from gd2raft.devices.copies.keeper import Keeper
 from gd2raft.devices.loop_device import Loop
 from gd2raft.devices.lvm import Lvm, PoolInUse
 from gd2raft.devices.lvm_watch import LvmWatch
 from gd2raft.devices.mounter import Mounter, Placed
 from gd2raft.devices.pause import Pauses
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.devices.snapshots.keeper import Keeper
 from gd2raft.membership import Membership
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised, supervised, wait_event

@@ -1,6 +1,6 @@
 """This peer's role as a follower: chooses an upstream and applies what the upstream sends.
 
-This implements the Guide and Sink interfaces of replication/follower.py, which owns the connection.
+This implements the Guide and Sink interfaces of log_shipping/follower.py, which owns the connection.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ from typing import Protocol
 
 from gd2raft.core import model
 from gd2raft.core.pool.membership import upstreams
+from gd2raft.log_shipping.follower import OPEN_TIMEOUT_S, Follower, Upstream
+from gd2raft.log_shipping.null_log import NoLog
+from gd2raft.log_shipping.snapshot_transfer import fetch_snapshot
 from gd2raft.membership import Membership
 from gd2raft.peers.identity import Identity
 from gd2raft.peers.membership.online_peers import OnlinePeers
 from gd2raft.peers.membership.standing import Standing
 from gd2raft.peers.store_backend import PoolStore
-from gd2raft.replication.follower import OPEN_TIMEOUT_S, Follower, Upstream
-from gd2raft.replication.null_log import NoLog
-from gd2raft.replication.snapshot_transfer import fetch_snapshot
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.pool import ConnectionPool

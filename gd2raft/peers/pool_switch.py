@@ -19,6 +19,8 @@ from gd2raft.core import model
 from gd2raft.core.kv import ABSENT, Commit, Event, Expect, Put
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool import feature_levels
+from gd2raft.log_shipping.feed import LARGE_POOL
+from gd2raft.log_shipping.raft_transport import RaftTransport
 from gd2raft.peers import identity as identities
 from gd2raft.peers import store_backend
 from gd2raft.peers.history.continuity import Consequences, Continuity
@@ -33,8 +35,6 @@ from gd2raft.peers.membership.member_list import PEERS_GUARD
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
-from gd2raft.replication.feed import LARGE_POOL
-from gd2raft.replication.raft_transport import RaftTransport
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
 from gd2raft.store.interface import StoreError

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import contextlib
 
+from gd2raft.log_shipping.follower import Follower
+from gd2raft.log_shipping.null_log import NoLog
 from gd2raft.membership import Membership
 from gd2raft.peers.peer_client import PeerClient
-from gd2raft.replication.follower import Follower
-from gd2raft.replication.null_log import NoLog
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
 from gd2raft.store.raft.forwarding import READ_INDEX, decode_answer

@@ -18,7 +18,7 @@ from gd2raft.commands.step_kinds import PREPARE_BRICK, PrepareBrick
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.core.volumes.peer_bricks import BrickIndex
-from gd2raft.devices.copies import btrfs
+from gd2raft.devices.snapshots import btrfs
 from gd2raft.steps import brick_contents, brick_paths, brick_use, notes
 from gd2raft.steps.brick_paths import VOLUME_ID, explained
 from gd2raft.steps.step import Facts, StepCode, StepContext

@@ -15,9 +15,9 @@ from gd2raft.commands import disk_copies as kinds
 from gd2raft.commands.disk_copies import AttachCopy, FollowCopies, MakeCopy, RestoreBrick
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import command_lines
-from gd2raft.devices.copies import backends, mounting, restore
-from gd2raft.devices.copies.backend import Unsuitable, name_of
 from gd2raft.devices.run_command import ProvisionFailed, run
+from gd2raft.devices.snapshots import backends, mounting, restore
+from gd2raft.devices.snapshots.backend import Unsuitable, name_of
 from gd2raft.gluster.brick_drain import Drains
 from gd2raft.steps import notes
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from bench.simulation import tree
-from gd2raft.replication.follower import RETRY_S
+from gd2raft.log_shipping.follower import RETRY_S
 
 pytestmark = pytest.mark.fast
 

@@ -10,8 +10,8 @@ import pytest
 from gd2raft.core.findings import ASKED_MAX
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.rest_backend import DaemonApi
+from gd2raft.log_shipping.feed import state_message
 from gd2raft.peers.membership.online_peers import STATE_VALID_S, OnlinePeers
-from gd2raft.replication.feed import state_message
 from gd2raft.rpc.methods import Notice, PeerState
 
 pytestmark = pytest.mark.fast

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from gd2raft import mount_table
-from gd2raft.devices.copies import backends
-from gd2raft.devices.copies.backend import Unsuitable
+from gd2raft.devices.snapshots import backends
+from gd2raft.devices.snapshots.backend import Unsuitable
 
 pytestmark = pytest.mark.fast
 

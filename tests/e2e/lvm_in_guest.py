@@ -21,7 +21,7 @@ from kit.snapshots import Scenario, checksums, fill
 from kit.traps import WITH_TRAPS, Points
 from kit.waiting import until
 
-from gd2raft.devices.copies import thin_kernel
+from gd2raft.devices.snapshots import thin_kernel
 
 MIB, GIB = 1 << 20, 1 << 30
 WAIT_S = 90.0

@@ -7,7 +7,7 @@ import pytest
 pytestmark = pytest.mark.real
 
 SLOW_BATCHES = """
-from gd2raft.replication import feed
+from gd2raft.log_shipping import feed
 feed.Feed._few = lambda self, rate: self._member.store.get("volumes/v") is None
 feed.PAUSE_EACH_S = feed.PAUSE_MAX_S = 60.0
 """

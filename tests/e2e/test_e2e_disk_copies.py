@@ -71,7 +71,7 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
 ) -> None:
     pool: Pool = make_pool(1, "namespaces")
     (peer,) = pool.peers
-    peer.altered("import gd2raft.devices.copies.watch as w; w.SETTLE_S = 0", after_imports=True)
+    peer.altered("import gd2raft.devices.snapshots.watch as w; w.SETTLE_S = 0", after_imports=True)
     pool.start()
     Subvolumes([peer]).create("good")
     peer.must("POST", "/v1/volumes/good/start")
@@ -108,7 +108,7 @@ def test_unsuitable_disks_are_named_and_copies_without_a_record_are_reported(
 
 SLOW_MOUNTS = """
 import asyncio
-from gd2raft.devices.copies import keeper, mounting
+from gd2raft.devices.snapshots import keeper, mounting
 mount, unmount = mounting.mount, mounting.unmount
 
 async def slow_mount(copy, location):

@@ -249,7 +249,7 @@ def test_a_volume_that_has_just_started_can_be_mounted_through_a_learner_that_la
 ) -> None:
     pool = make_pool(2)
     as_among_a_thousand = (
-        "from gd2raft.replication import feed as f; f.RATE_FREE, f.PAUSE_EACH_S = 0, 0.5"
+        "from gd2raft.log_shipping import feed as f; f.RATE_FREE, f.PAUSE_EACH_S = 0, 0.5"
     )
     pool[0].altered(as_among_a_thousand, after_imports=True)
     pool.start().form()

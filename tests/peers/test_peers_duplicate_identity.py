@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from gd2raft.log_shipping.raft_transport import DIAL_PAUSE_S
 from gd2raft.peers.history.duplicate_identity import (
     MUTE_S,
     PATIENCE_S,
@@ -11,7 +12,6 @@ from gd2raft.peers.history.duplicate_identity import (
     RUNS_TWICE,
     DuplicateIdentity,
 )
-from gd2raft.replication.raft_transport import DIAL_PAUSE_S
 from gd2raft.rpc.hello import HelloInfo
 
 pytestmark = pytest.mark.fast

@@ -132,7 +132,7 @@ class Pool:
         entries = source.entries_after(store.last_applied[0], 256 * 1024)
         if entries is None:
             await store.install_snapshot(*await source.snapshot_for_learner())
-        elif entries and not store.take_entries(entries):  # as replication/follower.py does it
+        elif entries and not store.take_entries(entries):  # as log_shipping/follower.py does it
             await store.accept_entries(entries)
 
     def isolate(self, name: str) -> None:

@@ -169,7 +169,7 @@ class Sim(Faults):
 
     @staticmethod
     async def _give(store: RaftStore, entries: Sequence[Entry]) -> None:
-        """Deliver entries in the same way as replication/follower.py."""
+        """Deliver entries in the same way as log_shipping/follower.py."""
         if entries[0].term == entries[-1].term and len(entries) > 1:
             entries = unpack(pack(entries))
         if not store.take_entries(entries):

@@ -1,7 +1,7 @@
 """The records of disk copies, which are point-in-time copies of the file systems of bricks.
 
 A volume snapshot has one disk copy per brick, and the bricks of a clone are disk copies. Each peer
-keeps its disks in line with its records (devices/copies/keeper.py). It mounts the copies that are
+keeps its disks in line with its records (devices/snapshots/keeper.py). It mounts the copies that are
 wanted, and it deletes a record only after the copy is gone, so a crash leaves nothing behind.
 
 Keys:

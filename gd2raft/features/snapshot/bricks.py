@@ -9,8 +9,8 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.devices.snapshots import backends
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot import records

@@ -9,8 +9,8 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.storage import devices
 from gd2raft.core.wording import some
-from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.snapshots import backends
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.snapshot.commands.schedule import SnapshotSchedule

@@ -23,12 +23,12 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.pool.liveness import Liveness
+from gd2raft.log_shipping.follower import Follower, Upstream
+from gd2raft.log_shipping.snapshot_transfer import SnapshotServer
 from gd2raft.membership import Membership
 from gd2raft.peers.history.divergence import DETACHED, HISTORY_DIVERGED, Diverged, Divergence
 from gd2raft.peers.history.history_client import UNREACHABLE, HistoryClient, Other, Report
 from gd2raft.peers.identity import Identity
-from gd2raft.replication.follower import Follower, Upstream
-from gd2raft.replication.snapshot_transfer import SnapshotServer
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 import structlog
 
-from gd2raft.replication.snapshot_transfer import fetch_snapshot
+from gd2raft.log_shipping.snapshot_transfer import fetch_snapshot
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError

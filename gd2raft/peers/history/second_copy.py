@@ -13,11 +13,11 @@ from collections.abc import Callable
 from typing import Protocol
 
 from gd2raft.core.pool import feature_levels
+from gd2raft.log_shipping.feed import Feed
+from gd2raft.log_shipping.follower import Follower
 from gd2raft.membership import Membership
 from gd2raft.peers.history.elapsed import Moment
 from gd2raft.peers.history.exit_check import refuses_connections
-from gd2raft.replication.feed import Feed
-from gd2raft.replication.follower import Follower
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError

@@ -24,6 +24,11 @@ from gd2raft.core.pool.membership import FAN_OUT, VotersWished
 from gd2raft.core.transactions.phases import StepOutcome
 from gd2raft.core.volumes.options import OptionTable
 from gd2raft.gluster.hooks import Hooks
+from gd2raft.log_shipping.catch_up import Missed
+from gd2raft.log_shipping.feed import LARGE_POOL, Feed, State
+from gd2raft.log_shipping.null_log import NoLog
+from gd2raft.log_shipping.raft_transport import RaftTransport
+from gd2raft.log_shipping.snapshot_transfer import SnapshotServer
 from gd2raft.peers.followers import Followers
 from gd2raft.peers.following import Following
 from gd2raft.peers.history.continuity import Continuity
@@ -43,11 +48,6 @@ from gd2raft.peers.relayed_reads import RelayedReads
 from gd2raft.peers.store_backend import PoolStore
 from gd2raft.peers.upgrade import PoolUpgrade
 from gd2raft.process import installed
-from gd2raft.replication.catch_up import Missed
-from gd2raft.replication.feed import LARGE_POOL, Feed, State
-from gd2raft.replication.null_log import NoLog
-from gd2raft.replication.raft_transport import RaftTransport
-from gd2raft.replication.snapshot_transfer import SnapshotServer
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.pool import ConnectionPool

@@ -8,11 +8,11 @@ from typing import Protocol
 from gd2raft.core import model
 from gd2raft.core.pool.liveness import Liveness
 from gd2raft.core.pool.membership import VOTERS_MAX, Candidate, VotersWished, voters_wanted
+from gd2raft.log_shipping.feed import LARGE_POOL
 from gd2raft.membership import Membership
 from gd2raft.peers.membership.member_list import MemberList
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.peers.store_backend import PoolStore
-from gd2raft.replication.feed import LARGE_POOL
 from gd2raft.tasks import loop_time
 
 UNKNOWN_LAG = 1 << 60

@@ -148,7 +148,7 @@ exceptions are defined in errors.py.
 What differs from the paper
 ---------------------------
 * *Learners.* Only a few peers vote. The others receive committed entries from each other
-  (replication/) and keep the same log in the same files, but they are not part of any majority. A
+  (log_shipping/) and keep the same log in the same files, but they are not part of any majority. A
   peer switches between learner and voter according to the configuration in its log (voting_mode.py).
 * *A kernel.* PySyncObj on its own loses acknowledged writes. docs/design/consensus.md lists its
   defects (D1, D2, ...) and the fix for each.

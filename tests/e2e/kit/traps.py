@@ -16,7 +16,7 @@ from .peer import Peer
 WITH_TRAPS = """
 import json, os, pathlib, re, sys
 from gd2raft.devices import run_command
-from gd2raft.devices.copies import backends, directories, keeper, mounting, restore
+from gd2raft.devices.snapshots import backends, directories, keeper, mounting, restore
 from gd2raft.transaction.step_runner import StepRunner
 keeper.GATHER_S = keeper.RETRY_S = 0.5
 

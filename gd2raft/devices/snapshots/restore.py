@@ -22,9 +22,9 @@ import msgspec
 
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import command_lines, mounts
-from gd2raft.devices.copies import backends, directories, mounting, room
-from gd2raft.devices.copies.backend import Unsuitable, room_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, run
+from gd2raft.devices.snapshots import backends, directories, mounting, room
+from gd2raft.devices.snapshots.backend import Unsuitable, room_in
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount, is_mounted
 

@@ -14,12 +14,12 @@ from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import durable_names, lvm_report
-from gd2raft.devices.copies import thin_kernel
-from gd2raft.devices.copies.backend import Room, Unsuitable, Usage
-from gd2raft.devices.copies.thin_kernel import ActiveThin
 from gd2raft.devices.lvm_report import Volume
 from gd2raft.devices.lvm_watch import FULL_PERCENT, describe_pool
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, Words, run
+from gd2raft.devices.snapshots import thin_kernel
+from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage
+from gd2raft.devices.snapshots.thin_kernel import ActiveThin
 from gd2raft.mount_table import Mount
 
 CHANGE_S = 60.0

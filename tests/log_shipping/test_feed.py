@@ -14,9 +14,8 @@ from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.pool.liveness import LOST_GRACE_S, Liveness
 from gd2raft.core.pool.membership import FAN_OUT
-from gd2raft.peers.pool_switch import can_wait, leaves_open
-from gd2raft.replication import fan_out
-from gd2raft.replication.feed import (
+from gd2raft.log_shipping import fan_out
+from gd2raft.log_shipping.feed import (
     BATCH_BYTES,
     HELD_BYTES,
     LARGE_POOL,
@@ -29,7 +28,8 @@ from gd2raft.replication.feed import (
     Rate,
     state_message,
 )
-from gd2raft.replication.follower import lease_message
+from gd2raft.log_shipping.follower import lease_message
+from gd2raft.peers.pool_switch import can_wait, leaves_open
 from gd2raft.rpc import methods, wire
 from gd2raft.store.raft.log import Entry
 from gd2raft.store.raft.wal import unpack

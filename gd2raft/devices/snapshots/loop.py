@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
 from gd2raft.devices import command_lines, loop_device
-from gd2raft.devices.copies.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.devices.freeze import freeze
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, Words, run
+from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount
 

@@ -16,9 +16,9 @@ from gd2raft.core.storage import disk_copies
 from gd2raft.core.storage.devices import Space
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import lvm_report
-from gd2raft.devices.copies import backends, thin
-from gd2raft.devices.copies.backend import id_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.devices.snapshots import backends, thin
+from gd2raft.devices.snapshots.backend import id_in
 from gd2raft.membership import Membership
 from gd2raft.tasks import Worker, wait_event
 

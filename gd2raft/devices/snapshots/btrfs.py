@@ -21,9 +21,9 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import Location
-from gd2raft.devices.copies import btrfs_children
-from gd2raft.devices.copies.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, Words, run
+from gd2raft.devices.snapshots import btrfs_children
+from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.mount_table import Mount
 
 T = TypeVar("T")

@@ -12,12 +12,12 @@ from gd2raft import mount_table
 from gd2raft.core.paths import upwards
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.core.wording import some
-from gd2raft.devices.copies import directories
-from gd2raft.devices.copies.backend import Backend, Site, Unsuitable, Usage
-from gd2raft.devices.copies.btrfs import STORE, Btrfs
-from gd2raft.devices.copies.loop import Images
-from gd2raft.devices.copies.thin import Thin
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.snapshots import directories
+from gd2raft.devices.snapshots.backend import Backend, Site, Unsuitable, Usage
+from gd2raft.devices.snapshots.btrfs import STORE, Btrfs
+from gd2raft.devices.snapshots.loop import Images
+from gd2raft.devices.snapshots.thin import Thin
 from gd2raft.mount_table import Mount
 
 BTRFS, IMAGES, THIN = Btrfs(), Images(), Thin()

@@ -6,9 +6,9 @@ import asyncio
 import os
 
 from gd2raft.core.storage.placement import shown
-from gd2raft.devices.copies import backends, directories
-from gd2raft.devices.copies.backend import Room, Unsuitable, room_in
 from gd2raft.devices.run_command import ProvisionFailed
+from gd2raft.devices.snapshots import backends, directories
+from gd2raft.devices.snapshots.backend import Room, Unsuitable, room_in
 
 MARGIN_SHARE = 0.05
 """A copy must leave this much of the disk free, or as much as it takes if that is less."""

@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple, TypeVar
 
 from gd2raft.devices import command_lines
-from gd2raft.devices.copies import inode_attributes
-from gd2raft.devices.copies.inode_attributes import Attributes, opened
-from gd2raft.devices.copies.loop import FICLONE
 from gd2raft.devices.run_command import ProvisionFailed, run
+from gd2raft.devices.snapshots import inode_attributes
+from gd2raft.devices.snapshots.inode_attributes import Attributes, opened
+from gd2raft.devices.snapshots.loop import FICLONE
 
 T = TypeVar("T")
 

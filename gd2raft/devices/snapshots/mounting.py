@@ -19,8 +19,8 @@ from msgspec.structs import replace
 
 from gd2raft.core.storage.disk_copies import DiskCopy, Location
 from gd2raft.devices import mounts
-from gd2raft.devices.copies import backends
 from gd2raft.devices.run_command import DeviceAway
+from gd2raft.devices.snapshots import backends
 from gd2raft.mount_table import is_mounted
 
 HIDDEN = ".gd2-root"

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 
 import structlog
 
+from gd2raft.log_shipping.follower import Sink
 from gd2raft.membership import Membership
-from gd2raft.replication.follower import Sink
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import RpcError
 from gd2raft.rpc.pool import ConnectionPool

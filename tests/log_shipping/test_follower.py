@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from waiting import until
 
-from gd2raft.replication import follower
-from gd2raft.replication.feed import state_message
-from gd2raft.replication.follower import DEPTH_MAX, Follower, Upstream
+from gd2raft.log_shipping import follower
+from gd2raft.log_shipping.feed import state_message
+from gd2raft.log_shipping.follower import DEPTH_MAX, Follower, Upstream
 from gd2raft.rpc import methods
 from gd2raft.store.raft.local_log import Diverged
 from gd2raft.store.raft.log import Entry

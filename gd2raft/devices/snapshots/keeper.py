@@ -16,9 +16,9 @@ import structlog
 
 from gd2raft.core.storage import devices, disk_copies
 from gd2raft.core.storage.disk_copies import DiskCopy
-from gd2raft.devices.copies import backends, mounting
-from gd2raft.devices.copies.watch import CopyWatch
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
+from gd2raft.devices.snapshots import backends, mounting
+from gd2raft.devices.snapshots.watch import CopyWatch
 from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks, start_supervised
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from gd2raft.replication.raft_transport import RaftTransport
+from gd2raft.log_shipping.raft_transport import RaftTransport
 from gd2raft.rpc.errors import DialFailed
 
 pytestmark = pytest.mark.fast

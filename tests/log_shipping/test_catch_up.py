@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from waiting import until
 
-from gd2raft.replication.catch_up import Missed
+from gd2raft.log_shipping.catch_up import Missed
 from gd2raft.rpc import methods
 from gd2raft.rpc.errors import DialFailed
 from gd2raft.store.raft.log import Entry

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from gd2raft.core.pool.membership import FAN_OUT, misplaced
-from gd2raft.replication.feed import Feed
+from gd2raft.log_shipping.feed import Feed
 
 FOLLOWERS_MAX = FAN_OUT + FAN_OUT // 4
 SETTLED_S = 10.0
