@@ -11,9 +11,9 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from gd2cli import contexts
-from gd2cli.client import Client
 from gd2cli.problems import Problem
 from gd2cli.settings import Settings
+from gd2cli.transport.client import Client
 from gd2cli.words import Grammar, WordError, words_of
 
 TIMEOUT_S = 1.5

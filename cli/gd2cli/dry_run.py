@@ -16,8 +16,8 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from gd2cli import older_daemons
-from gd2cli.client import Previewed
 from gd2cli.problems import USAGE, Problem, clean
+from gd2cli.transport.client import Previewed
 
 if TYPE_CHECKING:
     from gd2cli.session import Session

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from gd2cli.hoist import hoist
+from gd2cli.output.terminal import fitting
 from gd2cli.problems import BROKEN_PIPE, FAILED, INTERRUPTED, USAGE, Problem
-from gd2cli.terminal import fitting
 from gd2cli.tree import LazyGroup
 from gd2cli.words import WordError
 
@@ -132,7 +132,7 @@ def with_context(given: dict[str, Any], local: bool) -> dict[str, Any]:
 def settings_of(given: dict[str, Any]) -> Settings:
     """Build the settings from the global options. Raises Problem or click.UsageError."""
     from gd2cli import settings
-    from gd2cli.wire import BadEndpoint, Tls
+    from gd2cli.transport.wire import BadEndpoint, Tls
 
     if given["secret"] is not None and given["secret_file"] is not None:
         raise click.UsageError("give --secret or --secret-file, not both")

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from gd2cli import older_daemons
-from gd2cli.wrapping import clean as clean
+from gd2cli.output.wrapping import clean as clean
 
 FAILED, USAGE, NOT_FOUND, CONFLICT, NO_QUORUM, OUTCOME_UNKNOWN = 1, 2, 4, 5, 6, 7
 INTERRUPTED, BROKEN_PIPE = 130, 141

@@ -12,12 +12,12 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from gd2cli.client import Client, Response
+from gd2cli.output.progress import progress
+from gd2cli.output.tables import Paint
+from gd2cli.output.terminal import columns_of, fitting
 from gd2cli.problems import INTERRUPTED, BadShape, Problem, Unwritable, clean
-from gd2cli.progress import progress
 from gd2cli.settings import Settings
-from gd2cli.tables import Paint
-from gd2cli.terminal import columns_of, fitting
+from gd2cli.transport.client import Client, Response
 
 SHAPE_ERRORS = (KeyError, TypeError, AttributeError, IndexError, ValueError, RecursionError)
 

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gd2cli.problems import Problem
-from gd2cli.token import API_TOKEN
-from gd2cli.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
+from gd2cli.transport.token import API_TOKEN
+from gd2cli.transport.wire import BadEndpoint, Endpoint, Tls, parse_endpoint
 
 DEFAULT_ENDPOINT = "127.0.0.1:24007"
 DEFAULT_SECRET_FILE = "/var/lib/gd2raft/auth"

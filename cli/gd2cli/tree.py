@@ -301,7 +301,7 @@ TREE = {
     ),
     "csi": Branch(
         "Provide volumes to Kubernetes.",
-        {"serve": Leaf("csi.command:serve", "Run the CSI driver on a Kubernetes node.")},
+        {"serve": Leaf("csi_commands:serve", "Run the CSI driver on a Kubernetes node.")},
     ),
     "takeover": Branch(
         "Switch from glusterd to gd2raft, or back.",
@@ -460,7 +460,7 @@ class LazyGroup(click.Group):
 
             return WordsCommand(name, what, plugins.load(plugins.found()[self.name or ""][name]))
         module, _, key = found.place.partition(":")
-        return WordsCommand(name, what, import_module(f"gd2cli.{module}").COMMANDS[key])
+        return WordsCommand(name, what, import_module(f"gd2cli.commands.{module}").COMMANDS[key])
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return [*self.choices(), *self.others()]

@@ -19,9 +19,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from gd2cli import waiting, wire
-from gd2cli.client import READ_S, WRITE_S, Client
+from gd2cli.commands import waiting
 from gd2cli.settings import Settings
+from gd2cli.transport import wire
+from gd2cli.transport.client import READ_S, WRITE_S, Client
 from gd2raft.rest.backend import Limits
 from gd2raft.rest.server import HANDLER_GRACE_S
 
@@ -52,7 +53,7 @@ def impatient(monkeypatch):
         "client.ALONE_S": 1.5,
         "client.SENT_S": 1.5,
     }.items():
-        monkeypatch.setattr(f"gd2cli.{name}", seconds)
+        monkeypatch.setattr(f"gd2cli.transport.{name}", seconds)
 
 
 @pytest.mark.usefixtures("impatient")
@@ -110,7 +111,7 @@ def test_a_peer_that_hung_is_tried_last_for_the_rest_of_the_run(gd2, make_peer):
 @pytest.mark.parametrize("words", [("volume", "start", "v1"), ("volume", "list")])
 def test_a_peer_that_is_busy_with_a_long_command_is_waited_for(gd2, make_peer, words, monkeypatch):
     monkeypatch.setattr(
-        "gd2cli.client.OTHERS_S", 30.0
+        "gd2cli.transport.client.OTHERS_S", 30.0
     )  # a busy machine must not look like a hanging peer
     first, second = make_peer(), make_peer()
 

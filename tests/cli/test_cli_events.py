@@ -39,7 +39,7 @@ def test_events_of_several_pages_end_with_the_newest(gd2, peer, words, first):
 
 
 def test_following_starts_after_the_last_event(gd2, peer, monkeypatch):
-    monkeypatch.setattr("gd2cli.event_commands.EVERY_S", 0.0)
+    monkeypatch.setattr("gd2cli.commands.event_commands.EVERY_S", 0.0)
     replies = [(200, [event(1)]), (200, [event(2)]), (400, {"errors": []})]
     peer.answers["GET /v1/events"] = replies
     result = gd2("events", "--follow", peers=peer)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gd2cli import settings
-from gd2cli.wire import Tls
+from gd2cli.transport.wire import Tls
 
 pytestmark = pytest.mark.fast
 

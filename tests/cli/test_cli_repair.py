@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from gd2cli import inspect_commands, repair_commands
-from gd2cli.heal_commands import entries_text, summary_text
-from gd2cli.tables import Paint
+from gd2cli.commands import inspect_commands, repair_commands
+from gd2cli.commands.heal_commands import entries_text, summary_text
+from gd2cli.output.tables import Paint
 from gd2cli.words import WordError, parse
 
 pytestmark = pytest.mark.fast

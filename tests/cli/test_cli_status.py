@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from gd2cli import completion
-from gd2cli.status_commands import volume_state
+from gd2cli.commands.status_commands import volume_state
 from gd2raft.core.findings import Serving
 
 pytestmark = pytest.mark.fast

@@ -12,8 +12,8 @@ import yaml
 from cli_kit import Cli, Peer, error
 from test_cli_process import on_terminal
 
-from gd2cli.tables import Paint, table
-from gd2cli.wrapping import fitted, width
+from gd2cli.output.tables import Paint, table
+from gd2cli.output.wrapping import fitted, width
 
 pytestmark = pytest.mark.fast
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gd2cli import tls_commands
+from gd2cli.commands import tls_commands
 
 pytestmark = pytest.mark.fast
 

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from gd2cli.commands.volume_words import CREATE, create_body
 from gd2cli.hoist import hoist
-from gd2cli.volume_words import CREATE, create_body
 from gd2cli.words import Grammar, Word, WordError, encodable, parse
 from gd2raft.commands import layout
 from gd2raft.commands.volume_create import VolumeCreate

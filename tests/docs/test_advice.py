@@ -11,7 +11,7 @@ import pytest
 from docs_console import ROOT
 
 from gd2cli import main
-from gd2cli.client import Client
+from gd2cli.transport.client import Client
 from gd2cli.tree import ALONE, TREE, WordsCommand
 
 pytestmark = pytest.mark.fast

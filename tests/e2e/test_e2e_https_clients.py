@@ -19,7 +19,7 @@ from kit.peer import BIN, REST_PORT, Peer
 from kit.pool import MakePool
 from kit.waiting import until
 
-from gd2cli.token import bearer
+from gd2cli.transport.token import bearer
 from gd2raft.certificates.orders import Order, fill
 from gd2raft.core.security.secret_rotation import CHAIN_MAX
 from gd2raft.daemon.tls_port import DECIDE_S, UNDECIDED_MAX

@@ -20,7 +20,7 @@ from kit.pool import Pool, open_pool
 from kit.traffic import writing
 from kit.waiting import until
 
-from gd2cli.token import bearer
+from gd2cli.transport.token import bearer
 
 pytestmark = pytest.mark.real
 SESSION = "/v1/geo-replication/mine/33333333-3333-4333-8333-333333333333"

@@ -21,7 +21,7 @@ from kit.volfile import HANDSHAKE, volfile_ask
 from kit.waiting import until
 from kit.wire import recorded, streams
 
-from gd2cli.token import bearer
+from gd2cli.transport.token import bearer
 from gd2raft.sunrpc.dict_codec import encode_dict
 from gd2raft.sunrpc.oncrpc import encode_call
 from gd2raft.sunrpc.records import frame

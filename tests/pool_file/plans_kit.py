@@ -9,7 +9,7 @@ from pathlib import Path
 from pool_kit import TABLE, Pool, host
 
 from gd2cli import main
-from gd2cli.pool_file import PoolFile
+from gd2cli.commands.pool_file import PoolFile
 from gd2cli.problems import Problem
 from gd2cli.session import to_yaml
 from gd2raft.core.plan import View

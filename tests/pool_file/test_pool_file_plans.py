@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from plans_kit import MINIMAL, Planner
 
-from gd2cli.pool_file import PoolFile
+from gd2cli.commands.pool_file import PoolFile
 from gd2cli.problems import Problem
 from gd2cli.tree import WordsCommand
 from gd2raft.core import model

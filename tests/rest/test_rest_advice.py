@@ -31,8 +31,9 @@ import yaml
 from advice_kit import Events, Saved
 from rest_kit import Rest
 
-from gd2cli import client, main
+from gd2cli import main
 from gd2cli.problems import Problem
+from gd2cli.transport import client
 from gd2cli.tree import ALONE, TREE
 from gd2cli.words import WordError
 from gd2raft import commands

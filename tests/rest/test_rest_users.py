@@ -8,7 +8,7 @@ import pytest
 from rest_kit import SECRET, Rest
 from users_kit import added, asking
 
-from gd2cli.token import bearer, request_hash
+from gd2cli.transport.token import bearer, request_hash
 from gd2raft.core import model, users
 from gd2raft.core.users import ROLES
 

@@ -11,7 +11,7 @@ from gd2cli.csi.controller import Controller
 from gd2cli.csi.generated import csi_pb2 as csi
 from gd2cli.csi.generated import registration_pb2 as registration
 from gd2cli.csi.node import Node
-from gd2cli.wire import Endpoint
+from gd2cli.transport.wire import Endpoint
 
 NAME = "csi.gd2raft"
 PLUGIN = ({"service": {"type": "CONTROLLER_SERVICE"}}, {"volume_expansion": {"type": "ONLINE"}})

@@ -10,7 +10,7 @@ from gd2cli.csi import handles, mounts
 from gd2cli.csi.checks import exclusive, invalid, require, unsupported
 from gd2cli.csi.generated import csi_pb2 as csi
 from gd2cli.csi.limits import Limits
-from gd2cli.wire import Endpoint
+from gd2cli.transport.wire import Endpoint
 
 DEFAULT_BYTES = 1 << 30
 REMOVE_S = 3600.0  # The provisioner's next attempt removes what is left after this time.

@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from grpclib import GRPCError, Status
 
-from gd2cli.client import Client
 from gd2cli.csi.checks import invalid
 from gd2cli.csi.handles import Handle
 from gd2cli.problems import Problem
 from gd2cli.settings import Settings
-from gd2cli.wire import Endpoint, Tls
+from gd2cli.transport.client import Client
+from gd2cli.transport.wire import Endpoint, Tls
 from gd2raft.core.volumes.option_values import TRUE_WORDS
 
 SECRET_KEYS = ("user", "secret", "ca.crt")

@@ -19,7 +19,7 @@ from pathlib import Path
 from grpclib import GRPCError, Status
 
 from gd2cli.csi.handles import Handle
-from gd2cli.wire import Endpoint
+from gd2cli.transport.wire import Endpoint
 from gd2raft import mount_table
 from gd2raft.core.volumes import multi_client
 

@@ -15,7 +15,7 @@ from grpclib import GRPCError, Status
 from gd2cli.csi import handles, mounts
 from gd2cli.csi.checks import exclusive, invalid, require, unsupported
 from gd2cli.csi.generated import csi_pb2 as csi
-from gd2cli.wire import Endpoint
+from gd2cli.transport.wire import Endpoint
 from gd2raft import mount_table
 
 Mode = csi.VolumeCapability.AccessMode

@@ -22,7 +22,7 @@ from grpclib.server import Server, Stream
 from gd2cli import problems
 from gd2cli.csi import calls, mounts
 from gd2cli.csi.handles import BadHandle
-from gd2cli.wire import Endpoint
+from gd2cli.transport.wire import Endpoint
 
 LOGGED = ("CreateVolume", "ControllerExpand", "DeleteVolume", "NodePublish", "NodeUnpublish")
 REFUSALS = {

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from gd2cli import token
+from gd2cli.transport import token
 
 from .forked import daemon_after
 from .machine import Machine, Running

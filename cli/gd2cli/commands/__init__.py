@@ -1,0 +1,1 @@
+"""The commands of `gd2`. gd2cli/tree.py names the module of each one."""

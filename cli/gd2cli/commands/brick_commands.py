@@ -1,0 +1,366 @@
+"""gd2 volume add-brick, remove-brick and rebalance, and gd2 job, which tracks their progress."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING, Any
+
+from gd2cli.commands.maintenance_commands import confirm_outage
+from gd2cli.commands.repair_commands import ACCEPT_LOSS
+from gd2cli.commands.volume_words import FLAGS, brick_flags, brick_problem
+from gd2cli.commands.waiting import WAIT, check_completed, check_waitable, until_job_ends
+from gd2cli.output import known_faults
+from gd2cli.output.tables import Cell, Paint, size, table
+from gd2cli.problems import Problem
+from gd2cli.sizes import parse_size
+from gd2cli.spec import Spec
+from gd2cli.words import Grammar, Parsed, Word, WordError, flags
+
+if TYPE_CHECKING:
+    from gd2cli.session import Session
+    from gd2cli.transport.client import Response
+
+STYLES = {
+    "completed": "good",
+    "committed": "good",
+    "failed": "bad",
+    "unknown": "bad",
+    "stopped": "warn",
+    "waiting": "warn",
+}
+MOVE_OLD = (
+    "\nnew files can now be stored on the new bricks; to move existing files, run: gd2 volume "
+    "rebalance {} start"
+)
+REMOVE_ACTIONS = {
+    "start": "Begin to migrate the bricks' files to the other bricks.",
+    "stop": "Cancel the removal.",
+    "status": "Show the progress of the migration.",
+    "commit": "Remove the bricks after the migration has completed.",
+    "force": "Remove the bricks immediately, without migrating their files.",
+}
+REBALANCE_ACTIONS = {
+    "start": "Begin to move files.",
+    "stop": "Stop moving files.",
+    "status": "Show the progress on each peer.",
+}
+
+
+def action_of(words: Parsed, actions: Collection[str], usage: str) -> str:
+    """Return the action that the user gave, or raise WordError unless there is exactly one."""
+    given = [a for a in actions if words.flag(a)]
+    if len(given) != 1:
+        raise WordError(
+            f"one of {', '.join(actions)} is needed"
+            if not given
+            else f"{' and '.join(given)} cannot be combined",
+            usage,
+        )
+    return given[0]
+
+
+def add_brick(session: Session, words: Parsed) -> None:
+    name = words.name(0)
+    if words.text("size"):
+        add_size(session, name, words)
+        return
+    if not words.rest:
+        raise WordError(
+            "no bricks were specified",
+            "specify at least one PEER:/path, or an amount to add, such as size 20GiB",
+        )
+    body: dict[str, Any] = {"bricks": list(words.rest), "force": words.flag("force")}
+    body |= {word: words.count(word) for word in ("replica", "arbiter") if words.count(word)}
+    body["flags"] = brick_flags(words)
+    answer = session.write("POST", "volumes", name, "expand", body=body)
+    more = "" if words.count("replica") else MOVE_OLD.format(name)
+    session.show(answer, lambda _: f"volume add-brick: {name}: success{more}")
+
+
+def add_size(session: Session, name: str, words: Parsed) -> None:
+    if words.rest or words.count("replica"):
+        raise WordError(
+            "size adds new replica or disperse sets, so it cannot be combined with bricks or a "
+            "replica count"
+        )
+    body = {"size": parse_size("size", words.text("size"))}
+    if words.count("distribute"):
+        body["distribute"] = words.count("distribute")
+    answer = session.write("POST", "volumes", name, "expand", body=body)
+    more = MOVE_OLD.format(name)
+    session.show(
+        answer,
+        lambda v: f"volume add-brick: {name}: success, its size is now {size(v['capacity'])}{more}",
+    )
+
+
+def remove_brick(session: Session, words: Parsed) -> None:
+    if not words.rest:
+        raise WordError("no bricks were specified", "specify each brick to remove as PEER:/path")
+    action = action_of(words, REMOVE_ACTIONS, REMOVE_USAGE)
+    name, bricks = words.name(0), list(words.rest)
+    check_waitable(words, action in ("start", "status"), "start or status")
+    if action == "status":
+        show_job(session, words, removal_of(session, name, bricks))
+        return
+    body: dict[str, Any] = {"bricks": bricks}
+    if words.count("replica") and action != "stop":
+        body["replica"] = words.count("replica")
+    if action == "force":
+        session.confirm(
+            "Files that exist only on these bricks will disappear from the volume (they stay in "
+            "the brick directories)."
+        )
+        if words.count("replica"):
+            confirm_outage(session, name, bricks, words.count("replica"))
+        body |= {"force": True, **words.given("accept-loss")}
+    elif action == "start":
+        body |= words.given("accept-loss")
+    elif action == "commit":
+        session.confirm(f"The bricks will be removed from volume {name}.")
+    answer = session.write(
+        "POST",
+        "volumes",
+        name,
+        "remove-brick",
+        "commit" if action == "force" else action,
+        body=body,
+    )
+    if action in ("start", "stop"):
+        risk = known_faults.note(known_faults.REMOVAL) if action == "start" else ""
+        show_job(session, words, answer, f"volume remove-brick {action}: {name}: success\n", risk)
+    else:
+        session.show(answer, lambda _: f"volume remove-brick commit: {name}: success")
+
+
+def removal_of(session: Session, name: str, bricks: list[str]) -> Response:
+    """Return the job of a removal. As in gluster, the bricks must be those being removed."""
+    answer = session.get("volumes", name, "remove-brick")
+    known = {path_of(b) for b in answer.data["bricks"]} if isinstance(answer.data, dict) else set()
+    wrong = [b for b in bricks if path_of(b) not in known]
+    if wrong:
+        raise Problem(
+            f"incorrect brick {wrong[0]} for volume {name}: its removal was not started",
+            hint="these bricks are being removed: " + ", ".join(answer.data["bricks"]),
+        )
+    return answer
+
+
+def path_of(brick: str) -> str:
+    """Return the normalised path of PEER:/path. The peer is ignored, as it has several names.
+
+    >>> path_of("node1:/b//1/")
+    '/b/1'
+    """
+    return "/" + "/".join(part for part in brick.partition(":/")[2].split("/") if part)
+
+
+def rebalance(session: Session, words: Parsed) -> None:
+    action, name = action_of(words, REBALANCE_ACTIONS, REBALANCE_USAGE), words.name(0)
+    check_waitable(words, action != "stop", "start or status")
+    if action == "status":
+        show_job(session, words, session.get("volumes", name, "rebalance"))
+        return
+    body = {}
+    if action == "start":
+        if words.flag("fix-layout") and words.flag("force"):
+            raise WordError(
+                "fix-layout cannot be combined with force, because it moves no files; omit one "
+                "of them"
+            )
+        body = {"option": next(filter(words.flag, ("fix-layout", "force")), "")}
+    answer = session.write("POST", "volumes", name, "rebalance", action, body=body)
+    hint = (
+        f"\ncheck the progress with: gd2 volume rebalance {name} status"
+        if action == "start" and not words.flag("wait")
+        else ""
+    )
+    if action == "start" and not words.flag("fix-layout"):
+        hint = known_faults.note(known_faults.MIGRATION) + hint
+    show_job(session, words, answer, f"volume rebalance {action}: {name}: success\n", hint)
+
+
+def list_jobs(session: Session, words: Parsed) -> None:
+    heads = ["Job", "Kind", "Volume", "Status", "Files", "Size", "Failures"]
+
+    def render(found: list[dict[str, Any]]) -> str:
+        rows = [
+            [
+                j["id"],
+                j["kind"],
+                j["volume"],
+                status_cell(j["status"]),
+                j["files"],
+                size(j["size"]),
+                j["failures"],
+            ]
+            for j in found
+        ]
+        return table(heads, rows, session.paint) if rows else "there are no jobs"
+
+    session.show(session.get("jobs"), render)
+
+
+def show_by_id(session: Session, words: Parsed) -> None:
+    show_job(session, words, session.get("jobs", words.name(0)))
+
+
+def show_job(
+    session: Session, words: Parsed, job: Response, head: str = "", tail: str = ""
+) -> None:
+    """Show a job. With --wait, show it once it has ended, and fail unless it has completed."""
+    if words.flag("wait"):
+        job = until_job_ends(session, job.data["id"])
+    session.show(job, lambda data: head + job_text(data, session.paint) + tail)
+    if words.flag("wait"):
+        check_completed(job.data)
+
+
+def status_cell(status: str) -> Cell:
+    return Cell(status, STYLES.get(status, ""))
+
+
+def job_text(job: dict[str, Any], paint: Paint) -> str:
+    """Format a job's progress with the same columns as gluster."""
+    what = job["kind"] + (f" {job['option']}" if job["option"] else "")
+    lines = [f"{what} of volume {job['volume']}: {job['status']}", f"ID: {job['id']}"]
+    lines += [f"removing: {brick}" for brick in job["bricks"]]
+    heads = [
+        "Node",
+        "Rebalanced-files",
+        "Size",
+        "Scanned",
+        "Failures",
+        "Skipped",
+        "Status",
+        "Run time",
+        "Note",
+    ]
+    rows = [
+        [
+            part["host"] or part["peer-id"],
+            part["files"],
+            size(part["size"]),
+            part["lookups"],
+            part["failures"],
+            part["skipped"],
+            status_cell(part["status"]),
+            clock(part["run-time-s"]),
+            part.get("note", ""),
+        ]
+        for part in job["parts"]
+    ]
+    return "\n".join(lines) + "\n" + table(heads, rows, paint)
+
+
+def clock(seconds: Any) -> str:
+    """
+    >>> clock(3725)
+    '1:02:05'
+    """
+    whole = int(seconds)
+    return f"{whole // 3600}:{whole // 60 % 60:02}:{whole % 60:02}"
+
+
+REMOVE_USAGE = "VOLUME [replica N] BRICK... start|stop|status|commit|force [accept-loss] [--wait]"
+REBALANCE_USAGE = "VOLUME [fix-layout] start [force] [--wait] | stop | status [--wait]"
+COMMANDS = {
+    "add-brick": Spec(
+        Grammar(
+            "VOLUME [replica N [arbiter 1]] BRICK... [force] | VOLUME size SIZE [distribute N]",
+            names=("VOLUME",),
+            words=(
+                Word("size", "text", help="The capacity to add, such as 50GiB."),
+                Word(
+                    "distribute",
+                    "count",
+                    help="The number of sets over which the added size is spread.",
+                ),
+                Word("replica", "count", help="The new number of copies of each file."),
+                Word(
+                    "arbiter",
+                    "count",
+                    after="replica",
+                    example="replica 3 arbiter 1",
+                    help="The added bricks are arbiters, which store only metadata.",
+                ),
+                Word(
+                    "force",
+                    help="Skip the checks of the bricks' locations, such as the root partition.",
+                ),
+                *flags(FLAGS, flag_only=True),
+            ),
+            rest="BRICK",
+            rest_check=brick_problem,
+        ),
+        "Add bricks to a volume.\n\n"
+        "By default the bricks form new replica or disperse sets, which adds capacity. With a "
+        "higher replica count, they become additional copies in every set, and self-heal fills "
+        "them.\n\n"
+        "With size instead of bricks, new sets are placed automatically on devices (see `gd2 "
+        "device`).",
+        add_brick,
+        examples=(
+            "gd2 volume add-brick data node4:/bricks/data node5:/bricks/data node6:/bricks/data",
+            "gd2 volume add-brick data size 50GiB",
+        ),
+    ),
+    "remove-brick": Spec(
+        Grammar(
+            REMOVE_USAGE,
+            names=("VOLUME",),
+            words=(
+                Word("replica", "count", help="The new, lower number of copies of each file."),
+                *flags(REMOVE_ACTIONS),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick may have the only good copy of some data.",
+                ),
+                WAIT,
+            ),
+            rest="BRICK",
+            rest_check=brick_problem,
+        ),
+        "Remove bricks from a volume.\n\n"
+        "Use start to migrate their files to the other bricks, status to follow the migration, "
+        "and commit to remove the bricks once it has finished. Use stop to cancel the "
+        "removal.\n\n"
+        "With force, the bricks are removed immediately, and files that exist only on them "
+        "disappear from the volume. Reducing the replica count requires force and migrates no "
+        "data.\n\n" + ACCEPT_LOSS,
+        remove_brick,
+        examples=(
+            "gd2 volume remove-brick scratch node4:/bricks/scratch start --wait",
+            "gd2 volume remove-brick scratch node4:/bricks/scratch commit",
+        ),
+    ),
+    "rebalance": Spec(
+        Grammar(
+            REBALANCE_USAGE,
+            names=("VOLUME",),
+            words=(
+                Word("fix-layout", help="Let new files use the new bricks, but move no files."),
+                *flags(REBALANCE_ACTIONS),
+                Word("force", help="Move files even to bricks that have less free space."),
+                WAIT,
+            ),
+        ),
+        "Redistribute files over the bricks of a volume, typically after add-brick.\n\n"
+        "With fix-layout, no files are moved, but new files can be stored on the new bricks. "
+        "With force, files are moved even to bricks that have less free space.",
+        rebalance,
+        examples=("gd2 volume rebalance data start --wait",),
+    ),
+    "list": Spec(
+        Grammar(""),
+        "List the latest rebalance or remove-brick job of each volume.",
+        list_jobs,
+        examples=("gd2 job list",),
+    ),
+    "show": Spec(
+        Grammar("JOB [--wait]", names=("JOB",), words=(WAIT,)),
+        "Show the progress of a job on each of its peers.",
+        show_by_id,
+        examples=("gd2 job show 9d0c7e52-6f1b-4a83-b1de-35c0a7f4e9b2 --wait",),
+    ),
+}

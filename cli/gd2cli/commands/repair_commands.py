@@ -1,0 +1,203 @@
+"""gd2 volume replace-brick, reset-brick and isolate-brick, for a brick with a faulty disk."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from gd2cli.commands.maintenance_commands import confirm_outage
+from gd2cli.commands.volume_words import brick_problem
+from gd2cli.spec import Spec
+from gd2cli.words import Grammar, Parsed, Word, WordError
+
+if TYPE_CHECKING:
+    from gd2cli.session import Session
+
+ACCEPT_LOSS = (
+    "With accept-loss, the command proceeds even if the brick has data that self-heal has not "
+    "copied yet, or if a check has found the other copies damaged."
+)
+RESET = (
+    "VOLUME BRICK start [accept-loss] | VOLUME BRICK BRICK commit [force] | "
+    "VOLUME BRICK refill [accept-loss] | VOLUME BRICK trust"
+)
+
+
+def brick_of(text: str) -> tuple[str, str]:
+    """Split PEER:/path into the peer and the path, or raise WordError.
+
+    >>> brick_of("node1:/b/1"), brick_of("[fd00::1]:/b")
+    (('node1', '/b/1'), ('fd00::1', '/b'))
+    """
+    if wrong := brick_problem(text):
+        raise WordError(wrong)
+    peer, _, path = text.partition(":/")
+    return peer.strip("[]"), "/" + path
+
+
+def replace_brick(session: Session, words: Parsed) -> None:
+    name = words.name(0)
+    (source_peer, source), (peer, path) = brick_of(words.name(1)), brick_of(words.name(2))
+    if not words.flag("commit"):
+        raise WordError(
+            "the word commit is missing", "replace-brick VOLUME SOURCE TARGET commit force"
+        )
+    body = {
+        "src-peerid": source_peer,
+        "src-brickpath": source,
+        "dst-peerid": peer,
+        "dst-brickpath": path,
+        "force": words.flag("force"),
+        "flags": {"create-brick-dir": True},
+        **words.given("accept-loss"),
+    }
+    confirm_outage(session, name, [words.name(1)])
+    answer = session.write("POST", "volumes", name, "replacebrick", body=body)
+    session.show(
+        answer,
+        lambda _: (
+            f"volume replace-brick: {name}: success\nself-heal is filling the new brick; check "
+            f"the progress with: gd2 volume heal {name} info summary"
+        ),
+    )
+
+
+def reset_brick(session: Session, words: Parsed) -> None:
+    name = words.name(0)
+    if sum(map(words.flag, ("start", "commit", "refill", "trust"))) != 1:
+        raise WordError("one of start, commit, refill and trust is needed", f"reset-brick {RESET}")
+    peer, path = brick_of(words.name(1))
+    new_peer, new_path = brick_of(words.name(2) or words.name(1))
+    if new_path != path:
+        raise WordError(
+            "reset-brick cannot move a brick, so both bricks must have the same path",
+            "use replace-brick to move it",
+        )
+    if words.flag("trust"):
+        _trust(session, name, words.name(1))
+        return
+    confirm_outage(session, name, [words.name(1)])
+    if words.flag("refill"):
+        body = {"peerid": peer, "path": path, **words.given("accept-loss")}
+        session.show(
+            session.write("POST", "volumes", name, "resetbrick", "refill", body=body),
+            lambda _: (
+                f"volume reset-brick: {name}: success\nSelf-heal is filling the brick. Follow it "
+                f"with: gd2 volume heal {name} --wait\nThe old files are in "
+                f"{words.name(1).rstrip('/')}/.glusterfs/stale, and take up space until you "
+                "delete that directory."
+            ),
+        )
+        return
+    if words.flag("start"):
+        answer = session.write(
+            "POST",
+            "volumes",
+            name,
+            "resetbrick",
+            "start",
+            body={"peerid": peer, "path": path, **words.given("accept-loss")},
+        )
+        session.show(
+            answer,
+            lambda _: (
+                f"volume reset-brick: {name}: the brick is stopped; bring it back with commit, or "
+                "with commit force to keep its data"
+            ),
+        )
+        return
+    body = {"peerid": peer, "path": path, "force": words.flag("force")}
+    if new_peer != peer:
+        body["hostname"] = new_peer
+    answer = session.write("POST", "volumes", name, "resetbrick", "commit", body=body)
+    session.show(answer, lambda _: f"volume reset-brick: {name}: success")
+
+
+def _trust(session: Session, name: str, brick: str) -> None:
+    peer, path = brick_of(brick)
+    session.confirm(
+        f"Give up the writes that brick {brick} lacks? Newer bricks of its set go offline, and "
+        "keep their files until you refill them."
+    )
+    body = {"peerid": peer, "path": path}
+    session.show(
+        session.write("POST", "volumes", name, "resetbrick", "trust", body=body),
+        lambda _: f"volume reset-brick: {name}: success\n`gd2 health` shows what is left to do.",
+    )
+
+
+def isolate_brick(session: Session, words: Parsed) -> None:
+    name, (peer, path) = words.name(0), brick_of(words.name(1))
+    if words.flag("force"):
+        session.confirm("If the other copies do not suffice, clients will get errors.")
+    body = {"peerid": peer, "path": path, **words.given("force")}
+    session.show(
+        session.write("POST", "volumes", name, "isolate-brick", body=body),
+        lambda _: (
+            f"volume isolate-brick: {name}: success\nClients no longer wait for the brick. "
+            "`gd2 health` reports it until it is back and healed."
+        ),
+    )
+
+
+COMMANDS = {
+    "isolate-brick": Spec(
+        Grammar(
+            "VOLUME BRICK [force]",
+            names=("VOLUME", "BRICK"),
+            words=(Word("force", help="Proceed even if the volume cannot spare the brick."),),
+        ),
+        "Make clients continue without a brick that hangs.\n\n"
+        "The brick's process is killed, and its connections are reset even if the process cannot "
+        "exit. The brick restarts and is healed when its disk responds again. With brick "
+        "multiplexing, this applies to all bricks of the process.",
+        isolate_brick,
+        examples=("gd2 volume isolate-brick data node3:/bricks/data",),
+    ),
+    "replace-brick": Spec(
+        Grammar(
+            "VOLUME SOURCE-BRICK NEW-BRICK commit [force] [accept-loss]",
+            names=("VOLUME", "SOURCE-BRICK", "NEW-BRICK"),
+            words=(
+                Word("commit", help="Required, as in gluster."),
+                Word("force", help="Skip the checks of the new brick's location."),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick may have the only good copy of some data.",
+                ),
+            ),
+        ),
+        "Replace a brick with an empty one, which self-heal then fills. This works even if the "
+        "peer of the old brick is dead.\n\n" + ACCEPT_LOSS,
+        replace_brick,
+        examples=("gd2 volume replace-brick data node3:/bricks/data node4:/bricks/data commit",),
+    ),
+    "reset-brick": Spec(
+        Grammar(
+            RESET,
+            names=("VOLUME", "BRICK"),
+            optional=("BRICK",),
+            words=(
+                Word("start", help="Stop the brick."),
+                Word("commit", help="Bring the brick back."),
+                Word("refill", help="Set the brick's files aside, and fill it from the others."),
+                Word("trust", help="Continue with a brick that was rolled back."),
+                Word("force", help="With commit, accept a brick that still has its data."),
+                Word(
+                    "accept-loss",
+                    help="Proceed even if the brick may have the only good copy of some data.",
+                ),
+            ),
+        ),
+        "Take a brick out of service to work on its disk, and bring it back.\n\n"
+        "Use start to stop the brick, and commit to bring it back with an empty directory. Use "
+        "commit force if the brick still has its data.\n\n"
+        "A brick that was restored from a backup is kept offline. Use refill to bring it up to "
+        "date, or trust if no newer copy is left.\n\n" + ACCEPT_LOSS,
+        reset_brick,
+        examples=(
+            "gd2 volume reset-brick data node3:/bricks/data start",
+            "gd2 volume reset-brick data node3:/bricks/data node3:/bricks/data commit",
+            "gd2 volume reset-brick data node3:/bricks/data refill",
+        ),
+    ),
+}

@@ -1,0 +1,1 @@
+"""Turns answers into text, and fits that text to the terminal."""

@@ -1,0 +1,1 @@
+"""Sends authenticated requests to a daemon, over HTTP or HTTPS."""

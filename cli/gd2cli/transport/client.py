@@ -1,0 +1,376 @@
+"""Send requests to the pool, trying endpoints in turn and retrying where that is safe.
+
+Every attempt of a write carries the same Idempotency-Key, so the pool executes it only once. After
+an attempt is lost, only a real response can reveal its outcome. A "connection refused" from the
+next endpoint does not. A hung daemon is skipped within seconds, while a daemon that is busy with a
+long request is waited for. This module must not depend on commands or tables.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+import uuid
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+from urllib.parse import quote, urlencode
+
+from gd2cli.problems import NoPeerAnswered, OutcomeUnknown, Problem, of_answer
+from gd2cli.settings import Settings
+from gd2cli.transport import to_https, token
+from gd2cli.transport.tls_problems import OLD_AUTHORITY, WHICH_CA
+from gd2cli.transport.wire import (
+    CLOSED,
+    HANGS,
+    RESET,
+    Endpoint,
+    Lost,
+    NeedsCacert,
+    NoAnswer,
+    NotSent,
+    RawAnswer,
+    Request,
+    Untrusted,
+    exchange,
+    look_alive,
+)
+
+PREFIX = "/v1"
+NOBODY = "no peer answered"
+ACCEPTED = "the command was accepted, but the peers then stopped answering"
+IN_CLEAR = "sent without TLS"
+EXPOSED = "request not sent, because a secret would cross the network unencrypted"
+READ_S, WRITE_S = 38.0, 130.0
+"""Default timeouts. They exceed the server's own, because its error says more than a timeout."""
+SERVER_LIMIT_S = 600
+AGAIN_AFTER_S = 0.3
+OTHERS_S, ALONE_S, SENT_S = 2.0, 4.0, 10.0
+"""How long a liveness check may go unanswered.
+
+OTHERS_S applies when another endpoint is available, and ALONE_S when none is. SENT_S applies when
+none is and a write was already sent, because giving up would leave its outcome unknown.
+"""
+
+
+class Response(NamedTuple):
+    """A successful response. `data` is `text` parsed as JSON, or None if there is no body.
+
+    `stale` means that the responding peer has no quorum or has only just started.
+    """
+
+    status: int
+    text: str
+    data: Any
+    warnings: tuple[str, ...]
+    stale: bool = False
+
+
+class Previewed(BaseException):
+    """Ends a command under --dry-run with the answer to its first write. Commands never catch it."""
+
+    def __init__(self, answer: Response) -> None:
+        self.answer = answer
+
+
+Answer = Response  # Extensions of earlier releases import this name.
+
+
+class Client:
+    """A REST client. All its requests share one `request_id`, which links the daemons' logs."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self.request_id = str(uuid.uuid4())
+        self.writing = self.has_written = False
+        self.silent: set[Endpoint] = set()
+        self.open_files = ""
+        """What a write should do if it endangers open files: "ask", "accept" or the default."""
+
+    def endpoints(self) -> list[Endpoint]:
+        """Return the endpoints to try, with those that timed out earlier in this run last."""
+        first = (endpoint for endpoint in self.settings.endpoints if not endpoint.fallback)
+        return sorted(first, key=lambda endpoint: endpoint in self.silent)
+
+    def get(self, *path: str, query: Mapping[str, str] | None = None) -> Response:
+        """Send a GET request, or raise Problem. `path` holds unencoded path segments."""
+        return _Attempt(self, "GET", path, None, query).run()
+
+    def raw(
+        self, *path: str, query: Mapping[str, str] | None = None, prefix: str = PREFIX
+    ) -> tuple[bytes, tuple[str, ...]]:
+        """Send a GET request, and return the unparsed response body and the warnings."""
+        attempt = _Attempt(self, "GET", path, None, query, prefix)
+        endpoint, raw = attempt.heard()
+        return raw.body, attempt.warnings(endpoint, raw)
+
+    def inquire(self, *path: str, body: Any) -> Response:
+        """Send a POST request that changes nothing, even under --dry-run."""
+        return _Attempt(self, "POST", path, body).run()
+
+    def write(
+        self,
+        method: str,
+        *path: str,
+        body: Any = None,
+        query: Mapping[str, str] | None = None,
+        if_match: str = "",
+    ) -> Response:
+        if self.settings.dry_run:
+            query = {**(query or {}), "dry-run": "true"}
+            raise Previewed(_Attempt(self, method, path, body, query).run())
+        self.writing = True
+        answer = _Attempt(self, method, path, body, query, if_match=if_match).run()
+        self.writing, self.has_written = False, True
+        return answer
+
+
+class _Attempt:
+    """One request and its attempts on the endpoints."""
+
+    def __init__(
+        self,
+        client: Client,
+        method: str,
+        path: tuple[str, ...],
+        body: Any,
+        query: Mapping[str, str] | None = None,
+        prefix: str = PREFIX,
+        if_match: str = "",
+    ) -> None:
+        self.if_match = if_match
+        self.query = dict(query or {})
+        self.client = client
+        self.settings = client.settings
+        self.method = method
+        self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
+        self.body = None if body is None else json.dumps(body).encode()
+        alerts = to_https.has_alert_url(self.path, body)
+        self.has_secret = has_secret(body) or alerts
+        self.protected_as = to_https.ALERTS if alerts else self.path
+        self.write = method != "GET"
+        self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
+        self.deadline = time.monotonic() + self.timeout_s
+        self.key = str(uuid.uuid4())
+        self.failures: dict[str, NoAnswer] = {}  # The last one of each endpoint, by its URL.
+        self.maybe_done = False
+        # Endpoints tried without TLS, each with the certificate error that caused it.
+        self.in_clear: dict[Endpoint, str] = {}
+        self.waiting = client.endpoints()
+
+    def heard(self) -> tuple[Endpoint, RawAnswer]:
+        """Return the first successful response, or raise Problem if there is none."""
+        waiting = self.waiting
+        again: list[Endpoint] = []
+        unavailable: tuple[Endpoint, RawAnswer] | None = None
+        while waiting or again:
+            if not waiting:
+                waiting[:], again = again, []
+                time.sleep(min(AGAIN_AFTER_S, max(0.0, self.deadline - time.monotonic())))
+            endpoint = waiting.pop(0)
+            first_time = endpoint.url not in self.failures
+            raw = self._ask(
+                endpoint, self._share(len(waiting)), again if first_time else [], alone=not waiting
+            )
+            if raw is None:
+                continue
+            if 200 <= raw.status < 300:
+                return endpoint, raw
+            if raw.status != 503:
+                raise self._refused(endpoint, raw)
+            self.failures[endpoint.url] = NoAnswer("HTTP 503")
+            unavailable = unavailable or (endpoint, raw)
+        raise self._no_answer(unavailable)
+
+    def _share(self, others: int) -> float:
+        """Return the deadline for the next endpoint.
+
+        A read divides the remaining time among the endpoints. A write gets all of it, because it
+        cannot be taken back once it is sent.
+        """
+        if self.write:
+            return self.deadline
+        now = time.monotonic()
+        return now + max(0.0, self.deadline - now) / (others + 1)
+
+    def _ask(
+        self, endpoint: Endpoint, deadline: float, again: list[Endpoint], *, alone: bool
+    ) -> RawAnswer | None:
+        patience_s = ALONE_S if alone else OTHERS_S
+        try:
+            if self.write:  # A hung daemon would execute the write when it recovers, however late.
+                alive_by = min(deadline, time.monotonic() + patience_s)
+                if unreachable := look_alive(endpoint, self.settings.tls, alive_by):
+                    raise NotSent(unreachable)
+                patience_s = SENT_S if alone else OTHERS_S
+            way, tls = to_https.way_for(self.protected_as, endpoint, self.settings)
+            guarded = (way.fallback and self.write) or (self.has_secret and not way.typed)
+            if guarded and to_https.exposes(self.protected_as, way):
+                raise NeedsCacert(EXPOSED)
+            if self.settings.api_token and to_https.readable_by_others(way):
+                raise NeedsCacert(EXPOSED)
+            https = way._replace(scheme="https").url
+            why = self.failures.get(https)
+            if way.scheme == "http" and isinstance(why, Untrusted):
+                self.in_clear[endpoint] = f"{https}: {why}"
+            answer = exchange(way, self._request(way), tls, deadline, patience_s)
+            if answer.gateway_error:  # The proxy may have forwarded the request.
+                raise Lost(answer.gateway_error)
+            return answer
+        except NotSent as error:
+            self._note(endpoint, error)
+            plain = endpoint._replace(scheme="http", fallback=True)
+            if plain != endpoint and plain in self.settings.endpoints and not error.timed_out:
+                self.waiting.append(plain)
+        except Lost as error:
+            self._note(endpoint, error)
+            self.maybe_done = self.maybe_done or self.write
+            if not error.timed_out:
+                again.append(endpoint)
+        return None
+
+    def _note(self, endpoint: Endpoint, error: NoAnswer) -> None:
+        self.failures[endpoint.url] = error
+        if error.timed_out:
+            self.client.silent.add(endpoint)
+
+    def _request(self, endpoint: Endpoint) -> Request:
+        headers = {
+            "Accept": "application/json",
+            "X-Request-Id": self.client.request_id,
+            "User-Agent": "gd2",
+            "Connection": "close",
+        }
+        if self.settings.api_token:
+            headers["Authorization"] = f"Bearer {self.settings.api_token}"
+        elif self.settings.secret:
+            signed = token.bearer(
+                self.settings.user,
+                self.settings.secret_now(),
+                self.method,
+                self.path,
+                int(time.time()),
+                rsh=token.request_hash(
+                    self._query()[1:], self.key if self.write else "", self.body or b""
+                ),
+                plain=endpoint.scheme == "http",
+            )
+            headers["Authorization"] = f"Bearer {signed}"
+        if self.body is not None:
+            headers["Content-Type"] = "application/json"
+        if self.if_match:
+            headers["If-Match"] = self.if_match
+        if self.write:
+            headers["Idempotency-Key"] = self.key
+        if self.write and self.client.open_files:
+            headers["X-Gluster-Open-Files"] = self.client.open_files
+        return Request(self.method, self.path + self._query(), headers, self.body)
+
+    def _query(self) -> str:
+        """Build the query string, with a timeout that makes the server give up just before us."""
+        query = dict(self.query)
+        if self.write and self.settings.timeout_s:
+            query["timeout"] = f"{max(1, min(SERVER_LIMIT_S, int(self.settings.timeout_s - 0.5)))}s"
+        return f"?{urlencode(query)}" if query else ""
+
+    def run(self) -> Response:
+        endpoint, raw = self.heard()
+        warnings, stale = self.warnings(endpoint, raw), bool(raw.headers.get("X-Gluster-Stale"))
+        if stale:
+            revision = raw.headers.get("X-Gluster-Revision")
+            at = f" at revision {revision}" if revision else ""
+            warnings += (
+                f"this is the state of {endpoint.url}{at} and may be out of date, because that "
+                "peer has no quorum or has only just started",
+            )
+        if not raw.body.strip():
+            return Response(raw.status, "", None, warnings, stale)
+        text, data, problem = read_json(raw.body)
+        if problem:
+            raise Problem(
+                f"{endpoint.url} answered, but {problem}",
+                hint="check that the endpoint is a gd2raft daemon",
+                trail=[("request id", self.client.request_id)],
+            )
+        return Response(raw.status, text, data, warnings, stale)
+
+    def warnings(self, endpoint: Endpoint, raw: RawAnswer) -> tuple[str, ...]:
+        """Return the daemon's warnings and any warnings about the connection's security."""
+        received_warnings = tuple(raw.headers.get_all("X-Gluster-Warning") or ())
+        if endpoint in self.in_clear:
+            return (*received_warnings, f"{IN_CLEAR}: {self.in_clear[endpoint]}")
+        return (*received_warnings, OLD_AUTHORITY) if raw.old_authority else received_warnings
+
+    def _refused(self, endpoint: Endpoint, raw: RawAnswer) -> Problem:
+        if 300 <= raw.status < 400:
+            return Problem(
+                f"{endpoint.url} answered with a redirect (HTTP {raw.status})",
+                hint="check that the endpoint is a gd2raft daemon",
+            )
+        _, data, _ = read_json(raw.body)
+        request_id = raw.headers.get("X-Request-Id") or self.client.request_id
+        source = self.settings.secret_source
+        problem = of_answer(
+            raw.status,
+            data,
+            where=endpoint.url,
+            request_id=request_id,
+            secret_source=source,
+            write=self.write,
+        )
+        if endpoint in self.in_clear:
+            problem.lines += ((IN_CLEAR, self.in_clear[endpoint]),)
+        return problem
+
+    def _no_answer(self, unavailable: tuple[Endpoint, RawAnswer] | None) -> Problem:
+        lines = [(url, str(failure)) for url, failure in self.failures.items()]
+        trail = [("request id", self.client.request_id)]
+        if self.maybe_done:
+            return OutcomeUnknown(
+                "no answer was received, so the command may or may not have been executed",
+                lines=lines,
+                trail=trail,
+            )
+        if unavailable is not None:
+            return self._refused(*unavailable)
+        hint = (
+            "check that gd2raft is running there, or name other peers with --endpoints (or "
+            "GD2_ENDPOINTS)"
+        )
+        if any(text in (RESET, CLOSED) for _, text in lines):
+            hint += (
+                "; if glusterd is using that port, run `gd2 takeover check` on that machine to "
+                "see how to move its volumes"
+            )
+        if any(text == HANGS for _, text in lines):
+            hint = (
+                "the daemon hangs; check whether its process is suspended or its disk is stuck, "
+                "or name other peers with --endpoints (or GD2_ENDPOINTS)"
+            )
+        untrusted = [isinstance(failure, Untrusted) for failure in self.failures.values()]
+        if untrusted and all(untrusted):
+            hint = "nothing was sent; bricks and clients are not affected"
+        if any(isinstance(failure, NeedsCacert) for failure in self.failures.values()):
+            hint = f"give --cacert {WHICH_CA}"
+        message = NOBODY
+        if self.client.has_written and not self.write:
+            message, hint = ACCEPTED, f"look at the result before you repeat the command; {hint}"
+        problem = NoPeerAnswered(message, hint=hint, lines=lines, trail=trail)
+        problem.untrusted = any(untrusted)
+        return problem
+
+
+def has_secret(body: Any) -> bool:
+    """Return whether a request body has a secret at any depth, as a pool file can."""
+    return isinstance(body, dict) and any(
+        (key in ("token", "secret") and isinstance(value, str)) or has_secret(value)
+        for key, value in body.items()
+    )
+
+
+def read_json(body: bytes) -> tuple[str, Any, str]:
+    """Parse a response body, and return its text, its value and any error message."""
+    try:
+        text = body.decode()
+        return text, json.loads(text), ""
+    except (ValueError, RecursionError):
+        return "", None, "not with JSON"
