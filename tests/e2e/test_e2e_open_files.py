@@ -161,6 +161,7 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
 ) -> None:
     pool, mount = mounted(make_pool)
     peer = pool[1]
+    assert "did you mean" in peer.gd2_done("volume", "set", "v", "user.protect-open-file", "on").err
     peer.gd2_done("volume", "set", "v", "user.protect-open-files", "on")
     spec = peer.gd2_done("--json", "spec").json
     spec["volumes"]["v"]["options"]["performance.io-cache"] = "on"

@@ -58,7 +58,8 @@ def test_the_advised_command_leaves_open_files_and_bricks_alone(
     graphs = os.listdir(mount.path / ".meta/graphs")
     with open(mount.path / "file", "wb", buffering=0) as file:
         file.write(b"before ")
-        pool[0].gd2_done(*findings(pool[0])[NOTICE]["command"].split()[1:])
+        done = pool[0].gd2_done(*findings(pool[0])[NOTICE]["command"].split()[1:])
+        assert "until you mount them again" in done.err
         file.write(b"after")
         os.fsync(file.fileno())
     assert NOTICE not in findings(pool[0])

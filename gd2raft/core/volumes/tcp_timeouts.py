@@ -7,7 +7,7 @@ every release of gd2raft, and glusterd too, generates the same volfiles from the
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from gd2raft.core.records import VolumeType
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
@@ -43,6 +43,12 @@ def preserved(group: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, 
     """
     kept = in_use(stored) if _VIRT.items() <= group.items() else ()
     return {name: value for name, value in group.items() if name not in kept}
+
+
+def awaiting_remount(changed: Collection[str]) -> str:
+    """Return a warning if a change of these options does not reach running mounts, or ""."""
+    warning = "existing mounts keep their old timeouts until you mount them again"
+    return warning if CLIENT_TIMEOUT in changed else ""
 
 
 def set_command(volume_name: str, options: Mapping[str, str] = OPTIONS) -> str:

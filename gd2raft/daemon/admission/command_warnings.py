@@ -24,7 +24,9 @@ from gd2raft.core import model
 from gd2raft.core.addresses import is_loopback
 from gd2raft.core.findings import catalog
 from gd2raft.core.security import exposure, removed_acls, volume_tls
+from gd2raft.core.volumes import tcp_timeouts
 from gd2raft.core.volumes.client_addresses import ALLOW, REJECT, host_names
+from gd2raft.core.volumes.open_files import PROTECT
 from gd2raft.core.volumes.option_effects import (
     SHARD,
     UNSHARDED,
@@ -34,6 +36,7 @@ from gd2raft.core.volumes.option_effects import (
 )
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
+from gd2raft.core.wording import misspellings
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
@@ -166,6 +169,8 @@ async def _after_option_change(
         *(moving_bricks(option_table(), request.options) if may_share else ()),
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
+        *(misspellings(request.options, PROTECT) if isinstance(request, VolumeSet) else ()),
+        tcp_timeouts.awaiting_remount(request.options) if _is_started(volume) else "",
         volume_tls.pending(volume),
         _without_sharding(volume) if has_option(request, SHARD) and not _shards(volume) else "",
     ]

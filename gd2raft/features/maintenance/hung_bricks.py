@@ -14,6 +14,7 @@ from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.plan import CommandError
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
@@ -88,6 +89,7 @@ def _may_isolate(view: model.View, served: isolation.Served) -> bool:
 
 
 def _misspelled(view: model.View, request: VolumeSet) -> Iterator[str]:
+    yield from misspellings(request.options, OPTION)
     if truth(request.options.get(OPTION, "off")) is None:
         yield f"{OPTION} is neither on nor off, so it counts as off"
 
