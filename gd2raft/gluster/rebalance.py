@@ -40,6 +40,7 @@ from gd2raft.gluster.rebalance_process import (
     lists_well,
     progress_of,
     reading_options,
+    replica_with_more_data,
     spec_of,
     volume_of,
 )
@@ -198,7 +199,7 @@ class Rebalances:
 
     def _spec(self, volume: model.Volume, job: Job) -> ServiceSpec:
         me = self._membership.peer_id
-        reading = reading_options(volume, self._notes.of(job).stalls)
+        reading = reading_options(volume, self._notes.of(job).replica)
         return spec_of(job, me, self._commit_hash(job), self._host, self._port, reading)
 
     def _commit_hash(self, job: Job) -> int:
@@ -422,9 +423,9 @@ class Rebalances:
                 pid=run.pid,
             )
             self._processes.signal(key_of(volume), signal.SIGKILL)
-            self._notes.keep(
-                job, msgspec.structs.replace(note, stalls=note.stalls + 1, paused=True)
-            )
+            found = self._membership.view().volume(volume)
+            replica = replica_with_more_data(found, stalls.exhausted) if found else None
+            self._notes.keep(job, msgspec.structs.replace(note, replica=replica, paused=True))
             self._changed(volume)
 
     def wake(self, volume: str) -> None:

@@ -20,8 +20,8 @@ class Note(msgspec.Struct, frozen=True):
     `earlier` holds the counters of processes that have exited. `seen` and `pid` describe the
     process that was queried last. `failed_runs` counts the processes that failed or listed the
     wrong subvolume, and `misled` counts only the latter. `paused` means that the process was
-    stopped, or not started, because a brick is offline. `stalls` counts the processes that were
-    killed because they made no progress. `flagged` lists the files whose move may have been cut off.
+    stopped, or not started, because a brick is offline. `replica` is the one to read after a
+    process has looped. `flagged` lists the files whose move may have been cut off.
     """
 
     job: str
@@ -32,7 +32,7 @@ class Note(msgspec.Struct, frozen=True):
     failed_runs: int = 0
     misled: int = 0
     paused: bool = False
-    stalls: int = 0
+    replica: int | None = None
     flagged: tuple[Flagged, ...] = ()
 
 

@@ -39,11 +39,19 @@ class Run(msgspec.Struct):
     judged: bool = False
 
 
-def reading_options(volume: model.Volume, stalls: int) -> tuple[str, ...]:
-    """Return options to read from another replica after each stall. See rebalance_stall.py."""
-    if not stalls or volume.kind != "replicate":
+def replica_with_more_data(volume: model.Volume, exhausted: set[int]) -> int | None:
+    """Return the position of the replica that keeps a process seeking. See rebalance_stall.py."""
+    sets = (s.bricks for s in volume.subvols if any(b.index in exhausted for b in s.bricks))
+    return next(
+        (at for each in sets for at, b in enumerate(each) if b.index not in exhausted), None
+    )
+
+
+def reading_options(volume: model.Volume, replica: int | None) -> tuple[str, ...]:
+    """Return the options that make a process prefer one replica of each set."""
+    if replica is None or volume.kind != "replicate":
         return ()
-    options = ("choose-local=off", f"read-subvolume-index={stalls % volume.set_size}")
+    options = ("choose-local=off", f"read-subvolume-index={replica}")
     return tuple(f"{volume.name}-replicate-*.{option}" for option in options)
 
 

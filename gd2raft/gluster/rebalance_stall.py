@@ -23,8 +23,11 @@ IDLE_BYTES_MAX = 128 << 10
 """Status requests stay below this. A process that reads more is moving or listing files."""
 _PROGRESS = re.compile(r"^\[([^]]+)\] I .*-dht: ", re.MULTILINE)
 """The process logs each directory and file that it works on."""
-_SEEKS = re.compile(r"_seek_cbk\] .*errno=6\}.* repeated \d{4,} times between .* and \[([^]]+)\]")
-"""GlusterFS sums up a repeated message every two minutes."""
+_SEEKS = re.compile(
+    r"_seek_cbk\] \S+-client-(\d+): .*errno=6\}.* repeated (\d+) .* and \[([^]]+)\]"
+)
+"""GlusterFS sums up a repeated message at least every two minutes."""
+SEEKS_MAX = 500
 
 
 class StallWatch:
@@ -34,6 +37,8 @@ class StallWatch:
         self._pid, self._logged_at, self._read_bytes = 0, "", 0
         self._active_at = self._progressed_at = 0.0
         self._patience_s = PATIENCE_S
+        self.exhausted: set[int] = set()
+        """The indices of the bricks on which the process keeps finding no more data."""
 
     def is_stalled(self, run: Run) -> bool:
         """Return whether the process has logged no progress for too long, and is idle or loops."""
@@ -46,8 +51,9 @@ class StallWatch:
         if has_read or has_logged:
             self._pid, self._logged_at, self._read_bytes = run.pid, logged_at, read_bytes or 0
             self._active_at = now
-        loops = any(sought_at > logged_at for sought_at in _SEEKS.findall(text))
-        if loops and now - self._progressed_at >= PATIENCE_S:
+        seeks = [(int(brick), int(n)) for brick, n, at in _SEEKS.findall(text) if at > logged_at]
+        self.exhausted = {brick for brick, _ in seeks}
+        if sum(n for _, n in seeks) > SEEKS_MAX and now - self._progressed_at >= PATIENCE_S:
             self._progressed_at = now
             return True
         if now - self._active_at < self._patience_s:

@@ -51,6 +51,12 @@ def test_a_process_that_keeps_seeking_after_its_last_progress_is_stalled(stalled
     assert not stalled_after(100, read=1 << 20)
 
 
+def test_seeks_that_the_log_sums_up_in_small_parts_are_added(stalled_after) -> None:
+    few = SEEKS.replace("7075", "300")
+    assert not stalled_after(100, few, read=1 << 20)
+    assert stalled_after(1, few, read=1 << 20)
+
+
 def test_an_idle_process_is_stalled_and_the_next_one_gets_twice_the_time(stalled_after) -> None:
     assert not stalled_after(PATIENCE_S - 1)
     assert stalled_after(1)
