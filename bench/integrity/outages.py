@@ -60,6 +60,8 @@ def life_of_a_database(cell: Cell) -> None:
     # A brick's idle threads spin while requests of the least priority are queued. With hundreds of
     # files to heal and move, that starves a machine that all peers share.
     cell.pool.gluster("volume", "set", cell.volume, "performance.enable-least-priority", "off")
+    cell.pool.gluster("volume", "set", cell.volume, "group", "db-workload")  # As the manual says.
+    cell.remount()
     reshaping.exchange_brick(cell)
     cell.settle()
     reshaping.add_set(cell)
