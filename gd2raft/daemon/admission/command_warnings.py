@@ -169,7 +169,6 @@ async def _after_option_change(
         *(moving_bricks(option_table(), request.options) if may_share else ()),
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
-        *(misspellings(request.options, PROTECT) if isinstance(request, VolumeSet) else ()),
         tcp_timeouts.awaiting_remount(request.options) if _is_started(volume) else "",
         volume_tls.pending(volume),
         _without_sharding(volume) if has_option(request, SHARD) and not _shards(volume) else "",
@@ -197,6 +196,10 @@ def _without_sharding(volume: model.Volume) -> str:
     )
 
 
+def _misspelled_guard(view: model.View, request: VolumeSet) -> list[str]:
+    return misspellings(request.options, PROTECT)
+
+
 ENTRIES = (
     Admission(requests=(PeerAdd, PeerReplace), warnings=_after_probe),
     Admission(requests=(PeersAdd,), warnings=_after_probes),
@@ -209,6 +212,7 @@ ENTRIES = (
     Admission(requests=(VolumeCreate,), warnings=_after_create),
     Admission(requests=(VolumeExpand,), warnings=_after_expand),
     Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
+    Admission(requests=(VolumeSet,), cautions=_misspelled_guard),
     Admission(requests=(RemoveBrickStart,), wait=_before_removal),
     Admission(requests=(VolumeReset,), wait=_before_reset),
 )
