@@ -30,7 +30,9 @@ OF_VOLUME = "5b3e9383-d124-4c12-977c-04c58fcae917", "e0ddffeb-9623-4eed-b169-d36
 def pool(monkeypatch: pytest.MonkeyPatch) -> Pool:
     """The recorded volume and snapshot. Quota and features.uss must not reach the snapshot."""
     pool = started()
-    pool.volume("rep3", *(f"node{n}:/bricks/rep3/b1" for n in (1, 2, 3)), replica=3)
+    pool.volume(
+        "rep3", *(f"node{n}:/bricks/rep3/b1" for n in (1, 2, 3)), replica=3, glusterd_defaults=True
+    )
     do(pool, "volume-start", volume="rep3")
     do(pool, "volume-set", volume="rep3", options={"features.uss": "enable"})
     do(pool, "quota-enable", volume="rep3")
