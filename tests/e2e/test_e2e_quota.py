@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -235,7 +236,7 @@ def disable_ends_quotad_and_takes_every_mark_away(pool: Pool, mount: Mount) -> N
     pool[1].gd2_done("volume", "quota", "v1", "disable")
     assert [quotads(peer) for peer in pool.peers] == [set(), set()]
     options = pool[0].volumes()["v1"]["options"]
-    assert {o: v for o, v in options.items() if "quota" in o or "timeout" in o} == {
+    assert {o: v for o, v in options.items() if re.search("quota|(soft|hard)-timeout", o)} == {
         "features.quota": "off",
         "features.inode-quota": "off",
     }
