@@ -21,5 +21,8 @@ HOUSEKEEPING = (
     webhooks.REACHED,
     jobs.RESULTS,
     f"{model.FEATURES}alerts/status/",
+    f"{model.FEATURES}check/due/",
+    f"{model.FEATURES}kept/usage/",
+    f"{model.FEATURES}open_files/",
 )
 """Key prefixes."""
