@@ -68,7 +68,7 @@ def test_one_self_heal_daemon_serves_all_volumes(make_pool: MakePool) -> None:
     assert peer.gd2("volume", "heal", "b").code == 0
     peer.gd2_done("volume", "set", "c", "cluster.self-heal-daemon", "on")
 
-    peer.restart()
+    peer.restart().ready()
     peer.gd2_done("volume", "start", "a")
     assert is_healed_by(peer, "a", "b", "c") == pid
     assert healer_connections(peer, "b") == undisturbed
