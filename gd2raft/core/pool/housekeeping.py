@@ -26,3 +26,8 @@ HOUSEKEEPING = (
     f"{model.FEATURES}open_files/",
 )
 """Key prefixes."""
+
+
+def is_housekeeping(key: str) -> bool:
+    """A feature's guard key is written with each of its records, so those records decide."""
+    return key.startswith(HOUSEKEEPING) or (key.startswith(model.FEATURES) and key.count("/") == 1)

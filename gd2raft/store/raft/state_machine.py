@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 
 from gd2raft.core.kv import Event, Frozen, KeyValueState, Result
-from gd2raft.core.pool.housekeeping import HOUSEKEEPING
+from gd2raft.core.pool.housekeeping import is_housekeeping
 from gd2raft.store.interface import BATCH_MAX
 from gd2raft.store.raft import batch
 from gd2raft.store.raft.log import OPERATIONS_KIND, Entry
@@ -57,7 +57,7 @@ class StateMachine:
                     results = [apply(events, operation) for operation in decode(command[2:])]
                     size += len(command)
                     for event in events[seen:]:
-                        if not event.key.startswith(HOUSEKEEPING):
+                        if not is_housekeeping(event.key):
                             self.changed = index
                             break
                 last, of_term = index, term
