@@ -7,9 +7,7 @@ cost is that of flushing the disk, so put --folder on the kind of disk that hold
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
-import sqlite3
 import statistics
 import time
 from collections.abc import Callable
@@ -29,12 +27,6 @@ OPTIONS = {
 }
 
 
-def _commit(directory: Path, number: int) -> None:
-    with contextlib.closing(sqlite3.connect(directory / "db")) as database, database:
-        database.execute("create table if not exists t (n)")
-        database.execute("insert into t values (?)", (number,))
-
-
 def _overwrite(directory: Path, number: int) -> None:
     with open(os.open(directory / "image", os.O_WRONLY | os.O_CREAT), "wb", buffering=0) as file:
         file.write(os.urandom(1 << 20))
@@ -45,7 +37,6 @@ WORK: dict[str, Callable[[Path, int], object]] = {
     "create a 4 KiB file": lambda top, n: (top / f"new{n}").write_bytes(b"x" * 4096),
     "rename": lambda top, n: (top / f"new{n}").rename(top / f"old{n}"),
     "delete": lambda top, n: (top / f"old{n}").unlink(),
-    "SQLite commit": _commit,
     "overwrite 1 MiB and fsync": _overwrite,
 }
 
