@@ -1,6 +1,6 @@
 """Queries a volume's peers for facts that are not in the replicated state.
 
-These are brick status, job progress and the queries in gluster/diagnostics. This peer's part is
+These are brick status, job progress and the queries in gluster/built_in_queries.py. This peer's part is
 answered locally, and other peers are queried by RPC.
 """
 
@@ -21,8 +21,9 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
 from gd2raft.gluster.diagnostics.query import AnyQuery, DiskQuery, PeerQuery, Query, QueryFailed
-from gd2raft.gluster.diagnostics.registry import DISK_QUERIES
+from gd2raft.gluster.evidence import brick_listing
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.healing.marking import REPLICA_ROOT
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.queries import built_in
@@ -52,7 +53,7 @@ class VolumeQueries:
         self.context = context
         self._processes = context.processes
         self._queries: dict[str, AnyQuery | DiskQuery[Any, Any]] = {
-            q.name: q for q in (*DISK_QUERIES, previews.QUERY)
+            q.name: q for q in (brick_listing.LIST, REPLICA_ROOT, previews.QUERY)
         }
         self.add(
             Query.of(

@@ -19,7 +19,7 @@ from gd2raft.core.volumes.brick_survey import BrickReport, Survey
 from gd2raft.core.volumes.heal_sources import Found, Marks
 from gd2raft.core.volumes.rating import Fault
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.brick_reports import BRICK_COPIES, Subvolumes
+from gd2raft.gluster.evidence.brick_reports import BRICK_COPIES, Subvolumes
 from gd2raft.queries.built_in import HEAL_MARKS
 from gd2raft.queries.kind import Sender
 from gd2raft.rest.call import Call

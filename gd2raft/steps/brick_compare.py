@@ -18,7 +18,8 @@ from typing import Any
 from gd2raft.commands.step_kinds import COMPARE_BRICKS, CompareBricks
 from gd2raft.core.volumes import copy_comparison
 from gd2raft.core.volumes.copy_comparison import Difference, Listing, Listings, Member
-from gd2raft.gluster.diagnostics import brick_listing
+from gd2raft.gluster.evidence import brick_listing
+from gd2raft.healing.marking import REPLICA_ROOT, Marking
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
 CONFIRM_PATHS_MAX = 100
@@ -118,8 +119,8 @@ async def _mark(
     remove: bool = False,
 ) -> None:
     clients = [member.client for member in blank]
-    marking = brick_listing.Marking(brick=source.path, clients=clients, remove=remove)
-    replies = await brick_listing.MARK.send(context, None, marking, peers=[source.peer_id])
+    marking = Marking(brick=source.path, clients=clients, remove=remove)
+    replies = await REPLICA_ROOT.send(context, None, marking, peers=[source.peer_id])
     for error in replies.errors.values():
         raise StepFailed(error)
 

@@ -23,7 +23,7 @@ from pathlib import Path
 from gd2raft.brick import pending_marks
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
 from gd2raft.core.pool import feature_levels
-from gd2raft.gluster.diagnostics import dirty_root
+from gd2raft.healing import marking
 from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
@@ -93,8 +93,8 @@ async def _mark_dispersed(context: StepContext, arguments: MarkPendingHeal) -> N
     volume = context.view().volume(arguments.volume)
     assert volume is not None, "the transaction holds the volume's lock"
     peers = sorted({b.peer_id for b in volume.bricks() if b.index in arguments.others})
-    sources = dirty_root.Sources(list(arguments.others))
-    replies = await dirty_root.MARK.send(context, volume, sources, peers=peers)
+    sources = marking.Sources(list(arguments.others))
+    replies = await marking.DIRTY_ROOT.send(context, volume, sources, peers=peers)
     is_marked = any(reply.indices for reply in replies.values.values())
     if not is_marked and feature_levels.enabled(context.view(), "brick-generations"):
         raise _not_marked(arguments, next(iter(replies.errors.values()), "no brick answered"))

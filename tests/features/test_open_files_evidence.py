@@ -6,7 +6,7 @@ import pytest
 
 from gd2raft.core.volumes.open_files import OpenFile, OpenFiles
 from gd2raft.features.open_files.evidence import CLOSED_S, UNSEEN_S, Evidence
-from gd2raft.gluster.diagnostics.open_files import BrickUse, Survey
+from gd2raft.gluster.evidence.open_files import BrickUse, Survey
 
 pytestmark = pytest.mark.fast
 

@@ -14,7 +14,7 @@ import pytest
 from gd2raft.brick.pending_marks import PENDING
 from gd2raft.commands.step_kinds import CompareBricks
 from gd2raft.core.volumes.copy_comparison import Member
-from gd2raft.gluster.diagnostics import brick_listing
+from gd2raft.gluster.evidence import brick_listing
 from gd2raft.queries.kind import Answered
 from gd2raft.steps import brick_compare
 from gd2raft.steps.step import StepFailed

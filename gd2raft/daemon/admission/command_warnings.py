@@ -40,7 +40,7 @@ from gd2raft.core.wording import misspellings
 from gd2raft.daemon.admission.volume_options import has_option
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.open_files import survey
+from gd2raft.gluster.evidence.open_files import survey
 from gd2raft.gluster.multiplexing import bricks_per_process
 from gd2raft.peers.reach import Reach
 from gd2volgen.tables import option_table

@@ -28,7 +28,7 @@ from gd2raft.daemon.registry import Registry
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_readiness import AGAIN_S
 from gd2raft.gluster.client_graph import Switch, switches
-from gd2raft.gluster.diagnostics.open_files import survey
+from gd2raft.gluster.evidence.open_files import survey
 from gd2raft.gluster.mount_readiness import without_port
 from gd2raft.peers.peer_client import PeerClient
 from gd2raft.process import installed

@@ -8,7 +8,7 @@ from gd2raft.commands.volume_replace_brick import VolumeReplaceBrick
 from gd2raft.core.pool import feature_levels
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics.open_files import survey
+from gd2raft.gluster.evidence.open_files import survey
 
 
 async def _prepare(context: FeatureContext, request: VolumeReplaceBrick) -> VolumeReplaceBrick:

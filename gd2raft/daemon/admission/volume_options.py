@@ -18,7 +18,7 @@ from gd2raft.core.volumes.options import user_xlators
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import option_groups
-from gd2raft.gluster.diagnostics import xlators
+from gd2raft.gluster.evidence import xlators
 from gd2volgen.tables import option_table
 
 QUERY_S = 10.0

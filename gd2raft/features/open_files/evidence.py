@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
-from gd2raft.gluster.diagnostics.open_files import BrickUse, Survey
+from gd2raft.gluster.evidence.open_files import BrickUse, Survey
 
 SETTLE_S = 1.0
 """How long after a change of connections a client may still be moving its descriptors."""

@@ -18,7 +18,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes
 from gd2raft.features.open_files.release import Release
 from gd2raft.gluster import client_graph
-from gd2raft.gluster.diagnostics import open_files
+from gd2raft.gluster.evidence import open_files
 
 RETRY_S = 1.0
 

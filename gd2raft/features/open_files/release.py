@@ -16,7 +16,7 @@ from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes, records
 from gd2raft.features.open_files.evidence import SETTLE_S, Evidence
-from gd2raft.gluster.diagnostics import open_files
+from gd2raft.gluster.evidence import open_files
 from gd2raft.process.file_watch import CloseWatch
 from gd2raft.tasks import loop_time, wait_event
 

@@ -1,5 +1,4 @@
-"""Queries and actions on a volume's running processes, with one module per subject.
+"""Queries that an administrator sends to a volume's running processes, with one module per subject.
 
-Nothing here changes the replicated state. A query runs on the peer that has the process
-(daemon/volume_queries.py sends it there) and returns JSON.
+query.py defines a query. Extensions import it from here.
 """

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from gd2raft.brick import marks, pending_marks
+from gd2raft.brick import marks
 from gd2raft.brick.tree import attribute
 from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.copy_comparison import Entry, Listing, position
@@ -40,14 +40,6 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
     paths: list[str] = []
 
 
-class Marking(msgspec.Struct, frozen=True, kw_only=True):
-    """Marks the named clients as pending on the brick's root, or removes those marks."""
-
-    brick: str
-    clients: list[str]
-    remove: bool = False
-
-
 async def read(wanted: Wanted) -> Listing:
     try:
         async with asyncio.timeout(DISK_S):
@@ -59,19 +51,7 @@ async def read(wanted: Wanted) -> Listing:
         ) from error
 
 
-async def mark(marking: Marking) -> dict[str, str]:
-    change = pending_marks.unmark if marking.remove else pending_marks.mark
-    try:
-        await asyncio.to_thread(change, marking.brick, marking.clients)
-    except OSError as error:
-        raise QueryFailed(
-            f"cannot mark brick {marking.brick} for self-heal: {error.strerror}; check its disk"
-        ) from error
-    return {}
-
-
 LIST = DiskQuery("brick-listing", read, Wanted)
-MARK = DiskQuery("brick-mark", mark, Marking)
 
 
 def _page(wanted: Wanted) -> Listing:

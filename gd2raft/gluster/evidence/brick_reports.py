@@ -13,8 +13,9 @@ from gd2raft.core.volumes.brick_survey import BrickReport
 from gd2raft.core.volumes.heal_sources import Marks
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.diagnostics import heal_marks, self_heal
+from gd2raft.gluster.diagnostics import self_heal
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.evidence import heal_marks
 from gd2raft.gluster.volume_clients import clients_in
 from gd2raft.queries.built_in import EntryCount
 from gd2raft.sunrpc.brickop import StatusOf

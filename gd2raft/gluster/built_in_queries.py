@@ -4,22 +4,17 @@ from __future__ import annotations
 
 from gd2raft.gluster import brick_drain
 from gd2raft.gluster.diagnostics import (
-    brick_listing,
-    brick_reports,
     bricks,
     clear_locks,
-    dirty_root,
     glfsheal,
-    heal_marks,
     modified,
-    open_files,
     rotate_logs,
     self_heal,
     services,
     statedump,
-    xlators,
 )
 from gd2raft.gluster.diagnostics.query import AnyQuery, Query
+from gd2raft.gluster.evidence import brick_reports, heal_marks, open_files, xlators
 from gd2raft.queries import built_in
 
 QUERIES: tuple[AnyQuery, ...] = (
@@ -41,6 +36,4 @@ QUERIES: tuple[AnyQuery, ...] = (
     open_files.QUERY,
     xlators.MISSING,
     brick_drain.QUERY,
-    dirty_root.MARK,
 )
-DISK_QUERIES = (brick_listing.LIST, brick_listing.MARK)

@@ -1,0 +1,1 @@
+"""Starts self-heal. No other package decides when that happens."""
