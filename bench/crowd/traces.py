@@ -1,6 +1,6 @@
 """Records what `./dev clean` must undo if `bench peers` is killed by SIGKILL.
 
-demo.py does the clean-up, and cannot import this module.
+bench/clean.py does the clean-up, and cannot import this module.
 """
 
 from __future__ import annotations

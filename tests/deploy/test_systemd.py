@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from bench import demo
+from bench import clean, demo
 from gd2raft.daemon.systemd import Supervisor
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -33,7 +33,7 @@ def directory() -> Iterator[Path]:
     """Create a directory whose path is short enough for sockets."""
     made = Path(tempfile.mkdtemp(prefix="gd2-unit-"))
     yield made
-    demo.end_all(made)
+    clean.end_all(made)
     shutil.rmtree(made, ignore_errors=True)
 
 

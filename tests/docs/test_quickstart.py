@@ -14,7 +14,7 @@ import pytest
 from docs_console import ROOT, Step, blocks
 from docs_shell import Output, Shell, alike
 
-from bench import demo
+from bench import clean, demo
 
 pytestmark = pytest.mark.real
 
@@ -37,7 +37,7 @@ def directory() -> Iterator[Path]:
     """
     made = Path(tempfile.mkdtemp(prefix="gd2-tour-"))
     yield made
-    demo.end_all(made)
+    clean.end_all(made)
     shutil.rmtree(made, ignore_errors=True)
 
 
@@ -106,7 +106,7 @@ def test_every_command_of_the_tour_prints_what_the_page_shows(
     assert statuses[0] == statuses[1], (
         "the bricks should have gone on as the same processes, on the same ports"
     )
-    assert not demo.processes_of(directory), "the tour leaves processes behind"
+    assert not clean.processes_of(directory), "the tour leaves processes behind"
     assert not directory.exists(), "the tour leaves its directory behind"
 
 

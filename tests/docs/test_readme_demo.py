@@ -16,13 +16,13 @@ from docs_console import ROOT
 from docs_shell import Shell
 from kit.waiting import until
 
-from bench import demo
+from bench import clean
 
 pytestmark = pytest.mark.real
 
 CTRL_C = b"\x03"
 STOP_S = 90
-PROGRAM = (sys.executable, demo.__file__)
+PROGRAM = (sys.executable, "-m", "bench.demo")
 
 
 class Terminal:
@@ -53,7 +53,11 @@ class Terminal:
         pytest.fail("\n".join([f"The demo exited before it printed {text!r}:", *lines]))
 
     def leftovers(self):
-        return [*demo.processes_of(self.place), *demo.mounts_of(self.place), *self.place.iterdir()]
+        return [
+            *clean.processes_of(self.place),
+            *clean.mounts_of(self.place),
+            *self.place.iterdir(),
+        ]
 
 
 @pytest.fixture
@@ -64,7 +68,7 @@ def terminal():
     opened.process.kill()
     opened.process.wait(STOP_S)
     opened.device.close()
-    demo.end_all(opened.place)
+    clean.end_all(opened.place)
     shutil.rmtree(opened.place)
 
 
@@ -78,7 +82,7 @@ def test_the_suggested_commands_work_and_ctrl_c_leaves_nothing(terminal):
             output = shell.run(command)
             assert output.code == 0, f"$ {command}\n{output.lines}"
             if command.startswith("kill"):
-                until(lambda: not demo.processes_of(terminal.place, (demo.DAEMON,)), "they exit")
+                until(lambda: not clean.processes_of(terminal.place, (clean.DAEMON,)), "they exit")
         change = ".venv/bin/gd2 volume set demo performance.io-cache off"
         until(lambda: shell.run(change).code == 0, "the restarted daemons accept a change")
         assert file.read_bytes() == written
@@ -99,7 +103,7 @@ def test_the_demo_uses_neither_the_machines_hooks_nor_glusterds_socket(terminal)
 
 def test_closing_the_terminal_while_the_volume_starts_leaves_nothing(terminal):
     terminal.lines_before("volume start demo")
-    until(lambda: demo.processes_of(terminal.place, demo.GLUSTER), "a brick has started")
+    until(lambda: clean.processes_of(terminal.place, clean.GLUSTER), "a brick has started")
     terminal.device.close()
     terminal.process.wait(STOP_S)
     assert not terminal.leftovers()
@@ -109,6 +113,12 @@ def test_clean_removes_what_a_killed_demo_left(terminal):
     terminal.lines_before("Ctrl-C here")
     terminal.process.kill()
     terminal.process.wait(STOP_S)
-    assert demo.mounts_of(terminal.place)
-    subprocess.run([*PROGRAM, "--clean"], env=terminal.environment, check=True, timeout=STOP_S)
+    assert clean.mounts_of(terminal.place)
+    subprocess.run(
+        [sys.executable, "-m", "bench.clean"],
+        cwd=ROOT,
+        env=terminal.environment,
+        check=True,
+        timeout=STOP_S,
+    )
     assert not terminal.leftovers()

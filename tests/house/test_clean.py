@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from bench import demo
+from bench import clean
 
 pytestmark = pytest.mark.fast
 
-DEMO = Path(__file__).resolve().parents[2] / "bench" / "demo.py"
+ROOT = Path(__file__).resolve().parents[2]
 Start = Callable[..., "subprocess.Popen[bytes]"]
 
 
@@ -44,10 +44,15 @@ def start() -> Iterator[Start]:
         process.wait(20)
 
 
-def clean(tmp_path: Path) -> subprocess.CompletedProcess[str]:
+def run_clean(tmp_path: Path) -> subprocess.CompletedProcess[str]:
     env = {**os.environ, "TMPDIR": str(tmp_path)}
     return subprocess.run(
-        [sys.executable, DEMO, "--clean"], env=env, capture_output=True, text=True, timeout=100
+        [sys.executable, "-S", "-m", "bench.clean"],
+        cwd=ROOT,
+        env=env,
+        capture_output=True,
+        text=True,
+        timeout=100,
     )
 
 
@@ -64,7 +69,7 @@ def test_the_leftovers_of_a_killed_demo_or_benchmark_are_stopped_and_removed(
         start(tmp_path / "bin" / name, directory / "peer1" / "x")
         for name in ("gd2raft", "glusterfsd", "glusterfs")
     ]
-    result = clean(tmp_path)
+    result = run_clean(tmp_path)
     assert result.returncode == 0, result.stderr
     assert result.stdout == f"{directory}: removed, 3 processes stopped\n"
     assert all(process.wait(20) != 0 for process in left)
@@ -77,22 +82,22 @@ def test_other_programs_and_other_directories_are_left_alone(tmp_path, start):
     (directory / "demo.pid").write_text("4194999\n")
     reader = start(tmp_path / "bin" / "tail", directory / "daemon.log")
     brick = start(tmp_path / "bin" / "glusterfsd", f"{directory}er/brick")
-    assert clean(tmp_path).returncode == 0
+    assert run_clean(tmp_path).returncode == 0
     assert not directory.exists()
     assert (reader.poll(), brick.poll()) == (None, None)
 
 
 @pytest.mark.parametrize(
-    ("name", "file", "program"),
-    [("gd2raft-demo-live", "demo.pid", "demo.py"), ("gd2-peers-live", "bench.pid", "python")],
+    ("name", "file", "module"),
+    [("gd2raft-demo-live", "demo.pid", "bench.demo"), ("gd2-peers-live", "bench.pid", "bench")],
 )
-def test_a_run_that_is_still_active_is_named_and_left_alone(tmp_path, start, name, file, program):
+def test_a_run_that_is_still_active_is_named_and_left_alone(tmp_path, start, name, file, module):
     directory = tmp_path / name
     directory.mkdir()
-    owner = start(tmp_path / "bin" / program, "bench")
+    owner = start(tmp_path / "bin" / "python", module)
     brick = start(tmp_path / "bin" / "glusterfsd", directory / "brick")
     (directory / file).write_text(f"{owner.pid}\n")
-    result = clean(tmp_path)
+    result = run_clean(tmp_path)
     assert result.returncode == 0
     assert f"still runs as pid {owner.pid}" in result.stdout
     assert directory.exists()
@@ -106,13 +111,13 @@ def test_a_users_file_with_a_similar_name_is_kept(tmp_path, name):
     file = tmp_path / name
     file.parent.mkdir(exist_ok=True)
     file.write_text("mine")
-    result = clean(tmp_path)
+    result = run_clean(tmp_path)
     assert result.returncode == 0, result.stderr
     assert file.read_text() == "mine"
 
 
 def test_clean_reports_when_there_are_no_leftovers(tmp_path):
-    assert clean(tmp_path).stdout == "no demo or benchmark left anything behind\n"
+    assert run_clean(tmp_path).stdout == "no demo or benchmark left anything behind\n"
 
 
 @pytest.mark.parametrize("another_runs", [False, True])
@@ -139,12 +144,12 @@ def test_settings_changed_by_a_killed_benchmark_are_restored(
                 }
             )
         )
-    monkeypatch.setattr(demo, "SHARED", tmp_path)
-    assert demo.undo_killed() == [directory]
+    monkeypatch.setattr(clean, "SHARED", tmp_path)
+    assert clean.undo_killed() == [directory]
     assert setting.read_text() == ("changed" if another_runs else "1")
     assert sorted(tmp_path.iterdir()) == sorted(
         [setting, directory, *([of_another] if another_runs else [])]
     )
     output = capsys.readouterr().out
     assert "undone" in output and ("/proc/version can't be set back" in output) is not another_runs
-    assert demo.undo_killed() == []
+    assert clean.undo_killed() == []
