@@ -295,5 +295,6 @@ def test_statedump_has_counts_and_no_secrets(rest: Rest) -> None:
     rest.create("v1")
     dump = rest.get("/statedump")
     assert dump.json["keys"]["volumes"] == 1
+    assert dump.json["keys"]["other"] > 0, "the keys of all kinds are counted"
     assert dump.json["revision"] == rest.api.state.revision
     assert "password" not in dump.body.decode()

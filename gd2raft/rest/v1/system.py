@@ -28,6 +28,8 @@ KINDS = (
     model.LOCKS,
     model.TRANSACTIONS,
     model.RESULTS,
+    model.EVENTS,
+    model.FEATURES,
 )
 ROUTES = Routes()
 
@@ -78,6 +80,7 @@ class System:
         """Show a summary of this daemon's state."""
         reader = call.view().reader
         counts = Counter({prefix.rstrip("/"): len(reader.list(prefix)) for prefix in KINDS})
+        counts["other"] = len(reader.list("")) - counts.total()
         return Reply(
             body=schemas.Statedump(
                 peer_id=call.api.peer_id,
