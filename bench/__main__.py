@@ -83,6 +83,10 @@ BENCHMARKS = {
         "bench.integrity.run",
         "Check that no operation loses or corrupts data, on every volume type.",
     ),
+    "soak": (
+        "bench.soak.run",
+        "Check that a busy pool loses no data and does not grow during a long run.",
+    ),
     "gluster": (
         "bench.gluster.run",
         "Compare the output of the `gluster` command on glusterd and on gd2raft.",

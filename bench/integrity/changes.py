@@ -206,6 +206,16 @@ class Changes:
             after = {other: entry for other, entry in self.tree.items() if other != name}
             yield self._on_names("delete", after, os.unlink, name)
 
+    def prune(self) -> Steps:
+        """Remove the symbolic links and empty directories, which `mixed` only ever adds."""
+        for path, entry in list(self.tree.items()):
+            in_use = any(f"{other}/".startswith(f"{path}/") for other in self.frozen)
+            in_use |= any(other.startswith(f"{path}/") for other in self.tree)
+            if path[-1].isdigit() and not stat.S_ISREG(entry.mode) and not in_use:
+                after = {other: kept for other, kept in self.tree.items() if other != path}
+                remove = os.rmdir if stat.S_ISDIR(entry.mode) else os.unlink
+                yield self._on_names("prune", after, remove, path)
+
     def set_mode(self, path: str) -> Steps:
         if ACL not in dict(self.tree[path].attributes):
             yield self._chmod(path, self._random.choice((0o600, 0o640, 0o755, 0o444)))

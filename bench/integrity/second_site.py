@@ -27,7 +27,7 @@ def start_sshd(pool: Pool) -> None:
 def georep(cell: Cell) -> None:
     """Judge each site whenever gd2raft says that it has all the changes of the other."""
     second = cell.pools[1]
-    _connect(cell)
+    connect(cell)
     cell.workload.work(CHANGES)  # These change files that have already arrived.
     _catch_up(cell)
     cell.judge("the secondary at a checkpoint", pool=second)
@@ -42,7 +42,7 @@ def georep(cell: Cell) -> None:
 
 def reshape(cell: Cell) -> None:
     """Add a set to the primary, move files to it, and remove the second set."""
-    _connect(cell)
+    connect(cell)
     reshaping.add_set(cell)
     if not _judge_after_moves(cell, "the primary has grown"):
         return
@@ -65,7 +65,7 @@ def _judge_after_moves(cell: Cell, when: str) -> bool:
     doubled = bricks.doubled_names(cell.kind, cell.pool.read_bricks(cell.volume))
     damage = [fault for fault in _faults(cell, 0) if "cannot be read" in fault]
     if not (damage := damage + [f"{path!r} stands for two files" for path in doubled]):
-        _judge_secondary(cell, when)
+        judge_secondary(cell, when)
         return True
     cell.require_none(f"the primary after {when}", damage)
     cell.judge_mount(f"the primary after {when}")
@@ -75,7 +75,7 @@ def _judge_after_moves(cell: Cell, when: str) -> bool:
 
 def outages(cell: Cell) -> None:
     """Reboot the peer whose bricks are sending, then all peers, and then fill the secondary."""
-    _connect(cell)
+    connect(cell)
     for peers, what in (([0], "a peer has healed"), (range(PEERS), "the primary has rebooted")):
         cell.run_with_the_others()
         cell.workload.pause()
@@ -84,14 +84,14 @@ def outages(cell: Cell) -> None:
             cell.workload.work(CHANGES)
         cell.together(lambda peers=peers: cell.pool.boot(peers))  # type: ignore[misc]
         cell.workload.work(10)
-        _judge_secondary(cell, what)
+        judge_secondary(cell, what)
     _fill_secondary(cell)
-    _judge_secondary(cell, "it was full")
+    judge_secondary(cell, "it was full")
 
 
 def power_cut(cell: Cell) -> None:
     """Cut the power of the whole secondary as soon as the lag is 0. No limit excuses a loss."""
-    _connect(cell)
+    connect(cell)
     _cut_secondary(cell, "the first copy")
     cell.attempt("georep", "resume", cell.volume)
     _catch_up(cell)
@@ -132,7 +132,7 @@ def _fill_secondary(cell: Cell) -> None:
         cell.together(lambda: second.run("rm", FILLER))
 
 
-def _connect(cell: Cell) -> None:
+def connect(cell: Cell) -> None:
     """Create a session while the workload runs, and wait for its first copy."""
     second = cell.pools[1]
     second.create(cell.kind, cell.kind.sets)
@@ -143,7 +143,7 @@ def _connect(cell: Cell) -> None:
     _catch_up(cell)
 
 
-def _judge_secondary(cell: Cell, when: str) -> None:
+def judge_secondary(cell: Cell, when: str) -> None:
     """Compare the secondary with the model and with the primary."""
     _catch_up(cell)
     cell.settle()

@@ -93,6 +93,10 @@ class Workload:
         if not self._mixed.perform(self._mixed.changes.create("", size)):
             raise Stuck(f"a file cannot be created: {self.totals().errors[-1:]}")
 
+    def prune(self) -> None:
+        """Keep the tree from growing in a long run. The workload must be paused."""
+        self._mixed.perform(self._mixed.changes.prune())
+
     def pause(self) -> None:
         """Finish the current changes, and close all files."""
         _pause(self._all)
