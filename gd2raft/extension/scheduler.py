@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -50,6 +50,8 @@ class ScheduledWork(msgspec.Struct, Generic[S], frozen=True, kw_only=True):
     """
     tidy: Callable[[FeatureContext, S], Awaitable[bool]] | None = None
     """Runs before and after each run, and returns False to be retried."""
+    obstacle: Callable[[FeatureContext, S], str] | None = None
+    """Returns why a run that is due must wait, or "". Nothing is stored while it waits."""
 
     def controller(self) -> Controller:
         def create(context: FeatureContext) -> Scheduler[S]:
@@ -63,20 +65,40 @@ class ScheduledWork(msgspec.Struct, Generic[S], frozen=True, kw_only=True):
         )
 
 
+class _Idle(NamedTuple):
+    """A span of time in which one revision of a schedule needs nothing."""
+
+    revision: int
+    since: float
+    until: float
+
+
 class Scheduler(Generic[S]):
     def __init__(self, context: FeatureContext, work: ScheduledWork[S]) -> None:
         self._context = context
         self._work = work
         self._slots = asyncio.Semaphore(SCHEDULES_AT_ONCE)
         self._retries: dict[str, tuple[float, float]] = {}  # By key: when, and the last delay.
+        self._waited: dict[str, str] = {}  # By key: the latest obstacle of the run that is due.
+        self._idle: dict[str, _Idle] = {}
 
     async def reconcile(self) -> float | None:
-        keys = [key for key, _ in self._context.view().reader.list(self._work.prefix)]
-        self._retries = {key: retry for key, retry in self._retries.items() if key in keys}
+        items, now = dict(self._context.view().reader.list(self._work.prefix)), time.time()
+        self._retries = {key: retry for key, retry in self._retries.items() if key in items}
+        self._waited = {key: why for key, why in self._waited.items() if key in items}
+        # Every volume may have a schedule, and a change of one must not cost the work of all.
+        self._idle = {
+            key: idle
+            for key, idle in self._idle.items()
+            if key in items
+            and idle.revision == items[key].modified
+            and idle.since <= now < idle.until
+        }
+        keys = [key for key in items if key not in self._idle]
         # A failure of one schedule must not leave the commands of the others running unobserved.
         results = await asyncio.gather(*map(self._tend, keys), return_exceptions=True)
         delays = []
-        for result in results:
+        for result in (*results, *(idle.until - time.time() for idle in self._idle.values())):
             if isinstance(result, BaseException):
                 raise result
             delays.append(min(max(result, 0.1), SLEEP_MAX_S))
@@ -90,6 +112,8 @@ class Scheduler(Generic[S]):
         retry_at, delay_s = self._retries.get(key, (0.0, RETRY_S / 2))
         if time.monotonic() < retry_at:
             return retry_at - time.monotonic()
+        if self._must_wait(key):
+            return SLEEP_MAX_S
         async with self._slots:
             await self._tidy(key)  # This may make room for the run.
             done = await self._run(key) and await self._tidy(key)
@@ -98,8 +122,26 @@ class Scheduler(Generic[S]):
             self._retries[key] = time.monotonic() + delay_s, delay_s
             return delay_s
         self._retries.pop(key, None)
-        schedule, now = self._read(key), time.time()
-        return schedules.next_run(schedule, now) - now if schedule else SLEEP_MAX_S
+        self._waited.pop(key, None)
+        return self._rest(key)
+
+    def _must_wait(self, key: str) -> bool:
+        schedule, obstacle = self._read(key), self._work.obstacle
+        if not (obstacle and schedule and schedules.due(schedule, time.time())):
+            return False
+        if why := obstacle(self._context, schedule):
+            self._waited[key] = why
+        return bool(why)
+
+    def _rest(self, key: str) -> float:
+        """Return the seconds until the next run, and skip the schedule until then if possible."""
+        if (item := self._context.view().reader.get(key)) is None:
+            return SLEEP_MAX_S
+        now = time.time()
+        until = schedules.next_run(model.load(key, item.value, self._work.type), now)
+        if self._work.tidy is None:
+            self._idle[key] = _Idle(item.modified, now, until)
+        return until - now
 
     async def _tidy(self, key: str) -> bool:
         schedule, tidy = self._read(key), self._work.tidy
@@ -120,7 +162,7 @@ class Scheduler(Generic[S]):
         if now - planned_at <= LATE_S:
             await self._note(key, 0.0, "", due)
         else:
-            why = schedule.missed or "the pool was down or had no quorum"
+            why = schedule.missed or self._waited.get(key, "the pool was down or had no quorum")
             await self._note(key, schedule.missed_at or planned_at, why, due)
         return True
 

@@ -2,23 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import itertools
-import time
-import uuid
-from datetime import UTC, datetime
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from pool_kit import Pool
+from scheduler_kit import SimulatedLeader, at
 from snapshot_kit import do, names, refusal, started, take
 
-from gd2raft.core.kv import Commit
-from gd2raft.core.plan import Ids, Request, make_commit
 from gd2raft.core.volumes import schedules
-from gd2raft.daemon.registry import commands
-from gd2raft.extension import scheduler
 from gd2raft.features.snapshot import admission, health, records
 from gd2raft.features.snapshot.commands.create import SnapshotSurvey
 from gd2raft.features.snapshot.records import Schedule
@@ -27,47 +19,16 @@ from gd2raft.features.snapshot.scheduler import SNAPSHOTS
 pytestmark = pytest.mark.fast
 
 
-def at(text: str) -> float:
-    return datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp()
-
-
-class Leader:
-    """The parts of a FeatureContext that the scheduler uses. All bricks are online."""
+class Leader(SimulatedLeader):
+    """All bricks are online."""
 
     def __init__(self, pool: Pool, monkeypatch: pytest.MonkeyPatch, start: str) -> None:
-        self.pool, self.view, self.store, self.now = pool, pool.view, self, at(start)
-        clock = SimpleNamespace(
-            time=lambda: self.now,
-            monotonic=lambda: self.now,
-            gmtime=lambda: time.gmtime(self.now),
-            strftime=time.strftime,
-        )
-        monkeypatch.setattr(scheduler, "time", clock)
-        monkeypatch.setattr(admission, "time", clock)
+        super().__init__(pool, monkeypatch, start, SNAPSHOTS)
+        monkeypatch.setattr(admission, "time", self.clock)
         monkeypatch.setattr(admission, "_survey", self.survey)
-        monkeypatch.setattr(scheduler, "SLEEP_MAX_S", 1e9)
-        monkeypatch.setattr(pool, "ids", lambda: Ids(lambda: str(uuid.uuid4()), self.now))
-
-    async def commit(self, commit: Commit, timeout_s: float) -> None:
-        self.pool.commit(commit)
-
-    async def run_command(self, command: str, request: Request, timeout_s: float) -> None:
-        plan = commands()[command].plan(self.view(), request, self.pool.ids())
-        self.pool.commit(make_commit(self.pool.state, (), plan.changes))
 
     async def survey(self, *_: Any) -> SnapshotSurvey:
         return SnapshotSurvey()
-
-    def lead_until(self, end: str) -> None:
-        """Run a new scheduler, as after a change of leader, and sleep as long as it asks."""
-
-        async def lead() -> None:
-            own = scheduler.Scheduler(self, SNAPSHOTS)  # type: ignore[arg-type]
-            while self.now < at(end):
-                self.now += await own.reconcile() or 1e9
-            self.now = at(end)
-
-        asyncio.run(lead())
 
     def times(self) -> list[str]:
         return [name.partition("_GMT-2026.")[2][:11] for name in names(self.pool) if "_GMT" in name]

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 from kit import damage
+from kit.backups import findings
 from kit.checks import listed, make, run, settle, through_fresh_mount
 from kit.damage import MIB
 from kit.pool import Pool
@@ -221,3 +222,13 @@ def test_a_brick_without_inodes_is_named_as_the_reason_why_a_heal_is_stuck(pool:
         pool.remove("v")
     finally:
         pool[2].machine.run(["umount", "-l", str(disk)])
+
+
+def test_a_new_volume_has_a_schedule_and_the_notice_restores_one(pool: Pool) -> None:
+    make(pool, "replica3", "v")
+    shown = pool[0].gd2_done("volume", "check", "v", "schedule").out
+    assert "quick weekly, deep monthly" in shown and "repair" not in shown
+    assert "NEVER_CHECKED" not in findings(pool[0])
+    pool[0].gd2_done("volume", "check", "v", "schedule", "off")
+    pool[0].gd2_done(*findings(pool[0])["NEVER_CHECKED"]["command"].split()[1:])
+    assert "NEVER_CHECKED" not in findings(pool[0])

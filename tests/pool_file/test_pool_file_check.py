@@ -30,3 +30,15 @@ def test_a_schedule_is_applied_once_and_removed(
     ]
     assert schedule("{quick: weekly, deep: monthly, at: 02:30}") == []
     assert schedule("{}") == ["volume check data schedule off"]
+
+
+def test_a_file_without_the_key_keeps_the_default_schedule_and_can_decline_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(WordsCommand, "run", lambda *_: None)
+    planner = Planner(tmp_path)
+    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    assert not [line for line in planner.apply(MINIMAL) if "check" in line]
+    assert "deep: monthly" in planner.spec()
+    other = "volumes: {b: {replica: 3, bricks: [N1:/c, N2:/c, N3:/c], check-schedule: {}}}"
+    assert planner.apply(other)[-1] == "volume check b schedule off"

@@ -78,6 +78,7 @@ Feature = Literal[
     "open-files",
     "tcp-timeouts",
     "automatic-checks",
+    "default-checks",
     "alerts",
     "ended-sessions",
     "brick-isolation",
@@ -149,6 +150,8 @@ FEATURES: Mapping[Feature, int] = {
     "tcp-timeouts": 7,
     # An older daemon would take the repair after a crash for one that an administrator has ordered.
     "automatic-checks": 7,
+    # New volumes get a check schedule. An older daemon would report a stopped volume's as missed.
+    "default-checks": 7,
     # An older daemon would send no alerts while it leads.
     "alerts": 7,
     # An older daemon would keep the record of a deleted session when it deletes the volume.

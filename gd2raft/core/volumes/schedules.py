@@ -26,7 +26,8 @@ LENGTHS_S = {"hourly": HOUR_S, "daily": DAY_S, "weekly": WEEK_S, "monthly": 31 *
 class Schedule(Record, frozen=True, kw_only=True, omit_defaults=True):
     """The base class of work that runs once in each of its periods. Times are in epoch seconds.
 
-    offset_s: How long after midnight UTC a day begins. Hours begin at the same minute.
+    offset_s: How long after midnight UTC a day begins. Hours begin at the same minute. Whole
+        days in it move the beginning of weeks and months.
     changed: When the schedule was last set. No run was due before then.
     taken: The time of the latest run, by period.
     missed_at, missed: When a run was first missed, and why. The next punctual run clears both.
@@ -103,4 +104,4 @@ def offset_of(at: str) -> int:
 
 
 def time_of(offset_s: int) -> str:
-    return f"{offset_s // 3600:02}:{offset_s // 60 % 60:02}"
+    return f"{offset_s // 3600 % 24:02}:{offset_s // 60 % 60:02}"

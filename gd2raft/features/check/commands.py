@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
+from collections.abc import Iterator
 from typing import Annotated, Any
 
 from msgspec.structs import replace
@@ -12,13 +13,14 @@ from gd2raft.commands import layout, lookup, refusals
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import model, plan
 from gd2raft.core.findings import brick_name
+from gd2raft.core.follow_ups import FollowUps
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import heal_blockers, jobs, schedules
 from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.features.check import records
+from gd2raft.features.check import default_schedule, records
 from gd2raft.features.check.records import DEFAULT_RATE, Run, Schedule
 
 PATHS_MAX, ALL_PATHS_BYTES_MAX = 200, 32 << 10
@@ -68,7 +70,8 @@ class VolumeCheckStop(Request, frozen=True, kw_only=True):
 class CheckSchedule(Request, frozen=True, kw_only=True):
     """`quick` and `deep` are hourly, daily, weekly, monthly or empty. `at` is HH:MM in UTC.
 
-    With `repair`, each check is followed by a repair of whatever has a proven good copy.
+    With `repair`, each check is followed by a repair of whatever has a proven good copy. Only
+    the daemon can set `default`, which gives a new volume its schedule if it has redundancy.
     """
 
     volume: str
@@ -77,6 +80,7 @@ class CheckSchedule(Request, frozen=True, kw_only=True):
     at: VolumeText = "00:00"
     repair: bool = False
     rate_limit: int = DEFAULT_RATE
+    default: Annotated[bool, ADDED] = False
 
 
 class CheckUnschedule(Request, frozen=True, kw_only=True):
@@ -316,7 +320,9 @@ def _stored(view: View, run: Run, *more: plan.Change) -> Plan:
 
 def plan_schedule(view: View, request: CheckSchedule, ids: Ids) -> Plan:
     feature_levels.require(view, "volume-check", "some peers run a daemon that cannot check bricks")
-    name = lookup.volume(view, request.volume).name
+    name = (volume := lookup.volume(view, request.volume)).name
+    if request.default:
+        return _plan_default(view, volume, ids)
     periods = {request.quick, request.deep} - {""}
     if not periods or not periods.issubset(schedules.PERIODS):
         raise Refused(
@@ -338,6 +344,25 @@ def plan_schedule(view: View, request: CheckSchedule, ids: Ids) -> Plan:
     )
     change = plan.put(view, records.SCHEDULES + name, schedule)
     return Plan(changes=(change,), result={"volume": name})
+
+
+def _plan_default(view: View, volume: model.Volume, ids: Ids) -> Plan:
+    if volume.kind == "distribute":
+        return Plan()
+    schedule = default_schedule.for_volume(volume, ids.now)
+    return Plan(changes=(plan.put(view, records.SCHEDULES + volume.name, schedule),))
+
+
+def _schedule_new(view: View, name: str) -> Iterator[CheckSchedule]:
+    if feature_levels.enabled(view, "default-checks"):
+        yield CheckSchedule(volume=name, default=True)
+
+
+FOLLOW_UPS: dict[str, FollowUps] = {
+    "volume-create": lambda view, request: _schedule_new(view, request.name),
+    "volume-clone": lambda view, request: _schedule_new(view, request.name),
+    "snapshot-clone": lambda view, request: _schedule_new(view, request.clonename),
+}
 
 
 def plan_unschedule(view: View, request: CheckUnschedule, ids: Ids) -> Plan:
@@ -396,7 +421,7 @@ SCHEDULE = Command(
     request=CheckSchedule,
     role="admin",
     plan=plan_schedule,
-    route=Route("POST", f"{PATH}-schedule", 200, "check-schedule"),
+    route=Route("POST", f"{PATH}-schedule", 200, "check-schedule", internal=("default",)),
     summary="Check a volume regularly.",
     event="CHECK_SCHEDULE_SET",
     audited=("quick", "deep", "at", "repair"),

@@ -35,6 +35,7 @@ FEATURE = Feature(
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
     amend={"volume-delete": commands.delete_volume},
+    follow_ups=commands.FOLLOW_UPS,
     admission=(Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),),
     health=monitoring.CHECKS,
     damage=(damaged_bricks.SOURCE,),

@@ -8,9 +8,11 @@ from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Serving, Severity
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import schedules
 from gd2raft.core.wording import counted, listed
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import damaged_bricks, due_checks, records
+from gd2raft.features.check import damaged_bricks, default_schedule, due_checks, records
 from gd2raft.features.check.commands import STOPPED
 from gd2raft.gluster.crash_note import CHECK_PENDING
 
@@ -41,6 +43,14 @@ PENDING = Code(
     "`gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
 )
+NEVER = Code(
+    "NEVER_CHECKED",
+    Severity.INFO,
+    "The copies of a volume have never been compared, and it has no check schedule. Damage to one "
+    "copy stays unnoticed until that copy is needed. See [checks](../operate/check.md).",
+    "Schedule regular checks. They change nothing.",
+    "gd2 volume check {volume} schedule quick weekly deep monthly",
+)
 HELP = {
     "problems": "Number of problems that checks of the volume have found and that still exist.",
     "running": "1 while a check or a repair of the volume is running.",
@@ -66,6 +76,8 @@ def _missed(view: model.View) -> Iterator[Finding]:
         name, run = schedule.volume, records.run_of(view, schedule.volume)
         checked = run.checked if run else 0.0
         gaps = run.progress.incomplete if run and not run.is_running and not run.paths else ()
+        if schedule.default and (not _has_been_due(schedule) or (run and run.is_running)):
+            continue  # Nobody has asked for these times, so a late check is as good.
         if schedule.missed and checked < schedule.missed_at:
             what = f"a scheduled check of volume {name} was missed: {schedule.missed}"
         elif gaps and STOPPED not in gaps and not (run and run.cause):
@@ -73,6 +85,26 @@ def _missed(view: model.View) -> Iterator[Finding]:
         else:
             continue
         yield Finding(MISSED.name, what, About.VOLUME, name, "", name, checked or schedule.changed)
+
+
+def _has_been_due(schedule: records.Schedule) -> bool:
+    return bool(schedule.missed) or any(at > schedule.changed for at in schedule.taken.values())
+
+
+def _never_checked(view: model.View) -> Iterator[Finding]:
+    if not feature_levels.enabled(view, "volume-check"):
+        return
+    for volume in view.volumes():
+        name = volume.name
+        if volume.state is not model.VolumeState.STARTED or volume.kind == "distribute":
+            continue
+        if records.schedule_of(view, name) or ((run := records.run_of(view, name)) and run.checked):
+            continue
+        at = schedules.time_of(default_schedule.offset_s(volume))
+        found = Finding(
+            NEVER.name, f"volume {name} has never been checked", About.VOLUME, name, "", name
+        )
+        yield found._replace(do=NEVER.do, run=f"{found.command} --at {at}")
 
 
 def _pending(view: model.View) -> Iterator[Finding]:
@@ -90,6 +122,7 @@ CHECKS = (
     HealthCheck(DAMAGED, _damaged),
     HealthCheck(PENDING, _pending),
     HealthCheck(MISSED, _missed),
+    HealthCheck(NEVER, _never_checked),
 )
 
 

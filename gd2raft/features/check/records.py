@@ -139,12 +139,16 @@ def _with_damage_of(run: Run | Earlier, other: Run | Earlier | None) -> DamageSu
 
 
 class Schedule(schedules.Schedule, frozen=True, kw_only=True, omit_defaults=True):
-    """`quick` and `deep` are periods, or empty. With `repair`, each check is followed by a repair."""
+    """`quick` and `deep` are periods, or empty. With `repair`, each check is followed by a repair.
+
+    `default` means that the volume got the schedule when it was created.
+    """
 
     quick: str = ""
     deep: str = ""
     repair: bool = False
     rate: int = DEFAULT_RATE
+    default: bool = False
 
     def periods(self) -> Collection[str]:
         return {self.quick, self.deep} - {""}

@@ -9,7 +9,7 @@ from gd2raft.core.volumes import heal_blockers
 from gd2raft.extension.controller import Controller
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import commands, problem_lists, records
+from gd2raft.features.check import commands, due_checks, problem_lists, records
 from gd2raft.features.check.records import Schedule
 
 COMMAND_S, EXPIRE_EVERY_S = 60.0, 3600.0
@@ -36,7 +36,21 @@ async def _start(context: FeatureContext, schedule: Schedule, due: dict[str, flo
         await context.run_command(commands.CHECK.name, request, COMMAND_S)
 
 
-CHECKS = ScheduledWork(name="check schedules", prefix=records.SCHEDULES, type=Schedule, run=_start)
+def _obstacle(context: FeatureContext, schedule: Schedule) -> str:
+    view = context.view()
+    if (volume := view.volume(schedule.volume)) is None:
+        return ""
+    # A peer that was restored or cut off must not change its history before it meets the others.
+    if offline := sorted(set(volume.peer_ids()) - context.online()):
+        return f"peer {view.host(offline[0])} is offline"
+    if schedule.default and due_checks.is_healing(view, volume):
+        return "self-heal has not finished"
+    return due_checks.obstacle(view, volume)
+
+
+CHECKS = ScheduledWork(
+    name="check schedules", prefix=records.SCHEDULES, type=Schedule, run=_start, obstacle=_obstacle
+)
 
 
 async def _expire(context: FeatureContext) -> float:
