@@ -1,6 +1,6 @@
 """Detects a brick whose process is suspended, or whose disk does not respond.
 
-The daemon already writes a generation to every brick that is in use, and that write blocks when
+The daemon already writes or reads the stamp of every brick that is in use, and that call blocks when
 the disk hangs. An idle brick gets a probe, which causes no I/O. This does not detect a deadlock
 inside the brick's process.
 """

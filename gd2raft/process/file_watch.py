@@ -27,6 +27,11 @@ _MAX_WATCHES = Path("/proc/sys/fs/inotify/max_user_watches")
 _CLOEXEC, _NONBLOCK, _REPORT_FID = 0x1, 0x2, 0x200
 _ADD, _FLUSH, _FILESYSTEM, _IGNORE = 0x1, 0x80, 0x100, 0x440
 _MODIFY, _ON_CHILD = 0x2, 0x08000000
+_OVERFLOW = 0x4000
+_ANY_CHANGE = _MODIFY | _ATTRIBUTES | _CREATE | _DELETE | _MOVED | _IS_DIRECTORY
+_FANOTIFY_EVENT = struct.Struct("I4xQ4xi")
+"""An event's length, mask and pid."""
+_READS_MAX = 32
 _AT_FDCWD = -100
 _READ_BYTES = 65536
 
@@ -188,3 +193,58 @@ class WriteWatch(_Watch):
     def _readable(self) -> None:
         self._mark(_FLUSH | _FILESYSTEM, 0, "/")
         super()._readable()
+
+
+class Writers:
+    """Names the processes that change data, names or attributes on watched file systems.
+
+    `on_change` is called once, and not again before `take`. The kernel merges the events meanwhile.
+    It reports no writes through Linux AIO or mmap, and in older versions none through io_uring.
+    """
+
+    def __init__(self, on_change: Callable[[], None]) -> None:
+        self._fd = _libc.fanotify_init(_CLOEXEC | _NONBLOCK | _REPORT_FID, os.O_RDONLY)
+        self._on_change = on_change
+        self._listens = False
+
+    def watch(self, path: str) -> bool:
+        """Watch the file system that contains `path`, and return whether that works. Thread-safe.
+
+        It fails where `WriteWatch` reports nothing. A watch ends when the file system is unmounted.
+        """
+        events, name = ctypes.c_uint64(_ANY_CHANGE), os.fsencode(path)
+        return bool(_libc.fanotify_mark(self._fd, _ADD | _FILESYSTEM, events, _AT_FDCWD, name) == 0)
+
+    def take(self) -> set[int] | None:
+        """Return the pids that have changed something since the last call, or None if unknown."""
+        if self._fd < 0:
+            return None
+        if not self._listens:
+            self._listens = True
+            asyncio.get_running_loop().add_reader(self._fd, self._readable)
+        pids, masks = set(), 0
+        for _ in range(_READS_MAX):
+            try:
+                events, at = os.read(self._fd, _READ_BYTES), 0
+            except BlockingIOError:
+                return None if masks & _OVERFLOW else pids
+            while at < len(events):
+                length, mask, pid = _FANOTIFY_EVENT.unpack_from(events, at)
+                at, masks = at + length, masks | mask
+                pids.add(pid)
+        return None
+
+    def forget(self) -> None:
+        """Stop watching all file systems."""
+        _libc.fanotify_mark(self._fd, _FLUSH | _FILESYSTEM, ctypes.c_uint64(0), _AT_FDCWD, b"/")
+
+    def close(self) -> None:
+        if self._fd >= 0:
+            asyncio.get_running_loop().remove_reader(self._fd)
+            os.close(self._fd)
+            self._fd = -1
+
+    def _readable(self) -> None:
+        self._listens = False
+        asyncio.get_running_loop().remove_reader(self._fd)
+        self._on_change()

@@ -32,7 +32,7 @@ def change_until_noted(root: Path, peer: Peer) -> None:
     """Change the files, and wait until the peer has reported a later generation of its brick."""
     before = generation(peer)
     copies.change(root)
-    until(lambda: os.statvfs(root) and generation(peer) > before + 1, "the generation rises")
+    until(lambda: os.utime(root) or generation(peer) > before + 1, "the generation rises")
 
 
 def is_online(peer: Peer, volume: str = "v") -> bool:

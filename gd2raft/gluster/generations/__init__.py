@@ -6,7 +6,8 @@ The rules are in core/volumes/generations.py. In this package:
     local_brick.py  holds what the daemon knows about one of its bricks
     exchange.py     compares stamps with those of the witnesses
     gate.py         decides whether a brick may start
-    counter.py      raises the generations of the bricks that are in use
+    usage.py        tells a brick that changes from one that is only read
+    counter.py      raises the generations of the bricks that change
 
 daemon/controllers/rolled_back_bricks.py publishes the rollbacks in the pool's state.
 """

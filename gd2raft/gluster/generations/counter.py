@@ -1,27 +1,33 @@
-"""Raises the generation of each brick that is in use, and reports it to the brick's witnesses.
+"""Raises the generation of each brick that changes, and reports it to the brick's witnesses.
 
-A rollback is detected if the brick reached a new generation after the backup. A brick counts as in
-use if its process has written anything, which includes every reply to a client. An idle brick
-therefore costs no disk I/O beyond its own health check.
+A rollback is detected if the brick reached a new generation after the backup. A change raises the
+generation at once, and any other use only after READ_S.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import structlog
 
+from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.generations import stamp_file
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
+from gd2raft.gluster.generations.usage import Usage, Use
 from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time, wait_event
 
 LOOK_S = 0.25
+IDLE_LOOK_S = 2.0
+"""Changes wake the counter. It polls only to notice that clients have begun to read."""
+READ_S = 60.0
+"""A brick that is used gets a generation at least this often, in case a change went unreported."""
+PROBE_S = 2.0
+"""A brick that is only read has its stamp read from the disk this often, which reveals a hang."""
 SHARE_MAX, DISK_SHARE_MAX = 0.02, 0.04
 """The shares of the daemon's time and of a disk's time that counting may take."""
 PAUSE_MAX_S = 2.0
@@ -41,9 +47,12 @@ class Counter(Worker):
 
     def __init__(self, context: FeatureContext, bricks: LocalBricks, exchange: Exchange) -> None:
         self._context, self._bricks, self._exchange = context, bricks, exchange
-        self._wake = asyncio.Event()
+        self._wake = bricks.news
         self._tasks = Tasks()
-        self._activity: dict[str, bytes] = {}  # As of the latest generation, by brick id.
+        self._usage = Usage(self.wake)
+        self._read: set[str] = set()  # The bricks that were read after their latest generation.
+        self._advanced: dict[str, float] = {}  # When each brick got its latest generation, by id.
+        self._probed: dict[str, float] = {}
         self._due: dict[str, float] = {}  # When each brick may be written again, by id.
         self._talking: set[str] = set()  # The peers with a query under way.
 
@@ -54,19 +63,22 @@ class Counter(Worker):
         await super().close()
         await cancel_tasks(*self._tasks)
         await self._bricks.close()
+        self._usage.close()
 
     async def _run(self) -> None:
         while True:
             self._wake.clear()
-            began, running = time.thread_time(), list(self._running())
+            began, running, busy = time.thread_time(), list(self._running()), False
             if enabled(self._context.view(), "brick-generations"):
-                self._count(running)
+                busy = self._count(running)
                 self._report(running)
             await asyncio.sleep(max(LOOK_S, (time.thread_time() - began) / SHARE_MAX))
             if not running and not self._context.processes.keys():
-                self._activity.clear()
-                self._due.clear()
+                for known in (self._read, self._advanced, self._probed, self._due):
+                    known.clear()
                 await wait_event(self._wake, None)
+            elif not busy:
+                await wait_event(self._wake, IDLE_LOOK_S)
 
     def _running(self) -> Iterator[LocalBrick]:
         for volume in self._context.started_volumes():
@@ -75,31 +87,51 @@ class Counter(Worker):
                 if self._context.processes.status(brick.path).online:
                     yield self._bricks.of(volume, brick)
 
-    def _count(self, running: list[LocalBrick]) -> None:
-        now, by_pid = loop_time(), dict[int, bytes]()
+    def _count(self, running: list[LocalBrick]) -> bool:
+        """Begin to store the generations that are due. Return whether to look again soon."""
+        now, busy, status = loop_time(), False, self._context.processes.status
+        self._usage.look({local.brick.path: status(local.brick.path).pid for local in running})
         for local in running:
-            if local.lock.locked() or now < self._due.get(local.brick.id, 0.0):
+            brick = local.brick
+            if local.lock.locked() or now < self._due.get(brick.id, 0.0):
+                busy = True
                 continue
-            pid = self._context.processes.status(local.brick.path).pid
-            activity = by_pid[pid] = by_pid.get(pid) or _activity_of(pid)
-            used = activity != self._activity.get(local.brick.id)
-            if used or local.seen or local.stamp is None or local.held:
-                self._activity[local.brick.id] = activity
-                self._tasks.spawn(self._store(local, used, len(running) * PAUSE_PER_BRICK_S))
+            if use := self._usage.take(local.volume, brick.path):
+                self._read.add(brick.id)
+            overdue = brick.id in self._read and now - self._advanced.get(brick.id, 0.0) >= READ_S
+            advance = use is Use.CHANGED or overdue
+            if advance or use or local.seen or local.stamp is None or local.held:
+                self._tasks.spawn(self._store(local, advance, len(running) * PAUSE_PER_BRICK_S))
+            busy |= bool(use) or not self._usage.is_reported(local.volume, brick.path)
+        return busy
 
     async def _store(self, local: LocalBrick, advance: bool, pause_min_s: float) -> None:
-        began = loop_time()
+        began, path = loop_time(), local.brick.path
         async with local.lock:
             try:
+                if self._usage.is_new(path):
+                    advance = True
+                    await self._bricks.calls.run(path, lambda: self._usage.watch(path))
                 if await self._may_continue(local):
+                    if not (advance or local.has_news):
+                        await self._probe(local.brick)
+                        return
                     await local.store(advance=advance)
                     self._report([local])
+                    if advance:
+                        self._advanced[local.brick.id] = began
+                        self._read.discard(local.brick.id)
             except OSError as error:  # Health reports full and failed disks.
-                log.debug("cannot store a generation", brick=local.brick.path, error=str(error))
-                self._activity.pop(local.brick.id, None)
+                log.debug("cannot store a generation", brick=path, error=str(error))
+                self._usage.assume_change(path)
                 pause_min_s = max(pause_min_s, PAUSE_MAX_S)
         pause_s = min(PAUSE_MAX_S, (loop_time() - began) / DISK_SHARE_MAX)
         self._due[local.brick.id] = began + max(pause_s, pause_min_s)
+
+    async def _probe(self, brick: model.Brick) -> None:
+        if (now := loop_time()) - self._probed.get(brick.id, 0.0) >= PROBE_S:
+            self._probed[brick.id] = now
+            await self._bricks.calls.run(brick.path, lambda: stamp_file.read_uncached(brick.path))
 
     async def _may_continue(self, local: LocalBrick) -> bool:
         """Check that the disk still has the brick's history, and stop the brick if it must."""
@@ -137,14 +169,5 @@ class Counter(Worker):
                     await asyncio.sleep(RETRY_S)
                     return
         finally:
+            self.wake()  # A brick may have advanced meanwhile.
             self._talking.discard(peer_id)
-
-
-def _activity_of(pid: int) -> bytes:
-    """Return a value that changes whenever the process writes to a file or a socket.
-
-    Without the kernel's I/O accounting, the value always changes.
-    """
-    with contextlib.suppress(OSError, IndexError):
-        return b"%d %s" % (pid, Path(f"/proc/{pid}/io").read_bytes().splitlines()[1])
-    return b"%d" % time.monotonic_ns()

@@ -73,6 +73,7 @@ class Exchange:
                 if (stamp := await _stamp_of(local, received.from_disk)) is not None:
                     _compare(local, stamp, report)
                     answers[local.brick.id] = _report(local, stamp)
+                    self._bricks.news.set()
         return Reports(list(answers.values()))
 
     def _witnesses_of(self, context: FeatureContext, report: Report) -> Iterator[LocalBrick]:

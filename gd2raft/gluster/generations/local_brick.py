@@ -71,6 +71,11 @@ class LocalBrick:
         return suspect_copies.is_held(view, self.volume, suspect)
 
     @property
+    def has_news(self) -> bool:
+        """Whether the stamp on the disk lacks the current run or a witness's generation."""
+        return bool(self.seen) or not self._has_run
+
+    @property
     def memory(self) -> Memory:
         return self._memory or Memory()
 
@@ -185,6 +190,8 @@ class LocalBricks:
     def __init__(self, context: FeatureContext) -> None:
         self.context = context
         self.on_verdict: Callable[[], None] = lambda: None
+        self.news = asyncio.Event()
+        """Wakes the counter."""
         self.known: dict[str, LocalBrick] = {}
         self.calls = context.instance(DiskCalls)
         self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import mmap
 import os
 import struct
 import uuid
@@ -25,7 +26,7 @@ from gd2raft.core.volumes.brick_layout import INDEX, STAMP, is_entry, is_interna
 from gd2raft.core.volumes.generations import Memory, Stamp
 from gd2raft.durable_files import create_durably, sync_directory
 
-SLOT_BYTES = 8192
+SLOT_BYTES, PAGE_BYTES = 8192, 4096
 _HEADER = struct.Struct(">IIQ")
 """The CRC-32 of what follows, the length of the JSON text, and the number of the write."""
 MEMORIES = "generations"
@@ -63,12 +64,14 @@ def write(brick_path: str, stamp: Stamp) -> None:
     serial = latest(path)[0] + 1
     text = msgspec.json.encode(stamp)
     body = _HEADER.pack(0, len(text), serial)[4:] + text
-    slot = (struct.pack(">I", zlib.crc32(body)) + body).ljust(SLOT_BYTES, b"\0")
+    slot = struct.pack(">I", zlib.crc32(body)) + body
+    slot += bytes(-len(slot) % PAGE_BYTES)
     if len(slot) > SLOT_BYTES:
         raise OSError(errno.EFBIG, "the brick's stamp is too large", str(path))
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o600)
     try:
-        data, offset = (slot * 2, 0) if serial == 1 else (slot, serial % 2 * SLOT_BYTES)
+        whole = slot.ljust(SLOT_BYTES, b"\0") * 2
+        data, offset = (whole, 0) if serial == 1 else (slot, serial % 2 * SLOT_BYTES)
         if os.pwrite(descriptor, data, offset) != len(data):
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(path))
         os.fdatasync(descriptor)
@@ -76,6 +79,16 @@ def write(brick_path: str, stamp: Stamp) -> None:
         os.close(descriptor)
     if serial == 1:
         sync_directory(path.parent)
+
+
+def read_uncached(brick_path: str) -> None:
+    """Read the stamp from the disk itself, only in order to block if that disk hangs."""
+    with contextlib.suppress(OSError), mmap.mmap(-1, PAGE_BYTES) as aligned:
+        descriptor = os.open(Path(brick_path, STAMP), os.O_RDONLY | os.O_DIRECT | os.O_NOFOLLOW)
+        try:
+            os.readv(descriptor, [aligned])
+        finally:
+            os.close(descriptor)
 
 
 def latest(path: Path) -> tuple[int, Stamp | None]:

@@ -1,0 +1,109 @@
+"""Clients that only read cause no writes to a brick's stamp, and every kind of change causes one."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from kit import stale_copies as copies
+from kit.pool import MakePool, Pool
+from kit.waiting import pause, until
+from searches import long_only
+
+from gd2raft.core.volumes.brick_layout import STAMP
+from gd2raft.gluster.generations import counter, stamp_file
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+
+ONLY_CHANGES = "import gd2raft.gluster.generations.counter as c; c.READ_S = 1e9; "
+OPTIONS = {
+    "storage.health-check-interval": "0",
+    "performance.quick-read": "off",
+    "performance.stat-prefetch": "off",
+    "performance.write-behind": "off",
+    "performance.open-behind": "off",
+}
+SETTLED_S = counter.PAUSE_MAX_S + 2 * counter.LOOK_S
+
+
+def stamps(pool: Pool) -> list[tuple[int, int]]:
+    """Return how often each brick's stamp has been written, and its generation."""
+    found = (stamp_file.latest(peer.brick_directory("v") / STAMP) for peer in pool.peers)
+    return [(writes, stamp.own.number) for writes, stamp in found]
+
+
+def stays_unwritten(pool: Pool, action: Callable[[], object], seconds: float) -> bool:
+    before = stamps(pool)
+    for _ in range(round(seconds / 0.05)):
+        action()
+        pause(0.05)
+    return stamps(pool) == before
+
+
+def changes(root: Path) -> Iterator[str]:
+    with open(root / "kept", "r+b", buffering=0) as file:
+        file.write(b"S")
+        yield "write"
+        file.truncate(1)
+        yield "truncate"
+    (root / "kept").chmod(0o600)
+    yield "chmod"
+    os.setxattr(root / "dir", "user.colour", b"red")
+    yield "setxattr"
+    (root / "kept").rename(root / "moved")
+    yield "rename"
+    (root / "new").mkdir()
+    yield "mkdir"
+    (root / "moved").unlink()
+    yield "unlink"
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [{"replica": 2}, pytest.param({"disperse": 3, "disperse_redundancy": 1}, marks=long_only)],
+    ids=["replica", "disperse"],
+)
+def test_a_reader_causes_no_write_of_a_stamp(make_pool: MakePool, layout) -> None:
+    pool = make_pool(max(layout.values()))
+    for peer in pool.peers:
+        peer.altered(ONLY_CHANGES, after_imports=True)
+    root = copies.filled(pool.start().form(), "v", OPTIONS, **layout)
+
+    def read() -> None:
+        assert copies.files(root) == copies.OLD and os.statvfs(root)
+
+    until(lambda: stays_unwritten(pool, read, SETTLED_S), "reads leave the stamps alone")
+
+
+@long_only
+def test_each_kind_of_change_raises_the_generation(make_pool: MakePool) -> None:
+    pool = make_pool(1)
+    pool[0].altered(ONLY_CHANGES, after_imports=True)
+    # Without ctime, a change does not also set an attribute, which would be noticed in its place.
+    root = copies.filled(pool.start(), "v", OPTIONS | {"features.ctime": "off"})
+
+    def settled() -> int:
+        until(lambda: stays_unwritten(pool, lambda: None, SETTLED_S), "the stamp has settled")
+        return stamps(pool)[0][1]
+
+    before = settled()
+    for change in changes(root):
+        until(lambda before=before: stamps(pool)[0][1] > before, f"{change} raises the generation")
+        before = settled()
+
+
+@pytest.mark.parametrize(
+    "cause", ["no notifications", pytest.param("asynchronous writes", marks=long_only)]
+)
+def test_every_use_raises_the_generation_if_changes_may_go_unreported(
+    make_pool: MakePool, cause: str
+) -> None:
+    pool = make_pool(1)
+    refused = "import gd2raft.process.file_watch as f; f.Writers.watch = lambda *_: False; "
+    pool[0].altered(ONLY_CHANGES + refused * (cause == "no notifications"), after_imports=True)
+    aio = {"storage.linux-io_uring": "on"} if cause == "asynchronous writes" else {}
+    root = copies.filled(pool.start(), "v", OPTIONS | aio)
+    before = stamps(pool)[0][1]
+    until(lambda: os.statvfs(root) and stamps(pool)[0][1] > before + 5, "the generation rises")
