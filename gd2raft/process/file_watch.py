@@ -222,7 +222,7 @@ class Writers:
         if not self._listens:
             self._listens = True
             asyncio.get_running_loop().add_reader(self._fd, self._readable)
-        pids, masks = set(), 0
+        pids, masks = set[int](), 0
         for _ in range(_READS_MAX):
             try:
                 events, at = os.read(self._fd, _READ_BYTES), 0
