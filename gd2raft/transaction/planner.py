@@ -24,7 +24,7 @@ from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
 from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
 from gd2raft.transaction.messages import CommandCall
-from gd2raft.transaction.plan_checks import checked_plan
+from gd2raft.transaction.plan_checks import check_size, checked_plan
 
 
 class Asked(NamedTuple):
@@ -105,6 +105,7 @@ class Planner:
             digest=call.digest,
             about=command_events.about(view.glance, plan, command.audited, request),
         )
+        check_size(record, view)
         owner = f"{call.command} of {call.request_id}"
         return TransactionMachine(
             record, plan, view.expectations, self._store, owner=owner, kinds=self._step_kinds

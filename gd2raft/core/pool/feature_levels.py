@@ -82,6 +82,7 @@ Feature = Literal[
     "alerts",
     "ended-sessions",
     "brick-isolation",
+    "wide-plans",
     "repair-plans",
     "kept-copies",
 ]
@@ -158,6 +159,8 @@ FEATURES: Mapping[Feature, int] = {
     "ended-sessions": 7,
     # An older daemon lacks the command and its step.
     "brick-isolation": 7,
+    # An older leader could not unpack the plan of a command with a thousand bricks.
+    "wide-plans": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.

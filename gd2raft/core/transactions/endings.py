@@ -22,6 +22,10 @@ from gd2raft.core.transactions.phases import (
     touched,
 )
 
+PROBLEMS_MAX = 20
+"""A record lists only so many problems, because a thousand peers can fail at once."""
+BRIEF_CHARS = 60
+
 ABANDONED = StepProblem(
     peer_id="",
     step="",
@@ -68,7 +72,9 @@ def leftovers(
     by_peer: dict[str, list[tuple[Step, StepProblem]]] = {}
     for step, problem in left:
         by_peer.setdefault(step.peer_id, []).append((step, problem))
-    for peer, own in by_peer.items():
+    for number, (peer, own) in enumerate(by_peer.items()):
+        if number >= PROBLEMS_MAX:  # All of these records must fit into one commit.
+            own = [(step, _brief(why)) for step, why in own]
         if (key := model.peer_key(peer)) in claimed or reader.get(key) is None:
             continue
         undo = tuple(
@@ -85,6 +91,16 @@ def leftovers(
             else held_on(plan, peer),
         )
         yield Change(model.leftovers_prefix(peer) + record.id, msgspec.to_builtins(leftover))
+
+
+def _brief(problem: StepProblem) -> StepProblem:
+    return msgspec.structs.replace(problem, error=problem.error[:BRIEF_CHARS], meaning="")
+
+
+def warnings_of(problems: Sequence[StepProblem]) -> tuple[str, ...]:
+    more = len(problems) - PROBLEMS_MAX
+    rest = [f"and {more} more; see `gd2 health`"] if more > 0 else []
+    return (*map(describe, problems[:PROBLEMS_MAX]), *rest)
 
 
 def left_behind(problem: StepProblem) -> StepProblem:

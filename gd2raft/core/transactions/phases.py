@@ -9,13 +9,14 @@ import enum
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
+from types import ModuleType
 from typing import Any, NamedTuple
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.hooks import Hook
-from gd2raft.core.kv import Versioned
+from gd2raft.core.kv import VALUE_BYTES_MAX, Versioned
 from gd2raft.core.plan import Plan
 
 RESULTS_KEPT = 1000
@@ -23,6 +24,10 @@ RESULTS_KEPT = 1000
 
 
 PLAN_BYTES_PLAIN = 32 * 1024
+PACKED_BYTES_MAX = VALUE_BYTES_MAX - 64 * 1024
+"""Leaves room for what an undo adds to the record. A transaction without room could never end."""
+XZ_PREFIX = "/Td6WFoA"
+"""The magic number of xz in base64."""
 
 
 class Phase(enum.Enum):
@@ -96,7 +101,7 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
 
     A small plan is stored in `plan`. A large one is stored in `packed` as JSON, compressed with
     zlib and encoded in base64, because a plan for a thousand bricks would exceed the size of a
-    value.
+    value. If that is not enough it is compressed with xz, which finds ids that recur far apart.
 
     `undone` lists the `before` steps that have been undone or never began, by their index across
     all barriers. `giving_up` means that an administrator aborted the transaction, so an undo that
@@ -119,10 +124,16 @@ class Transaction(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     problems: tuple[dict[str, str], ...] = ()  # See details_of().
     about: dict[str, str] = {}  # What the command changes, for its event.
 
+    @property
+    def is_wide(self) -> bool:
+        """Whether the plan is compressed with xz, which needs the feature `wide-plans`."""
+        return self.packed.startswith(XZ_PREFIX)
+
     def decoded_plan(self) -> Plan:
         if not self.packed:
             return msgspec.convert(self.plan, Plan)
-        return msgspec.json.decode(zlib.decompress(b64decode(self.packed)), type=Plan)
+        decompress = _xz().decompress if self.is_wide else zlib.decompress
+        return msgspec.json.decode(decompress(b64decode(self.packed)), type=Plan)
 
 
 def plan_fields(plan: Plan) -> dict[str, Any]:
@@ -130,7 +141,15 @@ def plan_fields(plan: Plan) -> dict[str, Any]:
     data = msgspec.json.encode(plan)
     if len(data) <= PLAN_BYTES_PLAIN:
         return {"plan": msgspec.to_builtins(plan)}
-    return {"packed": b64encode(zlib.compress(data)).decode()}
+    if len(packed := b64encode(zlib.compress(data))) > PACKED_BYTES_MAX:
+        packed = b64encode(_xz().compress(data, preset=2))
+    return {"packed": packed.decode()}
+
+
+def _xz() -> ModuleType:
+    import lzma  # Few pools ever need it.
+
+    return lzma
 
 
 class Remembered(model.Record, frozen=True, kw_only=True, omit_defaults=True):

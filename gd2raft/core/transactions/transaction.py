@@ -32,11 +32,12 @@ from gd2raft.core.kv import ABSENT, Commit, Expect, Put
 from gd2raft.core.plan import Barrier, Change, Plan, Step, StepKind, make_commit
 from gd2raft.core.transactions.endings import (
     ABANDONED,
-    describe,
+    PROBLEMS_MAX,
     error_of,
     filled_in,
     left_behind,
     leftovers,
+    warnings_of,
 )
 from gd2raft.core.transactions.phases import (
     POSSIBLE,
@@ -352,7 +353,8 @@ class TransactionMachine:
             self._at = _At.ABORT
             # The record explains the failure. It stays, with the locks and claims, until an
             # administrator clears it.
-            return self._propose_phase(Phase.STUCK, problems=tuple(map(details_of, grave)))
+            listed = tuple(map(details_of, grave[:PROBLEMS_MAX]))
+            return self._propose_phase(Phase.STUCK, problems=listed)
         return self._next_undo()
 
     def _propose_abort(self) -> Instruction:
@@ -426,7 +428,7 @@ class TransactionMachine:
             command=self.record.command,
             revision=self.revision,
             result=self.plan.result,
-            warnings=tuple(describe(p) for p in self._problems),
+            warnings=warnings_of(self._problems),
             error=error,
             digest=self.record.digest,
             hook=self.plan.hook if error is None else None,
