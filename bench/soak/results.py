@@ -8,7 +8,7 @@ import msgspec
 
 from bench.common import report
 from bench.rig.sides import NotDone
-from bench.soak.growth import GROWTH_MAX, Trend
+from bench.soak.growth import GROWTH_MAX, Trend, judged
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -44,11 +44,12 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def steepest(self) -> str:
-        return max(self.trends, key=lambda name: self.trends[name].ratio)
+        series = judged(self.trends)
+        return max(series, key=lambda name: series[name].ratio)
 
     @property
     def growth(self) -> float:
-        return self.trends[self.steepest].ratio
+        return judged(self.trends)[self.steepest].ratio
 
     @property
     def passed(self) -> bool:

@@ -38,8 +38,8 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add(
         "--round-seconds",
         type=arguments.positive,
-        default=150.0,
-        help="each round has one snapshot, reboot, verdict and check (default: 150)",
+        default=100.0,
+        help="each round has one snapshot, reboot, verdict and check (default: 100)",
     )
     add("--render", type=Path, metavar="FILE", help="run nothing, and report a saved result.json")
     arguments.seed(parser, "decides the workload and the reboots")
