@@ -95,6 +95,7 @@ class Pool:
             marks = Marks(versions={ROOT_GFID: (1 + is_source, 1)})
         marks = msgspec.structs.replace(
             marks,
+            online=online,
             interrupted=state == "interrupted",
             index_incomplete=(self.state, peer) == ("index-incomplete", "a"),
         )
@@ -211,3 +212,11 @@ TABLE = (
 @pytest.mark.parametrize(("kind", "state", "health", "allowed"), TABLE)
 def test_every_decision_judges_a_brick_by_the_same_survey(kind, state, health, allowed) -> None:
     assert asyncio.run(decisions(kind, state)) == (health, allowed)
+
+
+@pytest.mark.parametrize("recorded", ["a", "b"])
+def test_an_outdated_record_of_an_offline_brick_does_not_excuse_interrupted_writes(
+    monkeypatch: pytest.MonkeyPatch, recorded: str
+) -> None:
+    monkeypatch.setitem(CONDITIONS, "interrupted", (recorded, "BRICK_OFFLINE"))
+    assert "remove" not in asyncio.run(decisions("replica2", "interrupted"))[1]

@@ -27,6 +27,7 @@ class Marks(msgspec.Struct, frozen=True):
     that it has marked as needing heal. `versions` gives the versions of its fragments by gfid.
     `stale` means that the brick counts as lost because it was rolled back. `interrupted` and
     `index_incomplete` are explained in rating.Evidence, and daemons up to 0.9.0 do not report them.
+    Nor do they report `online`, which means that the brick's process serves clients.
     """
 
     lost: bool = False
@@ -35,6 +36,7 @@ class Marks(msgspec.Struct, frozen=True):
     stale: bool = False
     interrupted: bool = False
     index_incomplete: bool = False
+    online: bool = False
 
 
 Found = Mapping[str, Marks]

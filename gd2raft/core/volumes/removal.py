@@ -43,7 +43,9 @@ def need_for(
     marks: tuple[Found, Found],
 ) -> Need:
     """Rate a set from the pool's state and two readings of its marks."""
+    # The stored conditions lag behind a brick that has just returned, and must not excuse it.
     offline = conditions.lost_bricks(view, subvol.bricks)
+    offline -= {brick for brick, found in marks[1].items() if found.online}
     evidence = _evidence(view, volume, subvol, leaving, marks, heals=not offline)
     faults, kept = rating.rate(subvol, evidence), heal_sources.staying(subvol, leaving)
     damage = {b.id: found for b in kept if (found := evidence[b.id].damage)}

@@ -13,6 +13,8 @@ import time
 import uuid
 from collections.abc import Iterable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from gd2raft.brick import interrupted_writes, marks
 from gd2raft.brick.heal_index import file_of
 from gd2raft.core import model
@@ -45,7 +47,9 @@ async def read(
                 own = brick.peer_id == context.peer_id
                 if own and not seen.lost and await context.instance(Gate).is_stale(volume, brick):
                     seen = Marks(lost=True, stale=True)
-            found[brick.id] = seen
+            found[brick.id] = replace(
+                seen, online=own and context.processes.status(brick.path).online
+            )
 
     wanted = arguments.get("bricks") or [
         b.id for b in subvol.bricks if b.peer_id == context.peer_id
