@@ -13,7 +13,7 @@ from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
 from bench.rig.sides import NotDone, wait_for
 
-SETTLE_S, STANDSTILL_S, CRAWL_S = 300.0, 45.0, 3.0
+SETTLE_S, STANDSTILL_S = 300.0, 45.0
 EXIT_FAILED, EXIT_CONFLICT = 1, 5
 ANSWERED = " answered by:"
 OPEN_FILES, OPEN_FILES_WARNING = "OPEN_FILES_AT_RISK", "a new graph"
@@ -151,13 +151,10 @@ class Cell:
         self.workload.move_to(self.mount)
 
     def settle(self, volume: str = "", pool: Pool | None = None, until: str = "") -> list[Finding]:
-        """Wait until the volume is healthy or has the finding `until`, and return its findings.
-
-        If nothing changes, start the crawl that self-heal would start within ten minutes.
-        """
+        """Wait until the volume is healthy or has the finding `until`, and return its findings."""
         pool, volume = pool or self.pool, volume or self.volume
         first_seen: dict[frozenset[Finding], float] = {}
-        began = crawled = time.monotonic()
+        began = time.monotonic()
         while (found := pool.problems(volume)) and until not in (f.code for f in found):
             now = time.monotonic()
             first_seen.setdefault(frozenset(found), now)
@@ -168,9 +165,6 @@ class Cell:
                     continue
                 summary = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
                 raise NotDone(f"{volume} does not become healthy: {summary}")
-            if self.kind.redundant and now > max(since, crawled) + CRAWL_S:
-                pool.gluster("volume", "heal", volume, check=False)
-                crawled = now
             time.sleep(POLL_S / 2)
         return found
 

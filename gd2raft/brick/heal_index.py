@@ -7,14 +7,15 @@ volume that has only one copy left has no such daemon.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from gd2raft.brick import marks
 from gd2raft.core import model
-from gd2raft.core.volumes.brick_layout import INDEX, handle_of, is_entry
+from gd2raft.core.volumes.brick_layout import INDEX, NAME_INDEX, handle_of, is_entry
 
 EXAMINED_MAX = 5000
 """The marks of this many entries are read. Any further entries are assumed to need healing."""
@@ -66,6 +67,17 @@ def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     except OSError:
         return False
     return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
+
+
+def unrecorded(path: str, gfids: Iterable[str], members: frozenset[str]) -> dict[str, set[str]]:
+    """Return the members that lack names of each directory, where no record says which names."""
+    found = {}
+    for gfid in gfids:
+        with contextlib.suppress(OSError):
+            accused = marks.lacking_names(file_of(path, gfid)) & members
+            if accused and not os.path.lexists(f"{path}/{NAME_INDEX}/{gfid}"):
+                found[gfid] = accused
+    return found
 
 
 def is_marked(path: str, gfid: str, attributes: set[str]) -> bool:

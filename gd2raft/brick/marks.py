@@ -13,7 +13,7 @@ import os
 import struct
 
 from gd2raft.brick.tree import attribute
-from gd2raft.core.copies.entries import DIRTY, Marks
+from gd2raft.core.copies.entries import DATA, DIRTY, NAMES, Marks
 
 AFR, EC = "trusted.afr.", "trusted.ec."
 AFR_DIRTY, EC_DIRTY = AFR + DIRTY, EC + DIRTY
@@ -36,6 +36,13 @@ def read(file: str | bytes) -> Marks:
         elif key == EC_DIRTY and any(counts := fragment_dirty(file)):
             marks[DIRTY] = (int(counts[0] != 0), int(counts[1] != 0), 0)
     return marks
+
+
+def lacking_names(file: str | bytes) -> set[str]:
+    """Return the replicas that a granular heal can update only by the record of a directory's names."""
+    accused = {name: counts for name, counts in read(file).items() if name != DIRTY}
+    whole = any(counts[DATA] for counts in accused.values())
+    return {name for name, counts in accused.items() if counts[NAMES] and not whole}
 
 
 def fragment_dirty(file: str | bytes) -> tuple[int, int]:

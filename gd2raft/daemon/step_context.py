@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -13,13 +13,13 @@ from gd2raft.config import Config
 from gd2raft.core import model
 from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.pool.membership import first_upstreams
-from gd2raft.daemon.volume_queries import HEAL_S, VolumeQueries
+from gd2raft.daemon.volume_queries import VolumeQueries
 from gd2raft.devices.manager import Storage
 from gd2raft.gluster.diagnostics import glfsheal
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.healing.passes import hurry
 from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process.mount import MountFailed, MountPlace
@@ -30,6 +30,7 @@ from gd2raft.steps.step import DiskAway, RunningBrick, StepCode, StepFailed
 from gd2raft.sunrpc.brickop import BrickOpFailed
 from gd2raft.transaction.step_runner import StepError
 
+ASK_S = 10.0
 SEEDS_MAX = 8
 """Maximum number of member addresses in an invitation, enough for one to be reachable."""
 
@@ -41,7 +42,7 @@ class StepDependencies:
     config: Config
     pool: PoolMembership
     gluster: Reconciler
-    healing: HealTrigger
+    wake_healing: Callable[[], None]
     hooks: Hooks
     mounts: MountPlace
     storage: Storage
@@ -89,7 +90,7 @@ class DaemonStepContext:
         return await self._daemon.gluster.hold(path, self.transaction, timeout_s)
 
     def keep_healing(self, volume: str) -> None:
-        self._daemon.healing.begin(volume)
+        self._daemon.wake_healing()
 
     @contextlib.asynccontextmanager
     async def mounted(
@@ -128,15 +129,14 @@ class DaemonStepContext:
             raise StepFailed(str(error), hint=hint) from error
 
     async def heal(self, volume: str) -> None:
-        try:
-            if (found := self._daemon.pool.view().volume(volume)) is not None:
-                await self._daemon.healing.heal(found)
-        except BrickOpFailed as error:
-            raise StepFailed(
-                str(error),
-                hint=f"run `gd2 volume status {volume}` to see whether the self-heal daemon is "
-                "running",
-            ) from error
+        if (found := self.view().volume(volume)) is None:
+            return
+        numbers = range(len(found.subvols))
+        for error in await hurry(self.features, found, *numbers, peers=[self.peer_id], timeout_s=5):
+            hint = (
+                f"run `gd2 volume status {volume}` to see whether the self-heal daemon is running"
+            )
+            raise StepFailed(error, hint=hint)
 
     async def pending_heals(self, volume: model.Volume) -> int:
         try:
@@ -150,15 +150,13 @@ class DaemonStepContext:
     async def ask(
         self, volume: model.Volume, ask: str, arguments: dict[str, Any], peers: list[str]
     ) -> dict[str, Any]:
-        found = await self._daemon.queries.ask(
-            volume, ask, arguments, peers=peers, timeout_s=HEAL_S
-        )
+        found = await self._daemon.queries.ask(volume, ask, arguments, peers=peers, timeout_s=ASK_S)
         return {k: v for one in found.values() if not one.error for k, v in one.value.items()}
 
     async def ask_peer(
         self, peer_id: str, volume: str, ask: str, arguments: dict[str, Any]
     ) -> Mapping[str, Any]:
-        answer = await self._daemon.queries.ask_peer(peer_id, volume, ask, arguments, HEAL_S)
+        answer = await self._daemon.queries.ask_peer(peer_id, volume, ask, arguments, ASK_S)
         if answer.error:
             raise StepFailed(answer.error)
         return answer.value

@@ -36,8 +36,6 @@ from gd2raft.rpc.errors import RpcRefusal
 from gd2raft.rpc.fields import cut
 from gd2raft.steps import previews
 
-HEAL_S = 10.0
-
 
 class VolumeQueries:
     def __init__(
@@ -141,13 +139,6 @@ class VolumeQueries:
         if peer_id == self._pool.peer_id:
             return await self._gluster.rebalances.progress(job)
         return await self._peers.job(peer_id, job.id)
-
-    async def launch_heal(self, volume: model.Volume, number: int, peers: Sequence[str]) -> None:
-        """Start an index heal of subvolume `number` on these peers."""
-        sets = {peer: [number] for peer in peers}
-        await built_in.HEAL_LAUNCH.send(
-            self.context, volume, {"type": "index", "sets": sets}, peers=peers, timeout_s=HEAL_S
-        )
 
     # Answers for this peer
 

@@ -1,14 +1,17 @@
-"""Queries that mark the root of a brick, so that self-heal fills the other bricks of its set."""
+"""Marks a directory of a brick, so that self-heal copies all its names to the other bricks."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Iterable
 
 import msgspec
 
-from gd2raft.brick import marks, pending_marks
+from gd2raft.brick import heal_index, marks, pending_marks
 from gd2raft.core import model
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.core.volumes.options import GRANULAR_HEAL
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
@@ -21,6 +24,8 @@ DIRTY = {marks.EC_DIRTY: (2, 2)}
 Any client that opens the root heals its attributes and clears their counter. The counter for
 names remains until every name in the root exists on all bricks.
 """
+ALL_NAMES = (1, 0, 1)
+"""On a directory, the counter for data makes self-heal compare all names."""
 
 
 class Sources(msgspec.Struct, frozen=True):
@@ -58,6 +63,23 @@ async def _mark_replica(marking: Marking) -> dict[str, str]:
             f"cannot mark brick {marking.brick} for self-heal: {error.strerror}; check its disk"
         ) from error
     return {}
+
+
+async def mark_unrecorded(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick, gfids: Iterable[str]
+) -> None:
+    """Ask for a full heal of those directories whose missed names the brick has not recorded.
+
+    A granular heal fails on such a directory for ever. Raises OSError.
+    """
+    if volume.kind != "replicate" or not truth(volume.options.get(GRANULAR_HEAL, "off")):
+        return
+    members = heal_index.members_of(volume, brick)
+    if found := await asyncio.to_thread(heal_index.unrecorded, brick.path, gfids, members):
+        async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
+            for gfid, accused in found.items():
+                counters = {marks.against(name): ALL_NAMES for name in accused}
+                await link.add_to_counters(gfid, counters, wide=False)
 
 
 DIRTY_ROOT = Query("dirty-root", _mark_dirty, arguments=Sources, members_only=True)

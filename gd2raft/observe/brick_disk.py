@@ -16,7 +16,6 @@ from typing import NamedTuple
 
 from gd2raft.brick import heal_index, interrupted_writes, marks, unlisted_marks
 from gd2raft.core.volumes.brick_layout import INDEX, handle_of
-from gd2raft.observe.heal_leftovers import has_names
 from gd2raft.process.disk_errors import failure_of
 
 FULL_SHARE = 0.90
@@ -25,7 +24,7 @@ SPACE_SHARE = 0.88
 EXHAUSTED_PERCENT = 100
 """Clients stop at storage.reserve, but geo-replication and other programs can use all the space."""
 INDEX_READ_MAX = 1000
-NAMELESS_MAX = 3
+NAMELESS_MAX, HIDDEN_MAX = 3, 20
 CHANGE_S = 0.2
 """Time for which a change that reaches all bricks may keep a file in the index."""
 LOCK_S = 20.0
@@ -72,7 +71,11 @@ class Disk(NamedTuple):
     `inodes` means that `percent` refers to inodes. `nameless` has the first gfids in the index whose
     files have no name, so that self-heal cannot finish. While the brick `searches` for marks that
     its index lacks, it counts as having pending heals. `interrupted` means that it has none, but
-    has files whose copies may differ after a crash. `hides_names` is explained in heal_leftovers.py.
+    has files whose copies may differ after a crash.
+
+    `hidden` has the first outdated names that self-heal has moved into its hidden directory, which only
+    this brick's next pass empties. Until then, a lookup of a deleted file's gfid fails, which stops
+    geo-replication, and a second missed rename would bring the old name back on all replicas.
     """
 
     percent: int = 0
@@ -85,7 +88,11 @@ class Disk(NamedTuple):
     nameless: tuple[str, ...] = ()
     searches: bool = False
     interrupted: bool = False
-    hides_names: bool = False
+    hidden: frozenset[str] = frozenset()
+
+    @property
+    def needs_pass(self) -> bool:
+        return self.heals or self.interrupted or bool(self.hidden)
 
 
 def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
@@ -137,7 +144,7 @@ def look_at(brick: WatchedBrick, before: Disk, now: float) -> Disk:
         nameless=tuple(nameless),
         searches=searches,
         interrupted=not pending and any(interrupted),
-        hides_names=has_names(brick.hidden),
+        hidden=_first_names(brick.hidden),
     )
 
 
@@ -152,6 +159,12 @@ def percent_if_full(path: str, before: Disk) -> tuple[int, bool]:
     if (share := max(space, inodes)) < (SPACE_SHARE if before.percent else FULL_SHARE):
         return 0, False
     return round(share * 100), inodes > space
+
+
+def _first_names(directory: str) -> frozenset[str]:
+    with contextlib.suppress(OSError), os.scandir(directory) as entries:
+        return frozenset(entry.name for entry in itertools.islice(entries, HIDDEN_MAX))
+    return frozenset()
 
 
 def _is_nameless(brick: WatchedBrick, gfid: str) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 
 import msgspec
 
@@ -25,17 +25,16 @@ from gd2raft.core.monitoring.conditions import (
 from gd2raft.core.monitoring.gluster_events import split_brains
 from gd2raft.core.pool import older_messages
 from gd2raft.core.volumes import suspect_copies
+from gd2raft.core.volumes.brick_layout import HEAL_DIRECTORY
 from gd2raft.core.volumes.heal_blockers import STALLED
 from gd2raft.feature_context import FeatureContext
 from gd2raft.membership import Membership
 from gd2raft.observe.brick_disk import Disk, WatchedBrick
 from gd2raft.observe.disk_watch import CertificateEnds, DiskWatch, Notices
 from gd2raft.observe.hang_watch import RECORDED, HangWatch
-from gd2raft.observe.heal_leftovers import HealLeftovers, directory_of
 from gd2raft.observe.link_watch import LinkWatch
 from gd2raft.observe.notebook import Notebook
 from gd2raft.observe.split_brain_search import Pending, SplitBrainSearch
-from gd2raft.observe.stalled_files import StalledFiles
 from gd2raft.process import ProcessManager
 from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 
@@ -62,10 +61,10 @@ class LocalWatch:
     ) -> None:
         self._files = DiskWatch(certificate_ends, notices, self.changed)
         self._search = SplitBrainSearch(context, self.changed)
-        self._leftovers = HealLeftovers(context)
         self._links = LinkWatch(self.changed)
         self._hangs = HangWatch(context, self.changed)
-        self._context = context
+        self.on_look: Callable[[], None] = lambda: None
+        self._stalled: Mapping[str, str] = {}
         self._membership = membership
         self._processes = processes
         self._notebook = notebook
@@ -79,13 +78,11 @@ class LocalWatch:
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        self._context.instance(StalledFiles).on_change = self.changed
         self._tasks = [
             start_supervised("process watch", self._run),
             start_supervised("disk watch", self._files.run),
             start_supervised("watch for hung bricks", self._hangs.run),
             start_supervised("split-brain search", lambda: self._search.run(self._pending)),
-            start_supervised("removal of self-heal's leftovers", self._leftovers.run),
             start_supervised("sampling of bricks' links", self._links.run),
         ]
 
@@ -95,9 +92,22 @@ class LocalWatch:
     def changed(self) -> None:
         self._wake.set()
 
+    def unhealed(self) -> list[tuple[model.Volume, model.Brick, Disk]]:
+        """Return the bricks on which self-heal has work. `on_look` is called when they may change."""
+        disks = {path: disk for path, disk in self._files.disks.items() if disk.needs_pass}
+        return [
+            (v, b, disks[b.path]) for v, b in (self._bricks() if disks else ()) if b.path in disks
+        ]
+
+    def report_stalled(self, names: Mapping[str, str]) -> None:
+        """Set the text that names the files on which self-heal fails, by the path of a brick."""
+        if names != self._stalled:
+            self._stalled = names
+            self.changed()
+
     def conditions_changed(self) -> None:
         """Check again if there are dispersed bricks or pending heals, which depend on other peers."""
-        if self._dispersed or any(disk.heals for disk in self._files.disks.values()):
+        if self._dispersed or any(disk.needs_pass for disk in self._files.disks.values()):
             self.changed()
 
     async def _run(self) -> None:
@@ -126,8 +136,6 @@ class LocalWatch:
             ).items()
         }
         self._search.watch(frozenset(brick.path for _, brick, _ in self._pending()))
-        hiding = {path for path, disk in self._files.disks.items() if disk.hides_names}
-        self._leftovers.watch([(v, brick) for v, brick in bricks if brick.path in hiding])
         self._links.watch({b.path: self._processes.status(b.path).pid for _, b in bricks})
         self._hangs.watch([brick for _, brick in bricks])
         self._files.watch(
@@ -141,13 +149,10 @@ class LocalWatch:
                 well.add(condition.key)
         found += self._unchecked.values()
         self._notebook.conditions(self._membership.peer_id, found, well)
+        self.on_look()
 
     def _pending(self) -> list[Pending]:
-        disks = {path: disk for path, disk in self._files.disks.items() if disk.heals}
-        bricks = self._bricks() if disks else ()
-        return [
-            (v, brick, list(disks[brick.path].due)) for v, brick in bricks if brick.path in disks
-        ]
+        return [(v, brick, list(disk.due)) for v, brick, disk in self.unhealed() if disk.heals]
 
     def _heals_since(self, bricks: list[tuple[model.Volume, model.Brick]]) -> dict[str, float]:
         """Return when each volume's pending heals began. Earlier split-brains are resolved."""
@@ -225,7 +230,7 @@ class LocalWatch:
                     yield msgspec.structs.replace(plain, code=WRITES_INTERRUPTED), True
                 if disk.failure:
                     yield msgspec.structs.replace(plain, code="DISK_FAILED", why=disk.failure), True
-                stalled = self._context.instance(StalledFiles).names.get(key, "")
+                stalled = self._stalled.get(key, "")
                 if heals and disk.nameless:
                     files = ", ".join(f"<gfid:{gfid}>" for gfid in disk.nameless)
                     yield msgspec.structs.replace(plain, code="HEAL_STUCK", why=files), True
@@ -286,5 +291,7 @@ class LocalWatch:
             members,
             reported,
             running=bool(status.pid),
-            hidden=directory_of(volume, brick),
+            hidden=f"{brick.path}/{HEAL_DIRECTORY}{volume.id}"
+            if volume.kind == "replicate"
+            else "",
         )

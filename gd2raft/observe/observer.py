@@ -51,14 +51,12 @@ class Observer:
         self._membership = membership
         self._has_bricks: bool | None = None
         notebook = Notebook(membership)
-        self._local = LocalWatch(
-            membership, processes, notebook, certificate_ends, notices, context
-        )
+        self.local = LocalWatch(membership, processes, notebook, certificate_ends, notices, context)
         self.history = BrickHistory(membership, ask)
         self._delivery = Delivery(membership)
         self._pool = PoolWatch(membership, notebook, self._delivery.wake)
         gluster = GlusterEvents(membership, notebook, sunrpc, ask_clients, host)
-        self._parts = (notebook, self._local, self._pool, self._delivery, gluster, self.history)
+        self._parts = (notebook, self.local, self._pool, self._delivery, gluster, self.history)
 
     def start(self) -> None:
         for part in self._parts:
@@ -69,7 +67,7 @@ class Observer:
             await part.close()
 
     def process_changed(self) -> None:
-        self._local.changed()
+        self.local.changed()
 
     def pool_changed(self) -> None:
         self._pool.changed()
@@ -93,14 +91,14 @@ class Observer:
             or changes is None
             or (had_bricks and any(map(_may_affect_processes, changes)))
         ):
-            self._local.changed()
+            self.local.changed()
             self.history.changed()
         if changes is None or (self._pool.leads and kinds & {model.EVENTS, webhooks.WEBHOOKS}):
             self._delivery.wake()
         if changes is None or (self._pool.leads and model.PEERS in kinds):
             self._pool.changed()
         if had_bricks and model.EVENTS in kinds:  # Every condition starts and ends with an event.
-            self._local.conditions_changed()
+            self.local.conditions_changed()
         if jobs.RESULTS in kinds:
             self._pool.on_results(changes or ())
 

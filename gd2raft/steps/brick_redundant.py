@@ -23,7 +23,8 @@ from gd2raft.core.volumes.heal_sources import Found, Marks, is_lost
 from gd2raft.core.volumes.rating import Unconfirmed
 from gd2raft.core.volumes.removal import Need
 from gd2raft.gluster.survey import Surveyor
-from gd2raft.queries.built_in import HEAL_LAUNCH, HEAL_MARKS, HealWanted, MarksWanted
+from gd2raft.healing.passes import hurry
+from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
 HEAL_S, POLL_S = 10.0, 0.5
@@ -48,9 +49,7 @@ async def do(context: StepContext, arguments: BrickRedundant) -> Facts:
             raise _refusal_for_damage(context.view(), volume, arguments, need)
         if last or any(marks.stale for marks in _of(need.behind, found)):
             raise _refusal(context.view(), volume, arguments, need, found)
-        sets = {b.peer_id: [number] for b in volume.subvols[number].bricks}
-        wanted = HealWanted(type="index", sets=sets)
-        await HEAL_LAUNCH.send(context.features, volume, wanted, peers=list(sets))
+        await hurry(context.features, volume, number)
         await asyncio.sleep(POLL_S)
 
 

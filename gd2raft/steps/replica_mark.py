@@ -65,11 +65,10 @@ async def undo(context: StepContext, arguments: MarkReplica) -> Facts:
 
 
 async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
-    """Keep adding the root to the self-heal index until healing starts, then keep it running.
+    """Keep adding the root to the self-heal index until healing starts.
 
-    Once is not enough, for two observed reasons. A self-heal daemon that still has the graph
-    without the new copies finds nothing wrong with the root and removes it from the index. A heal
-    that has started may also stop early and leave the rest for ten minutes later.
+    Once is not enough. A self-heal daemon that still has the graph without the new copies finds
+    nothing wrong with the root and removes it from the index.
     """
     volume = context.view().volume(arguments.volume)
     if volume is not None and truth(volume.options.get("cluster.self-heal-daemon", "on")) is False:
@@ -80,7 +79,6 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
     while asyncio.get_running_loop().time() < deadline:
         if await asyncio.to_thread(_begun, arguments):
-            context.keep_healing(arguments.volume)
             return {}
         await in_thread(pending_marks.index_root, arguments.path)
         try:
@@ -88,10 +86,9 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
         except StepFailed as error:  # The self-heal daemon may still be starting.
             problem = str(error)
         await asyncio.sleep(FILL_POLL_S)
-    context.keep_healing(arguments.volume)  # A single pass does not heal all files.
     raise StepFailed(
         f"self-heal of the new copies of {arguments.path} has not started: {problem}",
-        hint="the pending heals are kept and retried every ten minutes; check `gd2 volume status "
+        hint="the pending heals are kept and retried; check `gd2 volume status "
         f"{arguments.volume}` to see whether the self-heal daemon is running",
     )
 

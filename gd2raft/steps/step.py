@@ -100,10 +100,7 @@ class StepContext(Protocol):
         ...
 
     def keep_healing(self, volume: str) -> None:
-        """Keep this peer's self-heal daemon working until its bricks have no pending heals.
-
-        The method returns immediately.
-        """
+        """Wake the controller that heals this peer's bricks. The method returns immediately."""
         ...
 
     def mounted(

@@ -1,7 +1,4 @@
-"""volume.heal: keep self-heal running until this peer's bricks have no pending heals.
-
-The step does not wait for the heal to finish.
-"""
+"""volume.heal: wake the self-heal controller. Peers of older releases heal only after this step."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@ The tests use a state and functions, without a daemon.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from types import SimpleNamespace
 from typing import Any
 
@@ -47,13 +47,13 @@ class World:
         self.store = MemoryStore()
         self.refuse = ""
         self.moved: list[str] = []
-        self.healed: list[tuple[int, tuple[str, ...]]] = []
+        self.surveys = 0
         self.waiting: dict[str, int] = {}
         self.known = KnownPool("p1", self.store)
         self.known.run_command = self.run  # type: ignore[attr-defined]
         self.known.query_peers = self.query  # type: ignore[attr-defined]
         self.store.status = lambda: SimpleNamespace(voters=(), leader="")  # type: ignore[attr-defined]
-        evacuation = Evacuation(heal=self.heal)
+        evacuation = Evacuation()
         self.runner = ControllerRunner(self.known, [evacuation.controller()])  # type: ignore[arg-type]
 
     async def run(self, command: str, request: Any, timeout_s: float) -> None:
@@ -69,15 +69,13 @@ class World:
         await self.commit(make_commit(self.store, (), (delete(key),)))
 
     async def query(self, volume: Volume, name: str, arguments: Any, *, peers: Any, timeout_s: Any):
+        self.surveys += 1
         answers = dict.fromkeys(peers, Answered(error="the peer is down"))
         for brick, entries in self.waiting.items():
             marks = Marks(pending=["a"] if entries else [])
             report = BrickReport(online=True, mounts=0, entries=entries, marks=marks)
             answers[f"p-{brick}"] = Answered(value={brick: msgspec.to_builtins(report)})
         return answers
-
-    async def heal(self, volume: Volume, number: int, peers: Sequence[str]) -> None:
-        self.healed.append((number, tuple(peers)))
 
     async def commit(self, commit: Commit) -> None:
         result = await self.store.commit(commit, timeout_s=1)
@@ -108,7 +106,6 @@ class World:
 def with_world(test: Callable[[World], Awaitable[None]]) -> Callable[[pytest.MonkeyPatch], None]:
     def run(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(device_evacuation, "EVERY_S", 0.01)
-        monkeypatch.setattr(device_evacuation, "HEAL_EVERY_S", 0.02)
 
         async def body() -> None:
             world = World()
@@ -178,7 +175,7 @@ def replicated(*bricks: str) -> Subvolume:
 
 
 @with_world
-async def test_self_heal_is_triggered_until_a_new_brick_has_no_pending_entries(
+async def test_a_new_brick_is_filling_until_it_has_no_pending_entries(
     world: World,
 ) -> None:
     volume = Volume(
@@ -195,8 +192,7 @@ async def test_self_heal_is_triggered_until_a_new_brick_has_no_pending_entries(
     await world.store_record(
         key, Space(brick="a", volume="v", path="/a", size=1, pool=1, filling=True)
     )
-    await until(lambda: len(world.healed) > 1)
-    assert set(world.healed) == {(0, ("p-a", "p-b"))}
+    await until(lambda: world.surveys > 1)
     world.waiting = {"a": 0}
     await asyncio.sleep(0.03)
     item = world.store.get(key)

@@ -19,8 +19,8 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 SOONER = """
-from gd2raft.features.check import stalled_heals
-stalled_heals.INTERVAL_S, stalled_heals.JITTER_S = 1.0, 0.3
+from gd2raft.healing import controller
+controller.INTERVAL_S, controller.JITTER_S = 1.0, 0.3
 """
 WITHOUT_SELF_HEAL_DAEMON = """
 import os, gd2volgen

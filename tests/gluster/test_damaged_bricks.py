@@ -236,3 +236,19 @@ def test_an_arbiter_is_guarded_only_if_a_file_was_written_into_it(
     view = plan.View(bricks.store, online=frozenset("abc"))
     arbiter = bricks.volume.subvols[0].bricks[2]
     assert bool(brick_change.nothing_lost(view, bricks.volume, [arbiter])) == guarded
+
+
+@pytest.mark.parametrize("kind", ["replica3", "disperse42"])
+def test_self_heal_spares_fragments_while_a_check_runs_and_until_short_ones_are_gone(
+    kind: str,
+) -> None:
+    made, dispersed = Set(kind), kind == "disperse42"
+    assert not known_damage.doubts_fragments(made.view, made.volume)
+    made.begin()
+    assert known_damage.doubts_fragments(made.view, made.volume) == dispersed
+    made.check(made.finding("metadata", "b"))
+    assert not known_damage.doubts_fragments(made.view, made.volume)
+    made.check(made.finding("size", "b"))
+    assert known_damage.doubts_fragments(made.view, made.volume) == dispersed
+    made.fill("b", "new")
+    assert not known_damage.doubts_fragments(made.view, made.volume)

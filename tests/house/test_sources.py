@@ -92,3 +92,13 @@ def test_the_top_level_has_only_the_agreed_entries():
 
 def test_the_rules_cover_the_whole_project():
     assert {p.relative_to(ROOT).parts[0] for p in sources()} == {"dev", *DIRECTORIES}
+
+
+def test_only_healing_and_the_administrators_route_start_self_heal() -> None:
+    start = re.compile(r"HEAL_LAUNCH\.send|HealOp\.(INDEX|FULL)")
+    files = (path for path in (ROOT / "gd2raft").rglob("*.py") if start.search(path.read_text()))
+    assert {str(path.relative_to(ROOT / "gd2raft")) for path in files} == {
+        "healing/passes.py",
+        "rest/v1/self_heal.py",
+        "gluster/diagnostics/self_heal.py",  # It answers the query.
+    }

@@ -115,12 +115,7 @@ class Heals:
         self.begins_at = begins_at
         self.asked = 0
         self.listed = 0
-        self.kept: list[str] = []
         self.view = view_with_self_heal
-
-    def keep_healing(self, volume: str) -> None:
-        assert self.asked == self.begins_at
-        self.kept.append(volume)
 
     async def heal(self, volume: str) -> None:
         self.asked += 1
@@ -174,19 +169,16 @@ def test_the_root_is_added_to_the_heal_index_until_self_heal_starts(
     context = Heals(brick, begins_at=3)
     run("replica.fill", context, arguments(brick))
     assert (context.asked, context.listed) == (3, 3)
-    assert context.kept == ["v"], "a self-heal daemon that has begun may stop early"
 
 
 @pytest.mark.real
-def test_self_heal_that_starts_too_late_is_still_kept_running(
+def test_self_heal_that_starts_too_late_is_reported(
     brick: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(replica_mark, "FILL_REPLICA", SimpleNamespace(timeout_s=0))
-    kept: list[str] = []
-    context = SimpleNamespace(keep_healing=kept.append, view=view_with_self_heal)
+    context = SimpleNamespace(view=view_with_self_heal)
     with pytest.raises(StepFailed, match="has not started"):
         run("replica.fill", context, arguments(brick))
-    assert kept == ["v"]
 
 
 @pytest.mark.real

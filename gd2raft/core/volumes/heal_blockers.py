@@ -61,10 +61,28 @@ def of_volume(view: model.View, volume: model.Volume) -> list[HealBlocker]:
 
 def can_heal(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> bool:
     """Return whether a set has all its bricks, and no known cause keeps self-heal from finishing."""
-    if conditions.lost_bricks(view, subvol.bricks) or any(brick.reset for brick in subvol.bricks):
-        return False
+    causes = _causes(view, volume, subvol)
+    return not _absent(view, subvol) and causes <= {STALLED, BROKEN_LINKS}
+
+
+def taking_part(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> frozenset[str]:
+    """Return the ids of a set's bricks that self-heal can use, or none if it can heal no file.
+
+    Replicas heal only if all of them are online. Fragments need one more than their data bricks.
+    """
+    present = frozenset(brick.id for brick in subvol.bricks) - _absent(view, subvol)
+    needed = subvol.data_count + 1 if volume.kind == "disperse" else max(2, len(subvol.bricks))
+    stopped = _causes(view, volume, subvol) & {"disabled", "brick-full", "stale-copy"}
+    return present if len(present) >= needed and not stopped else frozenset()
+
+
+def _absent(view: model.View, subvol: model.Subvolume) -> set[str]:
+    return conditions.lost_bricks(view, subvol.bricks) | {b.id for b in subvol.bricks if b.reset}
+
+
+def _causes(view: model.View, volume: model.Volume, subvol: model.Subvolume) -> set[str]:
     alone = msgspec.structs.replace(volume, subvols=(subvol,))
-    return all(blocker.cause in (STALLED, BROKEN_LINKS) for blocker in of_volume(view, alone))
+    return {blocker.cause for blocker in of_volume(view, alone)}
 
 
 def _last_resort(view: model.View, volume: model.Volume, behind: list[model.Brick]) -> str:

@@ -30,6 +30,8 @@ class Damage(NamedTuple):
 class DamageSource(NamedTuple):
     find: Callable[[model.View, model.Volume], Iterable[Damage]]
     """Returns the damage of a volume's bricks. It is a pure function of the state."""
+    doubts: Callable[[model.View, model.Volume], bool] | None = None
+    """Returns whether self-heal could rebuild fragments that the source would verify first."""
 
 
 def _broken_links(view: model.View, volume: model.Volume) -> Iterator[Damage]:
@@ -47,6 +49,11 @@ _SOURCES = [DamageSource(_broken_links)]
 def register(sources: Iterable[DamageSource]) -> None:
     """Add the sources while the daemon starts."""
     _SOURCES.extend(source for source in sources if source not in _SOURCES)
+
+
+def doubts_fragments(view: model.View, volume: model.Volume) -> bool:
+    """Return whether the daemon must not start a pass of self-heal on a dispersed volume."""
+    return volume.kind == "disperse" and any(s.doubts and s.doubts(view, volume) for s in _SOURCES)
 
 
 def of_volume(view: model.View, volume: model.Volume) -> dict[str, Damage]:

@@ -8,7 +8,7 @@ reason is stored in the device's note and the move is retried.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Mapping
 
 import msgspec
 import structlog
@@ -25,28 +25,17 @@ from gd2raft.core.volumes.rating import Fault, without_damage
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import Surveyor
-from gd2raft.tasks import loop_time
 
 EVERY_S = 5.0
-HEAL_EVERY_S = 30.0
-"""Interval between launches of self-heal while a new brick is filling.
-
-A restarted daemon does not launch it again automatically (gluster/heal_trigger.py).
-"""
 MOVE_S = 180.0
 COMMIT_S = 10.0
 NOTED_MAX = 3
-
-Heal = Callable[[model.Volume, int, Sequence[str]], Awaitable[None]]
-"""(volume, subvolume number, peer ids): launch self-heal of the subvolume on these peers."""
 
 log = structlog.get_logger("evacuation")
 
 
 class Evacuation:
-    def __init__(self, *, heal: Heal) -> None:
-        self._heal = heal
-        self._launched_at: dict[str, float] = {}  # by key of a filling space
+    def __init__(self) -> None:
         self._polling = False
 
     def controller(self) -> Controller:
@@ -69,7 +58,6 @@ class Evacuation:
         filling = [key for key, item in store.list(model.SPACES) if _is_filling(key, item.value)]
         failed = [key for key, item in store.list(model.DEVICES) if _is_failed(key, item.value)]
         self._polling = bool(filling or failed)
-        self._launched_at = {key: self._launched_at.get(key, loop_time()) for key in filling}
         for key in filling:
             await self._follow_heal(context, key)
         for key in failed:
@@ -77,17 +65,16 @@ class Evacuation:
         return EVERY_S if self._polling else None
 
     async def _follow_heal(self, context: FeatureContext, key: str) -> None:
-        """Clear the `filling` mark of a new brick once it is healed, or keep self-heal going."""
+        """Clear the `filling` mark of a new brick once it is healed."""
         if (item := context.store.get(key)) is None:
             return
         space = model.load(key, item.value, Space)
         volume = context.view().volume(space.volume)
         if volume is None or volume.state is not model.VolumeState.STARTED:
             return
-        for number, subvol in enumerate(volume.subvols):
+        for subvol in volume.subvols:
             if all(brick.id != space.brick for brick in subvol.bricks):
                 continue
-            peers = tuple(dict.fromkeys(brick.peer_id for brick in subvol.bricks))
             faults = await Surveyor.of_daemon(context).faults(volume, {space.brick})
             if is_whole(subvol, space.brick, faults):
                 healed = msgspec.structs.replace(space, filling=False)
@@ -97,9 +84,6 @@ class Evacuation:
                     volume=volume.name,
                     brick=space.brick,
                 )
-            elif loop_time() - self._launched_at[key] >= HEAL_EVERY_S:
-                self._launched_at[key] = loop_time()
-                await self._heal(volume, number, peers)
 
 
 def _is_failed(key: str, value: bytes) -> bool:

@@ -30,7 +30,6 @@ from gd2raft.daemon.admission.replica_reachability import NewCopies
 from gd2raft.daemon.admission.runner import AdmissionRunner
 from gd2raft.daemon.controllers import key_rotation, rolled_back_bricks, stale_volfiles
 from gd2raft.daemon.controllers.device_evacuation import Evacuation
-from gd2raft.daemon.controllers.heal_after_restart import HealAfterRestart
 from gd2raft.daemon.controllers.runner import ControllerRunner
 from gd2raft.daemon.controllers.voter_survey import VoterSurvey
 from gd2raft.daemon.history_rpc import HistoryRpc
@@ -54,6 +53,7 @@ from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.volume_clients import volume_clients
 from gd2raft.gluster_cli import system
 from gd2raft.gluster_cli.server import GlusterCli
+from gd2raft.healing import controller as healing
 from gd2raft.observe import split_brain_search
 from gd2raft.observe.observer import Observer
 from gd2raft.peers.history.recovery_listener import RecoveryListener
@@ -141,7 +141,7 @@ class Parts:
             config=config,
             pool=pool,
             gluster=self.local.gluster,
-            healing=self.local.healing,
+            wake_healing=lambda: self.controllers.wake(healing.NAME),
             hooks=self.hooks,
             mounts=self.local.mounts,
             storage=self.storage,
@@ -287,11 +287,12 @@ class Parts:
         )
 
     def _make_controllers(self) -> None:
-        evacuation = Evacuation(heal=self.local.queries.launch_heal)
+        self.observer.local.on_look = lambda: self.controllers.wake(healing.NAME)
+        healer = healing.Healing(self.local.context, self.observer.local)
         own = (
-            evacuation.controller(),
+            Evacuation().controller(),
             rolled_back_bricks.CONTROLLER,
-            HealAfterRestart(self.local.queries).controller(),
+            Controller(name=healing.NAME, reconcile=lambda _: healer.reconcile()),
             key_rotation.PasswordRotation().controller(),
             key_rotation.certificate_renewal(self.local.gluster.certificates),
             self.stale.controller(),
@@ -363,7 +364,6 @@ class Parts:
                 self.storage,
                 self.step_runner,
                 *self.workers,
-                self.local.healing,
                 self.sunrpc,
                 self.rest,
             ),

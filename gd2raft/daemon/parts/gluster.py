@@ -20,7 +20,6 @@ from gd2raft.gluster.generations.counter import Counter
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.gate import Gate
 from gd2raft.gluster.half_moved import HalfMoved
-from gd2raft.gluster.heal_trigger import HealTrigger
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
@@ -101,7 +100,6 @@ class GlusterParts:
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )
-        self.healing = HealTrigger(pool, self.processes)
         self.queries = VolumeQueries(pool, self._network.peers, self.gluster, self.context)
         self.queries.add(*registry.queries.values())
         self.graph_check = GraphCheck(self.context, registry, self._network.peers)

@@ -187,4 +187,12 @@ def problem_count(view: model.View, run: Run) -> int:
     return 0 if gone and not any(any(_affected(damage, sets)) for damage in found) else count
 
 
-SOURCE = DamageSource(find)
+def _doubts(view: model.View, volume: model.Volume) -> bool:
+    """Return whether a run is under way, or has found short or missing fragments that remain."""
+    if (run := records.run_of(view, volume.name)) is None:
+        return False
+    short = {"size", "missing"}.intersection(run.standing.counts)
+    return run.is_running or bool(short and problem_count(view, run))
+
+
+SOURCE = DamageSource(find, _doubts)

@@ -14,7 +14,7 @@ from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import FileExam, Options
 from gd2raft.features.check.walk import Walk
 from gd2raft.gluster.scan.requests import Busy
-from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
+from gd2raft.healing.passes import hurry
 
 HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20
 """Self-heal gets this long for a file, plus the time that its size takes at this rate."""
@@ -54,10 +54,8 @@ class Healer:
         """
         if subvol.shape.is_dispersed:
             await self._look_up(subvol.xlator, paths)
-            return
-        sets = {brick.peer_id: [subvol.number] for brick in subvol.bricks}
-        wanted, context = HealWanted(type="index", sets=sets), self._bricks.context
-        await HEAL_LAUNCH.send(context, self._bricks.volume, wanted, peers=list(sets))
+        else:
+            await hurry(self._bricks.context, self._bricks.volume, subvol.number)
 
     async def until_healed(self, exams: Iterable[FileExam], patience_s: float = HEAL_S) -> bool:
         """Return whether self-heal has finished with a path in time."""

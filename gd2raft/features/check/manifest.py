@@ -19,7 +19,6 @@ from gd2raft.features.check import (
     records,
     rest,
     runner,
-    stalled_heals,
     upkeep,
 )
 
@@ -51,7 +50,6 @@ FEATURE = Feature(
         after_crash.CONTROLLER,
         automatic.CONTROLLER,
         first_start.CONTROLLER,
-        stalled_heals.CONTROLLER,
     ),
     metrics=(monitoring.collect,),
 )

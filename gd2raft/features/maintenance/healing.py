@@ -1,8 +1,7 @@
 """Brings a peer's bricks up to date after maintenance, and then removes its maintenance record.
 
-A self-heal daemon scans its index when a brick connects, and after that only every ten minutes.
-Clients reconnect a few seconds later than the daemon, so their last writes would have to wait that
-long. This controller runs on the returning peer and starts self-heal until nothing is left.
+This controller runs on the returning peer. It hurries self-heal, because a dispersed brick needs 20
+seconds to tell the last writes that the peer missed from those that are still under way.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from gd2raft.core.volumes.stored_evidence import codes_around
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.survey import QUERY_S, Surveyor, sets_with
-from gd2raft.queries.built_in import HEAL_LAUNCH, HealWanted
+from gd2raft.healing.passes import hurry
 
 INTERVAL_S, INTERVAL_MAX_S = 1.0, 30.0
 CLEAN_SURVEYS = 2
@@ -38,13 +37,6 @@ def unhealed(
         for brick in volume.bricks():
             if brick.peer_id == peer_id and brick.id in faults and not brick.reset:
                 yield volume, brick, faults[brick.id]
-
-
-async def start_heal(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
-    (number,) = sets_with(volume, {brick.id})
-    sets = {other.peer_id: [number] for other in volume.subvols[number].bricks}
-    wanted = HealWanted(type="index", sets=sets)
-    await HEAL_LAUNCH.send(context, volume, wanted, peers=list(sets), timeout_s=QUERY_S)
 
 
 class Healing:
@@ -67,7 +59,7 @@ class Healing:
             return INTERVAL_S
         for volume, brick, fault in left:
             if fault.copy is Copy.STALE and fault.passing:
-                await start_heal(context, volume, brick)
+                await hurry(context, volume, *sets_with(volume, {brick.id}), timeout_s=QUERY_S)
         faults = [fault for _, _, fault in left]
         stalled = bool(faults) and faults == self._last
         self._interval_s = min(INTERVAL_MAX_S, self._interval_s * 1.2) if stalled else INTERVAL_S

@@ -1,4 +1,4 @@
-"""Isolates this peer's hung bricks where a volume asks for that, and heals those that return."""
+"""Isolates this peer's hung bricks where a volume asks for that."""
 
 from __future__ import annotations
 
@@ -10,16 +10,14 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring import conditions
-from gd2raft.core.monitoring.conditions import Reason
 from gd2raft.core.plan import CommandError
-from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.maintenance import healing, isolation
-from gd2raft.gluster.survey import Surveyor, sets_with
+from gd2raft.features.maintenance import isolation
+from gd2raft.gluster.survey import sets_with
 
 OPTION = "user.isolate-hung-bricks"
 AGAIN_S, COMMAND_S = 5.0, 60.0
@@ -30,24 +28,16 @@ log = structlog.get_logger("isolation")
 class HungBricks:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._clean: dict[str, int] = {}
-        """For each brick that was isolated, by id, how many surveys have found it complete since."""
 
     async def reconcile(self) -> float | None:
         context, again = self._context, False
         found = conditions.stored(context.view(), context.peer_id).found
         hanging = {each.brick for each in found if each.code == "BRICK_HANGS"}
-        self._clean |= {each.brick: 0 for each in found if each.reason == Reason.ISOLATED}
-        for volume in context.started_volumes() if hanging or self._clean else ():
+        for volume in filter(_is_unattended, context.started_volumes()) if hanging else ():
             for brick in context.bricks(volume):
-                if not context.processes.status(brick.path).online:
-                    continue
-                if brick.id in hanging and _is_unattended(volume):
+                if brick.id in hanging and context.processes.status(brick.path).online:
                     again = True
                     await self._isolate(volume, brick)
-                elif brick.id in self._clean:
-                    again = True
-                    await self._heal(volume, brick)
         return AGAIN_S if again else None
 
     async def _isolate(self, volume: model.Volume, brick: model.Brick) -> None:
@@ -66,15 +56,6 @@ class HungBricks:
                 brick=brick.path,
                 cause=error.message,
             )
-
-    async def _heal(self, volume: model.Volume, brick: model.Brick) -> None:
-        """Start self-heal until the brick is complete, for the reason given in healing.py."""
-        fault = (await Surveyor.of_daemon(self._context).faults(volume, {brick.id})).get(brick.id)
-        self._clean[brick.id] = 0 if fault and fault.passing else self._clean[brick.id] + 1
-        if self._clean[brick.id] >= healing.CLEAN_SURVEYS:
-            del self._clean[brick.id]
-        elif fault and fault.copy is Copy.STALE and fault.passing:
-            await healing.start_heal(self._context, volume, brick)
 
 
 def _is_unattended(volume: model.Volume) -> bool:

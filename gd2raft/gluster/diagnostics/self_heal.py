@@ -50,7 +50,7 @@ async def statistics(
     context: FeatureContext, volume: model.Volume, arguments: Nothing
 ) -> dict[str, Crawls]:
     """Return {"crawls": [...]} for each local brick: the self-heal daemon's latest crawls."""
-    reply = await _ask_daemon(context, volume, HealOp.STATISTICS, range(len(volume.subvols)))
+    reply = await ask_daemon(context, volume, HealOp.STATISTICS, range(len(volume.subvols)))
     return {
         brick.id: {"crawls": crawls_of(reply.output, f"{number}-{child}")}
         for number, subvol in enumerate(volume.subvols)
@@ -95,7 +95,7 @@ async def launch(
     if not numbers:
         return {}
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
-    reply = await _ask_daemon(context, volume, op, numbers)
+    reply = await ask_daemon(context, volume, op, numbers)
     statuses = sorted(
         {str(value) for key, value in reply.output.items() if key.endswith("-status")}
     )
@@ -108,12 +108,16 @@ async def launch(
     return {"output": {k: str(v) for k, v in reply.output.items()}}
 
 
-async def _ask_daemon(
-    context: FeatureContext, volume: model.Volume, op: HealOp, sets: Iterable[int]
+async def ask_daemon(
+    context: FeatureContext,
+    volume: model.Volume,
+    op: HealOp,
+    sets: Iterable[int],
+    timeout_s: float = LAUNCH_TIMEOUT_S,
 ) -> BrickOpReply:
     return await context.operate(
         f"shd/{volume.name}",
         lambda client: client.heal(op, [f"{volume.name}-{volume.kind}-{n}" for n in sets]),
-        LAUNCH_TIMEOUT_S,
+        timeout_s,
         down="the self-heal daemon is not running",
     )

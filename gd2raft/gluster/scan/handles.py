@@ -19,7 +19,7 @@ from gd2raft.brick.tree import (
     sorted_names,
     status_of,
 )
-from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, handle_of
+from gd2raft.core.volumes.brick_layout import DIRTY_INDEX, INDEX, NAME_INDEX, handle_of
 from gd2raft.gluster.scan.requests import ListNameless, Nameless, Resolved
 
 INDICES = (INDEX, DIRTY_INDEX)
@@ -36,7 +36,7 @@ def is_indexed(tree: Tree, gfid: str) -> bool:
 
 def has_names(tree: Tree, gfid: str) -> bool:
     """Return whether the brick has recorded which names of a directory need self-heal."""
-    return status_of(f".glusterfs/indices/entry-changes/{gfid}", tree.root) is not None
+    return status_of(f"{NAME_INDEX}/{gfid}", tree.root) is not None
 
 
 def resolve(tree: Tree, gfid: str) -> Resolved | None:

@@ -29,9 +29,7 @@ from gd2raft.brick.tree import (
     status_of,
 )
 from gd2raft.core.copies.entries import (
-    DATA,
     DIRTY,
-    NAMES,
     RANGE_BYTES,
     Entry,
     Fault,
@@ -324,8 +322,7 @@ class Reader:
         """Return whether self-heal has a file on its list, and knows enough to heal it."""
         if not (gfid and handles.is_indexed(self._tree, gfid)):
             return False
-        counts = [each for client, each in marks.read(name).items() if client != DIRTY]
-        by_record = any(c[NAMES] for c in counts) and not any(c[DATA] for c in counts)
+        by_record = marks.lacking_names(name)
         return not (self._setup.granular and by_record) or handles.has_names(self._tree, gfid)
 
     def _free(self) -> int:

@@ -1,0 +1,122 @@
+"""Starts passes of self-heal for as long as a brick of this peer has work for it.
+
+GlusterFS starts a pass when a brick connects, and then only every ten minutes. That leaves the writes
+of a client that reconnects later, the files that two daemons take from each other, and the names that
+self-heal has hidden. The rule here depends on the disk alone, so it needs no event and no memory.
+
+GlusterFS only logs a file that it fails to heal. The controller counts the passes that each entry
+survives, so that health can name such files.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import random
+import time
+from dataclasses import dataclass
+
+from gd2raft.core import model
+from gd2raft.core.volumes import heal_blockers, heal_progress
+from gd2raft.core.volumes.heal_progress import Progress
+from gd2raft.feature_context import FeatureContext
+from gd2raft.healing import marking, passes, stalled_files
+from gd2raft.observe.brick_disk import Disk
+from gd2raft.observe.local_watch import LocalWatch
+from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
+
+NAME = "self-heal"
+FIRST_S, RETRY_S, BLOCKED_S = 1.0, 60.0, 600.0
+"""The first and the longest pause between passes, and the longest in a set that cannot finish."""
+INTERVAL_S = 10.0
+"""The counted passes together must outlast the locks of a dead client, which last up to 42 seconds."""
+DISK_S, JITTER_S = 20.0, 1.0
+
+
+@dataclass
+class Work:
+    """The heal of one brick. `pending` has the gfids that were waiting at the last look."""
+
+    pass_at: float
+    pause_s: float = FIRST_S
+    pending: frozenset[str] = frozenset()
+    launched_at: float = 0.0
+    read_at: float = 0.0
+    progress: Progress = Progress()  # noqa: RUF009 (It is immutable.)
+    stalled: str = ""
+
+
+class Healing:
+    def __init__(self, context: FeatureContext, local: LocalWatch) -> None:
+        self._context, self._local = context, local
+        self._work: dict[tuple[str, frozenset[str]], Work] = {}
+        """By a brick's path and the bricks that take part, so that each arrival starts over."""
+
+    async def reconcile(self) -> float | None:
+        before, work, stalled = self._work, {}, {}
+        unhealed, due = self._local.unhealed(), time.monotonic() + RETRY_S
+        for volume, brick, disk in unhealed:
+            number = next(n for n, subvol in enumerate(volume.subvols) if brick in subvol.bricks)
+            present = heal_blockers.taking_part(
+                self._context.view(), volume, volume.subvols[number]
+            )
+            if brick.id in present:
+                key = brick.path, present
+                own = work[key] = before.get(key) or Work(time.monotonic() + FIRST_S)
+                due = min(due, await self._tend(volume, number, brick, disk, own))
+                stalled[brick.path] = own.stalled
+        self._work = work
+        self._local.report_stalled({path: text for path, text in stalled.items() if text})
+        # The passes of two peers can each get one of a file's locks, and then both skip the file.
+        return max(0.0, due - time.monotonic()) + random.uniform(0, JITTER_S) if unhealed else None
+
+    async def _tend(
+        self, volume: model.Volume, number: int, brick: model.Brick, disk: Disk, work: Work
+    ) -> float:
+        """Start a pass if one is due, and return the time at which to look again."""
+        now = time.monotonic()
+        can_heal = heal_blockers.can_heal(self._context.view(), volume, volume.subvols[number])
+        pending = disk.hidden.union(gfid for gfid, at in disk.due.items() if at <= now)
+        if work.pending - pending or (can_heal and pending != work.pending):
+            work.pause_s, work.pass_at = FIRST_S, min(work.pass_at, now + FIRST_S)
+        work.pending = pending
+        if not can_heal:
+            work.progress, work.stalled, work.read_at = Progress(), "", now
+        elif now >= work.read_at + INTERVAL_S:
+            with contextlib.suppress(OSError):  # Health reports a disk that fails or hangs.
+                await self._count_pass(volume, number, brick, work)
+            if len(work.progress.passes) > len(work.progress.stalled):
+                work.pass_at = now
+        if now >= work.pass_at:
+            if await passes.start_here(self._context, volume, number):
+                work.launched_at = time.monotonic()
+            work.pause_s = min(2 * work.pause_s, RETRY_S if can_heal else BLOCKED_S)
+            work.pass_at = time.monotonic() + work.pause_s
+        return min(work.pass_at, work.read_at + INTERVAL_S)
+
+    async def _count_pass(
+        self, volume: model.Volume, number: int, brick: model.Brick, work: Work
+    ) -> None:
+        """Read the index, and count a pass against the entries that have survived it."""
+        since, work.read_at = work.read_at, time.monotonic()
+        dispersed = volume.kind == "disperse"
+        passed = work.launched_at > since and (dispersed or await self._is_idle(volume, number))
+        pid = self._context.processes.status(brick.path).pid
+        async with asyncio.timeout(DISK_S):
+            reading = await asyncio.to_thread(stalled_files.read, volume, brick, pid)
+            survivors = reading.files.keys() & work.progress.reading.files.keys()
+            work.progress = heal_progress.advance(
+                work.progress, reading, passed=passed, sequential=dispersed
+            )
+            await marking.mark_unrecorded(self._context, volume, brick, survivors)
+            gfids = work.progress.stalled
+            work.stalled = await asyncio.to_thread(stalled_files.names, brick.path, gfids)
+
+    async def _is_idle(self, volume: model.Volume, number: int) -> bool:
+        """Return whether all self-heal daemons of a replica set have finished their passes."""
+        bricks = volume.subvols[number].bricks
+        peers = sorted({brick.peer_id for brick in bricks})
+        replies = await HEAL_STATISTICS.send(self._context, volume, Nothing(), peers=peers)
+        found = replies.merged()
+        crawls = (crawl for b in bricks for crawl in found.get(b.id, {}).get("crawls", ()))
+        return not replies.failures and all(crawl["in-progress"] != "1" for crawl in crawls)
