@@ -39,6 +39,10 @@ def main(arguments: list[str] | None = None) -> int:
         from gd2raft.gluster.glusterd_files.removal import main as remove_glusterd_files
 
         return remove_glusterd_files(arguments[1:])
+    if arguments[:1] == ["prepare-removal"]:
+        from gd2raft.recovery.removal import main as prepare_removal
+
+        return prepare_removal(arguments[1:])
     in_container = arguments[:1] == ["container"]
     try:
         config, warnings = load(arguments[1:] if in_container else arguments)

@@ -9,9 +9,11 @@ GLUSTERFS = {"glusterfsd": "glusterfs-server", "mount.glusterfs": "glusterfs-cli
 FOR_FIRST_TIER = {**GLUSTERFS, "git": "git", "kill": "procps"}
 FOR_PACKAGING = {"git": "git", "strip": "binutils"}
 FOR_RPM = {"rpmbuild": "rpm"}
+FOR_SIGNING = {"gpg": "gpg", "gpg-agent": "gpg-agent"}
 FOR_SYSTEM_TIER = {
     **FOR_FIRST_TIER,
     **FOR_PACKAGING,
+    **FOR_SIGNING,
     "getfattr": "attr",
     "ip": "iproute2",
     "nft": "nftables",

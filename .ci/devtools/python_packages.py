@@ -30,6 +30,7 @@ STAMP = "gd2raft-setup.stamp"  # In each environment. It records the checkout th
 DOWNLOADS = TOOLS / "downloads"  # The packages in .venv. docs/deploy/package/bundle.py reads them.
 ZCBOR_LOCK = ROOT / "docs" / "rpc" / "codegen" / "zcbor.lock"
 ANSIBLE, ANSIBLE_LOCK = TOOLS / "ansible", ROOT / "docs" / "deploy" / "requirements.lock"
+AUDIT, AUDIT_LOCK = TOOLS / "audit", ROOT / "docs" / "deploy" / "package" / "audit.lock"
 SOURCES = ("gd2raft", "cli", "volgen")
 SYSTEM_PYTHON = Path("/usr/bin/python3")
 # These packages build our editable install and the dependencies that have no wheel. They are
@@ -232,12 +233,12 @@ def compile_sources() -> None:
     run(PYTHON, "-m", "compileall", "-q", *SOURCES)
 
 
-def ensure_ansible() -> None:
-    """Install the locked ansible-core and ansible-lint into a separate environment."""
-    stamp, want = ANSIBLE / "stamp", digest(str(ROOT).encode(), ANSIBLE_LOCK.read_bytes())
+def ensure_tool(venv: Path, lock: Path) -> None:
+    """Install a locked tool, such as Ansible, into a separate environment."""
+    stamp, want = venv / "stamp", digest(str(ROOT).encode(), lock.read_bytes())
     if stamp.exists() and stamp.read_text() == want:
         return
-    say("installing the locked Ansible into .dev/ansible (once)")
-    make_venv(ANSIBLE)
-    pip(ANSIBLE, "install", "--require-hashes", "-r", ANSIBLE_LOCK)
+    say(f"installing {lock.relative_to(ROOT)} into {venv.relative_to(ROOT)} (once)")
+    make_venv(venv)
+    pip(venv, "install", "--require-hashes", "-r", lock)
     stamp.write_text(want)

@@ -20,6 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "docs/deploy/package"))
 
 import bundle  # noqa: E402
+import documents  # noqa: E402
 import manual  # noqa: E402
 
 FILES = manual.files()
@@ -123,7 +124,8 @@ def test_the_wheel_has_all_package_files_and_the_system_files(tmp_path: Path) ->
     listing = ["git", "ls-files", "gd2raft", "cli/gd2cli", "volgen/gd2volgen"]
     files = subprocess.check_output(listing, cwd=ROOT, text=True).splitlines()
     assert {re.sub("^(cli|volgen)/", "", file) for file in files} <= names
-    for wanted in ("systemd/system/gd2raft.service", "logrotate.d/gd2raft", *FILES):
+    manual_files = [f"/{documents.INSTALLED}/{path}" for path in documents.files()]
+    for wanted in ("systemd/system/gd2raft.service", "logrotate.d/gd2raft", *FILES, *manual_files):
         assert any(name.endswith(wanted) for name in names), wanted
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +19,7 @@ NEWER = "9.0.0"
 INSTALL = "apt-get install --yes --no-install-recommends"
 """Without a terminal, so a question would end it."""
 GLUSTERD_STATE = "find /var/lib/glusterd -type f | sort | xargs sha256sum"
+SERVES = "still serves these volumes: v"
 AT_SHUTDOWN = "systemctl is-active gd2raft-shutdown"
 
 
@@ -65,6 +67,29 @@ def test_a_kubernetes_node_runs_only_the_driver(machine: SystemdMachine) -> None
     without_a_daemon(machine, f"systemctl mask gd2raft && {install}", install, "dpkg -r gd2raft")
 
 
+@pytest.mark.long
+def test_the_export_that_a_purge_keeps_brings_the_volume_back(machine: SystemdMachine) -> None:
+    install, purge = "dpkg --install ./now.deb", "dpkg --purge gd2raft"
+    machine.done(install)
+    assert "gd2raft: " not in machine.done(purge), "a pool without volumes needs no export"
+    machine.done(f"! test -e /var/lib/gd2raft && ! test -e /var/backups/gd2raft && {install}")
+    machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v && mkdir /srv/v")
+    mount = "mount -t glusterfs peer1:/v /srv/v"
+    machine.done(f"{mount} && echo text > /srv/v/file && umount /srv/v")
+
+    machine.done("dpkg --remove gd2raft && touch /var/lib/gd2raft/raft/*/*")
+    assert "were not deleted. Delete them" in machine.done(purge), (
+        "the log is newer than the export"
+    )
+    machine.done(f"{install} && gd2 volume info v && {purge} && kill $({BRICKS})")
+
+    machine.done(f"{install} && systemctl stop gd2raft && mv /var/lib/gd2raft /var/lib/unused")
+    machine.done("gd2 cluster restore /var/backups/gd2raft/*.export as peer1")
+    machine.done("systemctl start gd2raft")
+    until(lambda: machine.type(mount).code == 0, "the volume can be mounted", WAIT_S)
+    assert machine.done("cat /srv/v/file && umount /srv/v") == "text"
+
+
 def test_the_package_spares_its_own_volumes_and_those_of_glusterd(
     package: Path, machine: SystemdMachine
 ) -> None:
@@ -81,7 +106,9 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     assert "/usr/lib/gd2raft/bin/gd2raft stop-processes" in machine.done(
         "systemctl cat gd2raft-shutdown"
     )
-    machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
+    created = machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
+    (page,) = re.findall(r"/\S+\.md", created)
+    machine.done(f"cmp {page} {ROOT}/docs/operate/guarantees.md")
     line = "localhost:/v /srv/v glusterfs _netdev,x-systemd.requires=glusterd.service 0 0"
     machine.done(f"mkdir /srv/v && echo '{line}' >> /etc/fstab && systemctl daemon-reload")
     machine.done("systemctl start srv-v.mount && echo text > /srv/v/file")
@@ -97,7 +124,7 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     goes_on()
 
     until(lambda: "/vols/v\n" in machine.done(LINKS) + "\n", "the volume has its link", WAIT_S)
-    machine.done("apt-get remove --yes gd2raft")
+    assert SERVES in machine.done("apt-get remove --yes gd2raft")
     assert machine.done(LINKS) == ""
     assert machine.type("command -v gd2").code != 0
     assert "gd2raft" not in machine.type("systemctl cat glusterd").out, "it has its name again"
@@ -109,7 +136,10 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     assert "1 volume (1 started)" in machine.done("gd2 health")
     goes_on()
 
-    machine.done("apt-get purge --yes gd2raft")
+    purged = machine.done("apt-get purge --yes gd2raft")
+    export = machine.done("ls /var/backups/gd2raft/*")
+    assert SERVES in purged and f"kept in {export}." in purged
+    assert machine.done(f"stat -c %a {export}") == "600"
     assert machine.done(LINKS) == ""
     goes_on()
     left = "ls -d /usr/lib/gd2raft /var/lib/gd2raft /var/log/gd2raft /etc/gd2raft 2> /dev/null"

@@ -104,7 +104,7 @@ def test_an_upgrade_and_the_removal_leave_bricks_running(machine: SystemdMachine
     assert machine.done(DAEMON) not in ("0", daemon)
     assert_serving(machine, brick)
 
-    machine.done(REMOVE)
+    assert "still serves these volumes: v\n" in machine.done(REMOVE)
     assert (machine.done(DAEMON), machine.done(LINKS)) == ("0", "")
     assert machine.done("find /etc/systemd/system -lname '*gd2raft*'") == ""
     assert not machine.path("/usr/lib/gd2raft").exists()

@@ -30,6 +30,7 @@ COMMANDS = (
     "release",
     "bundle",
     "package",
+    "audit",
     "ansible",
     "clean",
     "lock",

@@ -6,6 +6,7 @@ every fault, and bench/integrity/limits.py defines the ones that the benchmark m
 
 from __future__ import annotations
 
+PAGE = "/usr/share/doc/gd2raft/docs/operate/guarantees.md"
 MIGRATION = (
     "A rename, a truncation or a change of attributes can be undone while the file is being moved.",
     "A record that is appended while the file is being moved can be written twice.",
@@ -30,5 +31,5 @@ def of_volume_type(volume_type: str) -> tuple[str, ...]:
 
 def note(faults: tuple[str, ...]) -> str:
     """Return the lines to append to a command's output."""
-    heading = "\nnote: GlusterFS has these limits (see docs/operate/guarantees.md in the manual):"
+    heading = f"\nnote: GlusterFS has these limits (see {PAGE}):"
     return "\n  ".join((heading, *faults))

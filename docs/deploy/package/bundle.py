@@ -77,8 +77,13 @@ def locked(names: set[str]) -> str:
     )
 
 
+def bundled_requirements() -> str:
+    """Return the lock file's entries for everything that the bundle and the packages contain."""
+    return locked(needed("gd2raft", set(), "csi"))
+
+
 def dependencies() -> list[Path]:
-    requirements = locked(needed("gd2raft", set(), "csi"))
+    requirements = bundled_requirements()
     directory = (
         KEPT / hashlib.sha256(f"{sys.version_info[:2]} {requirements}".encode()).hexdigest()[:16]
     )

@@ -23,7 +23,9 @@ import zipfile
 from collections.abc import Callable
 from pathlib import Path
 
+import bill_of_materials
 import bundle
+import documents
 from packaging.tags import Tag, compatible_tags, cpython_tags, platform_tags
 from packaging.utils import parse_wheel_filename
 
@@ -115,8 +117,7 @@ def lay_out(root: Path, own: Path, here: list[Path]) -> None:
     )
     programs(root)
     files_of_the_machine(root, own)
-    changes = packed((bundle.ROOT / "CHANGELOG.md").read_bytes())
-    write(root / "usr/share/doc/gd2raft/CHANGELOG.md.gz", changes)
+    write(root / documents.INSTALLED / "libraries.cdx.json", bill_of_materials.document(here))
 
 
 def programs(root: Path) -> None:
@@ -134,13 +135,15 @@ def programs(root: Path) -> None:
 
 
 def files_of_the_machine(root: Path, own: Path) -> None:
-    """Install the units, the man pages, shell completion and the logrotate file."""
+    """Install the units, the manual, the man pages, shell completion and the logrotate file."""
     with zipfile.ZipFile(own) as archive:
         for member in archive.namelist():
             if (found := OWN_FILES.fullmatch(member)) is None:
                 continue
             path = found[1].replace("usr/local/", "usr/")
-            data = archive.read(member).replace(b"/opt/gd2raft/bin/", f"/{HOME}/bin/".encode())
+            data = archive.read(member)
+            if not path.startswith(documents.INSTALLED):
+                data = data.replace(b"/opt/gd2raft/bin/", f"/{HOME}/bin/".encode())
             if path.startswith("usr/share/man/"):
                 path, data = f"{path}.gz", packed(data)
             write(root / path, data)
@@ -194,6 +197,7 @@ def run_builder(build: Callable[[Path, list[Path], Path | None], Path], words: l
     """Call `build` with our wheel, the wheels of the dependencies, and the file named in `words`."""
     if len(words) > 1 or words[:1] == ["--help"]:
         raise SystemExit("usage: ./dev package [FILE]")
+    os.umask(0o022)  # The modes of the control files must not depend on the builder.
     with bundle.alone():
         own = bundle.own_wheel(bundle.ROOT / ".dev" / "wheel")
         made = build(own, bundle.dependencies(), Path(words[0]).absolute() if words else None)

@@ -112,7 +112,7 @@ def daemon_page() -> str:
         "Each configuration key can be set in FILE, which is in TOML format, or as a "
         "command-line flag. A flag overrides the file."
     )
-    also = "gd2(1), glusterfsd(8). See the gd2raft manual for full documentation."
+    also = "gd2(1), glusterfsd(8). The manual begins at /usr/share/doc/gd2raft/README.md."
     return page(
         "gd2raft", 8, config.parser().description or "", "gd2raft [--config FILE] [--KEY VALUE "
         "...]",

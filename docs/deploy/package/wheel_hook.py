@@ -1,5 +1,5 @@
 """A hatchling build hook that adds the system files to the wheel, under share/gd2raft/root/. The
-installer copies that directory, with man pages, shell completion and systemd units, to /.
+installer copies that directory, with the manual, man pages, shell completion and units, to /.
 
 An editable installation omits these files, because it is for developers who change the commands.
 """
@@ -22,8 +22,12 @@ class SharedFiles(BuildHookInterface[Any]):
             return
         root = Path(self.root)
         sys.path[:0] = [str(root), str(root / "cli"), str(root / "docs/deploy/package")]
+        import documents
         import manual
 
+        for file in documents.files():
+            target = f"share/gd2raft/root/{documents.INSTALLED}/{file}"
+            build_data["shared_data"][str(root / file)] = target
         self.staging = Path(tempfile.mkdtemp(prefix="gd2-share-"))
         for path, text in manual.files().items():
             made = self.staging / path

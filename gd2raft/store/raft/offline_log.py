@@ -89,6 +89,13 @@ def read_file(path: Path) -> Salvaged:
     )
 
 
+def export(found: Salvaged) -> bytes:
+    """Return the state as a file that `read_file` accepts."""
+    config = Config(0, found.voters)
+    meta = snapshot.make_meta(found.pool, found.index, found.term, config, found.frozen)
+    return b"".join(snapshot.encode(meta, found.frozen))
+
+
 def changed(frozen: Frozen, change: Callable[[KeyValueState], Operation]) -> Frozen:
     """Return the state after one more operation, with its revision advanced by REVISION_LEAP."""
     state = KeyValueState.thaw(frozen)

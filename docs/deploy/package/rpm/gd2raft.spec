@@ -88,6 +88,7 @@ if [ "$1" = 0 ]; then
     if [ -d /run/systemd/system ]; then systemctl stop %{units} || :; fi
     # This also removes the alias glusterd.service, so the name refers to glusterd again.
     systemctl --quiet --no-reload disable %{units} || :
+    %{home}/bin/gd2raft prepare-removal || :
     %{home}/bin/gd2raft remove-glusterd-files || :
 fi
 find %{home} -path '*/__pycache__*' -delete || :

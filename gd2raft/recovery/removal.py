@@ -1,0 +1,73 @@
+"""`gd2raft prepare-removal`: names the volumes that this machine serves, and exports the pool.
+
+The packages and the bundle run this command after they have stopped the daemon. A purge can come
+much later, when the program is gone, so its script relies on the two files that are written here.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+
+from gd2raft.config import ConfigError, of_daemon
+from gd2raft.core import model
+from gd2raft.core.kv import Items
+from gd2raft.core.wording import listed
+from gd2raft.durable_files import write_durably
+from gd2raft.peers import identity as identities
+from gd2raft.recovery import recover
+from gd2raft.store.raft import offline_log
+from gd2raft.store.raft.errors import StorageError
+
+EXPORT, VOLUMES = "removal.export", "removal.volumes"
+"""Files in the state directory. VOLUMES is written last, and allows a purge to delete the state."""
+NAMED_MAX = 20
+DESCRIPTION = (
+    f"Name the volumes that this machine still serves, and export the pool to {EXPORT} in the "
+    "state directory if it has volumes. Stop the daemon first."
+)
+
+
+def main(arguments: list[str]) -> int:
+    """Return 0 if the state was read and exported, or if there is none. Return 1 otherwise."""
+    parser = argparse.ArgumentParser("gd2raft prepare-removal", description=DESCRIPTION)
+    parser.add_argument("--config", default="", metavar="FILE", help="the configuration file")
+    file = parser.parse_args(arguments).config
+    try:
+        state = of_daemon(file).state
+        served = prepare(state) if (state / identities.FILE).exists() else []
+    except (
+        ConfigError,
+        recover.RecoveryRefused,
+        identities.IdentityError,
+        StorageError,
+        OSError,
+    ) as error:
+        print(
+            "gd2raft: this machine may still serve volumes, but the pool's configuration cannot "
+            f"be read or exported here: {error}",
+            file=sys.stderr,
+        )
+        return 1
+    if served:
+        print(
+            f"gd2raft: this machine still serves these volumes: {listed(served, NAMED_MAX)}\n"
+            "gd2raft: Their bricks keep running until the machine shuts down, and will not start "
+            "again unless gd2raft is reinstalled."
+        )
+    return 0
+
+
+def prepare(state: Path) -> list[str]:
+    """Write the two files, and return the started volumes that have a brick on this peer."""
+    with recover.stopped(state):
+        for name in (VOLUMES, EXPORT):
+            (state / name).unlink(missing_ok=True)
+        identity, found = recover.look(state)
+        volumes = list(model.View(Items(found.frozen.items)).volumes())
+        if volumes:
+            write_durably(state / EXPORT, offline_log.export(found))
+        own = [volume for volume in volumes if identity.peer_id in volume.peer_ids()]
+        write_durably(state / VOLUMES, listed([each.name for each in own], NAMED_MAX).encode())
+    return [volume.name for volume in own if volume.state is model.VolumeState.STARTED]

@@ -1,0 +1,184 @@
+"""What accompanies the packages: the manual, the list of libraries, checksums and the audit."""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from importlib.metadata import version
+from pathlib import Path
+
+import pytest
+
+from gd2raft.core.findings import catalog
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "docs/deploy/package"))
+
+import bundle  # noqa: E402
+import checksums  # noqa: E402
+import documents  # noqa: E402
+
+INSTALLED = set(documents.files())
+LOCKED = dict(re.findall(r"^([\w.-]+)==(\S+)", bundle.bundled_requirements(), re.M))
+DEADLINE_S = 280.0
+
+
+def run(*words: str | Path, cwd: Path = ROOT, **variables: str) -> subprocess.CompletedProcess[str]:
+    env = os.environ | variables
+    return subprocess.run(
+        words, cwd=cwd, env=env, capture_output=True, text=True, timeout=DEADLINE_S
+    )
+
+
+@pytest.mark.fast
+def test_the_links_of_the_administrators_pages_work_in_the_installed_manual() -> None:
+    """Only links to source code need a checkout."""
+    for_developers = re.compile(r"bench/|docs/(design/|rpc|porting|contributing|releasing|bench)")
+    pages = [p for p in INSTALLED if p.suffix == ".md" and not for_developers.match(str(p))]
+    present = INSTALLED | {parent for path in INSTALLED for parent in path.parents}
+    broken = [
+        f"{page}: {target}"
+        for page in pages
+        for target in re.findall(r"\]\((?!https?:)([^)#]+)", (ROOT / page).read_text())
+        if Path(os.path.normpath(page.parent / target)) not in present and target[-3:] != ".py"
+    ]
+    assert len(pages) > 100 and broken == []
+    assert Path("docs/deploy/kubernetes/driver.yaml") in INSTALLED
+
+
+def messages(source: str) -> Iterator[str]:
+    """Yield the string literals of a module, except its docstrings."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    return (str(n.value) for n in nodes if isinstance(n, ast.Constant) and n not in docstrings)
+
+
+@pytest.mark.fast
+def test_messages_name_pages_by_their_installed_paths() -> None:
+    sources = (p.read_text() for name in ("gd2raft", "cli") for p in (ROOT / name).rglob("*.py"))
+    texts = [text for source in sources if "docs/" in source for text in messages(source)]
+    texts += [code.do for code in catalog().values()]
+    texts.append((ROOT / "docs/deploy/package/debian/postrm").read_text())
+    # The links in a code's meaning are for the reference. The REST API removes them.
+    named = {path for text in texts for path in re.findall(r"[\w./-]*docs/[\w./-]+\.md", text)}
+    named |= {code.name for code in catalog().values() if ".md" in code.do and "](" in code.do}
+    assert len(named) >= 3
+    assert named - {f"/{documents.INSTALLED}/{path}" for path in INSTALLED} == set()
+
+
+@pytest.fixture
+def keyring(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """A new key in its own directory, whose path is short enough for the agent's sockets."""
+    with tempfile.TemporaryDirectory(prefix="gd2-gpg-") as home:
+        monkeypatch.setenv("GNUPGHOME", home)
+        try:
+            made = run("gpg", "--batch", "--passphrase=", "--quick-generate-key", "test", "ed25519")
+            assert made.returncode == 0, made.stderr
+            yield "test"
+        finally:
+            run("gpgconf", "--kill", "gpg-agent")
+
+
+@pytest.mark.system
+def test_the_signed_checksums_cover_the_packages_and_the_list_of_libraries(
+    tmp_path: Path, keyring: str
+) -> None:
+    package = tmp_path / f"gd2raft_{version('gd2raft')}_amd64.deb"
+    for file in (package, tmp_path / "gd2raft_0.9.0_amd64.deb"):
+        file.write_text(file.name)
+    verify = ("gpg", "--verify", checksums.SIGNATURE, checksums.SUMS)
+    with bundle.alone():
+        wheels = bundle.dependencies()
+    listing, listed = checksums.write(tmp_path, wheels, keyring)
+    assert listed == package.name
+    libraries = json.loads((tmp_path / listing).read_text())["components"]
+    assert {each["name"]: each["version"] for each in libraries} == LOCKED
+    assert run(*verify, cwd=tmp_path).returncode == 0
+    assert run("sha256sum", "--check", checksums.SUMS, cwd=tmp_path).returncode == 0
+    package.write_text("changed")
+    assert run("sha256sum", "--check", checksums.SUMS, cwd=tmp_path).returncode == 1
+
+    checksums.write(tmp_path, wheels)
+    assert not (tmp_path / checksums.SIGNATURE).exists(), "the old signature is removed"
+    refused = run(ROOT / "dev", "package", "--sign", "nobody")
+    assert refused.returncode == 1 and "has no secret key nobody" in refused.stderr
+
+
+class Database(BaseHTTPRequestHandler):
+    """Answers as OSV does. The path selects the answer."""
+
+    asked: dict[str, str] = {}
+
+    def do_POST(self) -> None:
+        query = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.asked[query["package"]["name"]] = query["version"]
+        ranges = [{"type": "ECOSYSTEM", "events": [{"introduced": "0"}, {"fixed": "99.0"}]}]
+        fault = {"id": "TEST-1", "affected": [{"package": query["package"], "ranges": ranges}]}
+        affected = self.path == "/vulnerable" and query["package"]["name"] == "jinja2"
+        body = json.dumps({"vulns": [fault]} if affected else {})
+        self.send_response(503 if self.path == "/failing" else 200)
+        self.end_headers()
+        self.wfile.write(b"<p>Log in first" if self.path == "/portal" else body.encode())
+
+    def log_message(self, format: str, *arguments: object) -> None:
+        pass
+
+
+@pytest.fixture
+def database() -> Iterator[str]:
+    with HTTPServer(("127.0.0.1", 0), Database) as server:
+        threading.Thread(target=server.serve_forever).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def audit(url: str) -> subprocess.CompletedProcess[str]:
+    return run(ROOT / "dev", "audit", "--database", url, no_proxy="127.0.0.1")
+
+
+@pytest.mark.system
+def test_the_audit_tells_clean_and_vulnerable_and_unchecked_apart(database: str) -> None:
+    clean = audit(f"{database}/clean")
+    assert clean.returncode == 0 and f"affect 0 of {len(LOCKED)}" in clean.stdout, clean.stderr
+    assert Database.asked == LOCKED
+    found = audit(f"{database}/vulnerable")
+    assert found.returncode == 1
+    assert f"jinja2 {LOCKED['jinja2']}: TEST-1, fixed in 99.0" in found.stdout
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        refusing = f"http://127.0.0.1:{closed.getsockname()[1]}/"
+        for url in (refusing, f"{database}/failing", f"{database}/portal"):
+            failed = audit(url)
+            assert (failed.returncode, failed.stdout) == (3, "")
+            assert "NOTHING WAS CHECKED" in failed.stderr and url in failed.stderr
+            assert "Traceback" not in failed.stderr
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_two_checkouts_build_the_same_debian_package(tmp_path: Path) -> None:
+    """The copy has other times, modes and paths, and builds its own wheels."""
+    first = run(ROOT / "dev", "package", tmp_path / "first.deb")
+    assert first.returncode == 0, first.stderr
+    copy = tmp_path / "another checkout"
+    listing = run("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").stdout
+    for name in filter(None, listing.split("\0")):
+        (copy / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(ROOT / name, copy / name)
+    shutil.copytree(bundle.DOWNLOADS, copy / ".dev/downloads")
+    build = 'umask 077 && exec "$0" docs/deploy/package/debian.py ../second.deb'
+    repository = run("git", "rev-parse", "--absolute-git-dir").stdout.strip()
+    second = run("sh", "-c", build, sys.executable, cwd=copy, GIT_DIR=repository, TZ="XXX-9")
+    assert second.returncode == 0, second.stderr
+    compared = run("cmp", "first.deb", "second.deb", cwd=tmp_path)
+    assert compared.returncode == 0, compared.stdout
