@@ -332,6 +332,9 @@ ALONE = {
 }
 """Top-level commands that have no subcommands."""
 
+EVERYDAY = ("status", "health", "volume", "peer", "snapshot", "apply", "events")
+"""The commands that `gd2 --help` lists first."""
+
 ABBREVIATIONS = {
     "a": "apply",
     "c": "cluster",
@@ -497,6 +500,12 @@ class LazyGroup(click.Group):
         meant += [name for name in options if name == f"--{given}"]
         return f"did you mean {meant[0]!r}?" if meant else suggestion(given, names)
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([*self.choices().items(), *self.others().items()])
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands before the options, and the everyday commands before the others."""
+        commands = self.choices() | self.others()
+        first = {} if self.branch else {name: commands.pop(name) for name in EVERYDAY}
+        for title, rows in (("Everyday commands", first), ("Commands", commands)):
+            if rows:
+                with formatter.section(title):
+                    formatter.write_dl(list(rows.items()))
+        click.Command.format_options(self, ctx, formatter)

@@ -75,7 +75,9 @@ KINDS: Mapping[str, Kind] = {
     "CERTIFICATE_RENEWED": Kind(
         _I, "the certificate of volume {volume} on peer {peer} was renewed"
     ),
-    "HEAL_PENDING": Kind(_W, "brick {peer}:{brick} of volume {volume} has files that need healing"),
+    "HEAL_PENDING": Kind(
+        _W, "brick {peer}:{brick} of volume {volume} has changes that another brick lacks"
+    ),
     "HEAL_DONE": Kind(_I, "self-heal finished on brick {peer}:{brick} of volume {volume}"),
     "VOLUME_REBALANCE_COMPLETE": Kind(_I, "the {kind} of volume {volume} is complete"),
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),
@@ -221,11 +223,14 @@ def _plain(event: Event) -> str:
     'volume set v1: options a=b'
     >>> _plain(Event(name="VOLUME_START_FAILED", at=0.0, volume="v1"))
     'volume start v1 failed'
+    >>> _plain(Event(name="PEER_EDIT", at=0.0, data={"host": "node1", "uuid": "cc990bb2"}))
+    'peer edit node1'
     """
     failed = " failed" if event.name.endswith("_FAILED") else ""
     words = event.name.removesuffix("_FAILED").lower().replace("_", " ")
     subject = event.volume or event.data.get("host", "")
-    more = [f"{key} {value}" for key, value in event.data.items() if value and value != subject]
+    data = {key: value for key, value in event.data.items() if key != "uuid"}
+    more = [f"{key} {value}" for key, value in data.items() if value and value != subject]
     return f"{words} {subject}".rstrip() + failed + (f": {', '.join(more)}" if more else "")
 
 

@@ -59,7 +59,8 @@ def test_json_has_the_findings_and_notices_that_do_not_fit_a_screen(gd2, peer, h
 def test_notices_of_a_healthy_pool_go_to_standard_error(gd2, peer):
     notice = finding("PLAIN_HTTP", "it is open", severity="info")
     peer.answers["GET /v1/health"] = (200, health_of(notice) | {"healthy": True})
-    result = gd2("health", "--check", peers=peer)
+    assert not gd2("health", "--check", peers=peer).err
+    result = gd2("health", peers=peer)
     assert (result.code, result.out) == (0, "healthy: 2 peers, 1 volume (1 started)\n")
     assert result.err == "notice PLAIN_HTTP: it is open\n  fix PLAIN_HTTP\n"
     assert not gd2("health", "--json", peers=peer).err

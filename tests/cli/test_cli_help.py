@@ -34,3 +34,9 @@ def test_help_has_options_and_examples(path: tuple[str, ...], gd2: Cli) -> None:
         at = line.index(path[-1])
         assert program == "gd2"
         parse(spec.grammar, line[at + 1 :])
+
+
+def test_the_everyday_commands_come_first_and_the_options_last(gd2):
+    text = gd2("--help").out
+    places = [text.index(f"\n  {name} ") for name in ("status", "health", "georep", "--endpoints")]
+    assert places == sorted(places)

@@ -10,6 +10,9 @@ from cli_kit import (
     peer_info,
 )
 
+from gd2cli.commands.peer_commands import peer_table
+from gd2cli.output.tables import Paint
+
 
 def test_peer_status_of_a_thousand_peers_fits_a_screen_and_lists_offline_peers_first(gd2, peer):
     peer.answers["GET /v1/peers"] = (
@@ -123,3 +126,11 @@ def test_peers_are_sorted_in_natural_order_with_offline_peers_first(gd2, peer):
         assert (
             " ".join(row[0] for row in rows if len(row) > 1 and row[1].startswith("node")) == order
         )
+
+
+def test_a_narrow_terminal_gets_one_line_for_each_peer_and_no_ids():
+    peers = [peer_info(f"{n}" * 36, name=f"node{n}.example.com") for n in (1, 2)]
+    narrow = peer_table(peers, Paint(False, 80)).splitlines()
+    assert [line.split()[0] for line in narrow] == ["Name", *(peer["name"] for peer in peers)]
+    for shown, columns in ((peers, None), (peers, 200), (peers[:1], 80)):
+        assert "1" * 36 in peer_table(shown, Paint(False, columns))

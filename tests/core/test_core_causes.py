@@ -220,3 +220,14 @@ def test_each_code_is_defined_once_and_its_causes_exist_and_form_no_cycle() -> N
 
 def test_a_volume_is_degraded_before_the_peers_have_stored_the_heal_of_an_emptied_brick() -> None:
     assert entries(look(new_sources={"ap1", "ap3"})) == {"VOLUME_DEGRADED a": []}
+
+
+def test_a_pending_heal_names_the_brick_that_is_behind() -> None:
+    def texts(found: list[Finding]) -> list[str]:
+        return [finding.what for finding in found if finding.code == "HEAL_PENDING"]
+
+    behind = [f"volume a: brick node2:/a needs healing from node{n}" for n in (1, 3)]
+    assert texts(look(*HEALS)) == behind
+    assert texts(look(HEALS[0], online={"p1", "p3"})) == behind[:1]
+    everywhere = texts(look(*HEALS, on("p2", "HEAL_PENDING")))
+    assert everywhere[0] == "volume a: brick node1:/a has files that need healing"

@@ -29,7 +29,8 @@ def health(session: Session, words: Parsed) -> None:
         return
     answer = session.get("health")
     session.show(answer, lambda shown: whole_text(shown, session.paint))
-    if answer.data["healthy"] and session.settings.output not in ("json", "yaml"):
+    quiet = words.flag("check") or session.settings.output in ("json", "yaml")
+    if answer.data["healthy"] and not quiet:  # cron sends mail for any output on stderr.
         print_notices(answer.data["findings"])
     if not answer.data["healthy"] and words.flag("check"):
         raise Problem(
@@ -111,7 +112,8 @@ COMMANDS = {
             ),
         ),
         "Show problems with peers and volumes, when they began, and how to fix them.\n\n"
-        "With --check, the exit code is 1 if the pool is not healthy.\n\n"
+        "With --check, the exit code is 1 if the pool is not healthy, and the notices of a healthy "
+        "pool are left out.\n\n"
         "Use mute to exclude a code from the health status, either for a duration such as 30m, "
         "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.",
         health,

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from gd2cli.output.progress import LINE_EVERY_S
 from gd2cli.output.tables import Paint
 from gd2cli.problems import Problem, clean
 from gd2cli.spec import Spec
@@ -49,13 +50,9 @@ def verdict_text(peers: str, verdict: dict[str, Any], paint: Paint) -> str:
     answer = paint("good", "yes") if verdict["ok"] else paint("bad", "no")
     lines = [f"ok to stop {peers}: {answer}"]
     for obstacle in verdict["obstacles"]:
-        prospect = (
-            "This is temporary, so try again later."
-            if obstacle["waiting-helps"]
-            else "Waiting will not help."
-        )
+        prospect = "This is temporary, so try again later. " if obstacle["waiting-helps"] else ""
         label = "warning: " if obstacle["acceptable"] else ""
-        lines += [f"  {label}{clean(obstacle['what'])}", f"    {prospect} {clean(obstacle['do'])}"]
+        lines += [f"  {label}{clean(obstacle['what'])}", f"    {prospect}{clean(obstacle['do'])}"]
     for warning in verdict["warnings"]:
         lines.append(
             f"  {'accepted' if warning['acceptable'] else 'note'}: {clean(warning['what'])}"
@@ -168,17 +165,22 @@ def _verdicts(
 
 
 def _poll(get: Callable[[], Response], field: str, deadline: float) -> Iterator[Response]:
-    """Yield answers until the deadline, at least one. Print each change of `field` to stderr."""
+    """Yield answers until the deadline, at least one.
+
+    What is new in `field` is printed to stderr, at most every LINE_EVERY_S.
+    """
     shown: list[str] = []
-    interval_s = POLL_S
+    interval_s, quiet_until = POLL_S, 0.0
     while True:
         yield (answer := get())
         if time.monotonic() >= deadline:
             return
         lines = _shortened([clean(item["what"]) for item in answer.data[field]])
-        for line in (line for line in lines if line not in shown):
-            print(f"waiting: {line}", file=sys.stderr, flush=True)
-        shown = lines
+        if time.monotonic() >= quiet_until:
+            for line in (line for line in lines if line not in shown):
+                print(f"waiting: {line}", file=sys.stderr, flush=True)
+                quiet_until = time.monotonic() + LINE_EVERY_S
+            shown = lines
         time.sleep(interval_s)
         interval_s = min(POLL_MAX_S, interval_s * 1.1)
 

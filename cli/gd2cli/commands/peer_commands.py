@@ -247,7 +247,11 @@ def peer_table(peers: list[dict[str, Any]], paint: Paint, *, stale: bool = False
         ]
         for p in peers
     ]
-    return table(["UUID", "Name", "Address", "State", "Zone"], rows, paint, title=1)
+    heads = ["UUID", "Name", "Address", "State", "Zone"]
+    text = table(heads, rows, paint, title=1)
+    if len(peers) > 1 and text.count("\n") > len(peers):  # The terminal is too narrow for the ids.
+        return table(heads[1:], [row[1:] for row in rows], paint)
+    return text
 
 
 def by_name(peer: dict[str, Any]) -> list[str | int]:

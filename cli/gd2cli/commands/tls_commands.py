@@ -173,8 +173,8 @@ def certificate(session: Session, words: Parsed) -> None:
         {"name": name, "folder": str(directory)},
         lambda _: (
             f"{', '.join(FILES.values())} were written to {directory}. Copy them to GlusterFS's "
-            f"certificate directory on {name},\nwhich is /usr/lib/ssl on Debian 12 and /etc/ssl "
-            "on Debian 13 (use both if in doubt).\nMake them readable only by root."
+            f"certificate directory on {name},\nwhich is /usr/lib/ssl on Debian 12, /etc/ssl "
+            "on Debian 13, and usually /etc/pki/tls on RHEL\n(use all if in doubt). Make them readable only by root."
         ),
     )
 

@@ -16,6 +16,8 @@ from gd2raft.core.users import USERS
 from gd2raft.core.wording import listed
 
 BRICKS_NAMED = 20
+Place = tuple[str, str, str]
+"""A brick's peer id, the host name that it was created with, and its path."""
 LABELS: Mapping[str, str] = {"volume": "of-volume", "peerid": "peer"}
 """Request fields that events show under another name.
 
@@ -105,7 +107,7 @@ def _of_volume(view: model.View, change: Change) -> dict[str, str]:
     if old is not None:
         found["options"] = _options(old.options, _dict(new, "options"))
         found["step"] = _tls_step(view, old, new)
-    before = {b.id: (b.peer_id, b.path) for b in old.bricks()} if old is not None else {}
+    before = {b.id: (b.peer_id, b.host, b.path) for b in old.bricks()} if old is not None else {}
     after = dict(_bricks(new))
     added = [place for brick, place in after.items() if brick not in before]
     removed = [place for brick, place in before.items() if brick not in after]
@@ -118,19 +120,22 @@ def _tls_step(view: model.View, old: model.Volume, new: Mapping[str, Any]) -> st
     A started volume switches TLS on or off with one command for each brick of a subvolume.
     """
     after = {b["id"]: b.get("tls") for subvol in new.get("subvols", ()) for b in subvol["bricks"]}
-    changed = [(b.peer_id, b.path) for b in old.bricks() if (after.get(b.id) or b.tls) != b.tls]
+    changed = [
+        (b.peer_id, b.host, b.path) for b in old.bricks() if (after.get(b.id) or b.tls) != b.tls
+    ]
     return f"for {_places(view, changed)}" if changed else ""
 
 
-def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, tuple[str, str]]]:
+def _bricks(volume: Mapping[str, Any]) -> Iterator[tuple[str, Place]]:
     for subvol in volume.get("subvols", ()):
         for brick in subvol["bricks"]:
-            yield brick["id"], (brick["peer_id"], brick["path"])
+            yield brick["id"], (brick["peer_id"], brick.get("host", ""), brick["path"])
 
 
-def _places(view: model.View, bricks: list[tuple[str, str]]) -> str:
-    """Format the first few bricks as HOST:/path and count the rest."""
-    return listed([f"{view.host(peer)}:{path}" for peer, path in bricks], BRICKS_NAMED, " ")
+def _places(view: model.View, bricks: list[Place]) -> str:
+    """Format the first few bricks as `volume info` does, and count the rest."""
+    names = [f"{view.advertised_host(peer, host)}:{path}" for peer, host, path in bricks]
+    return listed(names, BRICKS_NAMED, " ")
 
 
 def _of_peer(view: model.View, change: Change) -> dict[str, str]:

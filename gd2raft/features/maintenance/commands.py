@@ -62,7 +62,7 @@ def plan_enter(view: View, request: PeerMaintenanceEnter, ids: Ids) -> Plan:
 def plan_exit(view: View, request: PeerMaintenanceExit, ids: Ids) -> Plan:
     peer = lookup.peer(view, request.peer)
     if peer.maintenance is None or peer.maintenance.healing:
-        return Plan(result={"peer": peer.id})
+        return Plan(result={"peer": peer.id}, event={"host": peer.hostname, "uuid": peer.id})
     return _stored(view, peer, msgspec.structs.replace(peer.maintenance, healing=True))
 
 
@@ -79,14 +79,10 @@ def _refusal(peer: model.Peer, verdict: Verdict, accepted: list[str]) -> Refused
     do = first.do.removesuffix(accept_advice([first.volume]))
     if first.acceptable:
         do += accept_advice([*accepted, *(o.volume for o in verdict.obstacles if o.acceptable)])
-    prospect = (
-        "This is temporary, so try again later."
-        if verdict.waiting_helps
-        else "Waiting will not help."
-    )
+    prospect = "This is temporary, so try again later. " if verdict.waiting_helps else ""
     return Refused(
         f"peer {peer.name} cannot be stopped now: {reasons}",
-        hint=f"{prospect} {do}",
+        hint=f"{prospect}{do}",
         code="not-ok-to-stop",
         fields={
             "waiting-helps": str(verdict.waiting_helps).lower(),

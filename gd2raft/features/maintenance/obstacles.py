@@ -161,8 +161,10 @@ def _prospect(
     if remaining is not None:
         stale = any(suspect_copies.find(view, brick) for brick in remaining.lacking)
         if stale or remaining.reason in (Reason.HEAL_SOURCE, Reason.HEAL_PENDING):
-            return False, blocker or "Repair the stale brick first. See `gd2 health`."
-        return False, "Bring the other bricks and their peers back first. See `gd2 health`."
+            repair = blocker or "Repair the stale brick first. See `gd2 health`."
+            return False, f"Waiting will not help. {repair}"
+        absent = " and ".join(dict.fromkeys(view.brick_host(b) for b in remaining.lacking))
+        return False, f"The bricks on {absent} must return first. See `gd2 health`."
     for brick in shortage.lacking:
         if (peer := view.peer(brick.peer_id)) is not None and peer.in_maintenance:
             return True, f"Wait until `gd2 peer maintenance {peer.name} exit --wait` has returned."

@@ -126,7 +126,6 @@ _PREDICATES = {
     BRICK_FULL.name: " is nearly full",
     BRICK_HANGS.name: " hangs",
     BRICK_LINKS_BROKEN.name: " has files that have lost their hard links in .glusterfs",
-    HEAL_PENDING.name: " has files that need healing",
 }
 """The conditions that concern one brick, each with the text that follows the brick's name."""
 
@@ -135,17 +134,39 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
     for (code, peer_id, name), condition in facts.conditions.items():
         if code == SERVICE_OFFLINE.name:
             yield _of_service(view, peer_id, condition)
-        elif code in _PREDICATES:
+        elif code in _PREDICATES or code == HEAL_PENDING.name:
             found = find_brick(view, volume := condition.volume, condition.brick)
             brick = brick_name(view, found) if found else f"{view.host(peer_id)}:{name}"
-            state = " is full" if condition.percent >= NO_ROOM_PERCENT else _PREDICATES[code]
-            what = f"volume {volume}: brick {brick}{state}{_because(condition.why)}"
+            if code == HEAL_PENDING.name:
+                state = _behind(view, facts, condition) or f"{brick} has files that need healing"
+            else:
+                full = condition.percent >= NO_ROOM_PERCENT
+                state = brick + (" is full" if full else _PREDICATES[code])
+            what = f"volume {volume}: brick {state}{_because(condition.why)}"
             hung = view.volume(volume) if code == BRICK_HANGS.name else None
             advice = _HANGS_ALONE if hung and hung.kind == "distribute" else Advice()
             yield Finding(code, what, About.BRICK, brick, peer_id, volume, condition.since, *advice)
     for started in facts.started if facts.down else ():
         for offline in (brick for brick in started.bricks() if brick.id in facts.down):
             yield from _of_offline_brick(view, facts, started, offline)
+
+
+def _behind(view: model.View, facts: Facts, source: Condition) -> str:
+    """Name the brick that lacks what `source` lists, or return "" if that is not one known brick.
+
+    The brick that lists pending heals is a good copy, and the brick that is behind lists nothing.
+    """
+    volume = view.volume(source.volume)
+    sets = ({b.id: b for b in subvol.bricks} for subvol in (volume.subvols if volume else ()))
+    bricks = next((each for each in sets if source.brick in each), {})
+    sources = {condition.brick for condition in facts.with_code(HEAL_PENDING.name)}
+    others = [brick for brick in bricks.values() if brick.id not in sources]
+    absent = [b for b in others if b.id in facts.down or b.peer_id not in facts.seen.online]
+    if len(behind := absent or others) != 1:
+        return ""
+    return (
+        f"{brick_name(view, behind[0])} needs healing from {view.brick_host(bricks[source.brick])}"
+    )
 
 
 def _because(why: str) -> str:

@@ -38,7 +38,8 @@ NO_QUORUM = Code(
     "configuration can still be read.",
     "Start gd2raft on more voters until a majority is online. With `store = etcd`, start more "
     "etcd members instead. If the voters cannot come back soon, run "
-    "`gd2 cluster recover begin` on a surviving peer (see docs/operate/recovery.md).",
+    "`gd2 cluster recover begin` on a surviving peer "
+    "(see /usr/share/doc/gd2raft/docs/operate/recovery.md).",
     "gd2 cluster status",
 )
 DISK_FULL = Code(
@@ -77,7 +78,8 @@ PEER_OFFLINE = Code(
     "PEER_OFFLINE",
     Severity.WARNING,
     "A peer's daemon is offline. Its bricks may still be running, but their status is unknown.",
-    "Start gd2raft on that peer, or find out why it is unreachable.",
+    "The peer does not answer. Check that the machine has power and a network connection. If it "
+    "is running, restart its daemon.",
     "ssh {peer} systemctl restart gd2raft",
     expected=Expected.IN_MAINTENANCE,
     events=Events("PEER_DISCONNECT", "PEER_CONNECT"),
@@ -93,7 +95,7 @@ PEER_STRANGER = Code(
     "secret first. This code is also reported if the peer itself answers with a key that the "
     "pool does not know. The leader checks every 5 seconds and logs the problem once.",
     "Check that this is the right machine and find out what happened to the old one. Then "
-    "follow the instructions in the finding (see docs/operate/replace.md).",
+    "follow the instructions in the finding (see /usr/share/doc/gd2raft/docs/operate/replace.md).",
     "gd2 peer status offline",
     on_request=True,
 )
