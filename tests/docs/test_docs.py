@@ -35,6 +35,7 @@ PAGES = [
     DOCS / "install.md",
     DOCS / "install-bundle.md",
     DOCS / "reporting.md",
+    DOCS / "support.md",
     DOCS / "deploy" / "README.md",
     *sorted(DOCS.glob("operate/*.md")),
     *sorted(DOCS.glob("reference/details/*.md")),
