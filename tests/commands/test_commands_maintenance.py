@@ -8,12 +8,16 @@ from moves_kit import bricks, ended, job, started
 from pool_kit import Pool, peer_id
 
 from gd2raft.core import model
+from gd2raft.core.events import Event, text_of
 from gd2raft.core.monitoring import two_servers
-from gd2raft.core.plan import Refused
+from gd2raft.core.plan import Ids, Refused
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.transactions.command_events import about
+from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import BrickReport, Survey, revision_of, subvolume_faults
 from gd2raft.core.volumes.heal_sources import Marks
-from gd2raft.features.maintenance import commands
+from gd2raft.core.volumes.rating import Fault
+from gd2raft.features.maintenance import commands, obstacles
 from gd2raft.features.maintenance.verdict import Stop, Verdict, judge
 
 pytestmark = pytest.mark.fast
@@ -108,3 +112,21 @@ def test_a_new_brick_waits_briefly_for_connections_and_longer_for_client_machine
     later = {brick: Marks() for brick in reports}
     faults = subvolume_faults(volume, volume.subvols[0], reports, {}, later)
     assert list(faults) == ([new.id] if waits else [])
+
+
+def test_an_obstacle_names_the_peer_that_must_return_first() -> None:
+    pool = pool_of(3)
+    started(pool, *bricks(1, 2, 3), replica=3)
+    (volume,) = pool.view().volumes()
+    first, _, third = volume.bricks()
+    faults = {first.id: Fault(Copy.UNKNOWN, "is on an offline peer", passing=False)}
+    (obstacle,) = obstacles.of_bricks(pool.view(), volume, faults, {third.id})
+    assert obstacle.do == "The bricks on node1 must return first. See `gd2 health`."
+
+
+def test_the_event_of_an_exit_after_a_plain_reboot_names_the_peer() -> None:
+    view = pool_of(2).view()
+    request = commands.PeerMaintenanceExit(peer="node2")
+    data = about(view, commands.plan_exit(view, request, Ids(lambda: "", 0.0)))
+    event = Event(name="PEER_MAINTENANCE_EXIT", at=0.0, data=data)
+    assert text_of(event) == "peer maintenance exit node2"

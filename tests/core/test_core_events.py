@@ -79,6 +79,16 @@ def test_an_option_change_is_reported_without_the_volumes_secrets() -> None:
     assert details == {"volume": "v1", "options": "a.b=3 c.d reset"}
 
 
+def test_a_new_brick_is_named_as_it_was_typed() -> None:
+    state = kv.KeyValueState()
+    peer = model.Peer(id="p", name="p", hostname="10.9.0.1", addresses=(), client_addresses=())
+    put = kv.Put(model.peer_key("p"), model.dump(peer))
+    state.apply(kv.Operation(commit=kv.Commit(put=(put,))))
+    record = {"subvols": [{"bricks": [{"id": "b", "peer_id": "p", "host": "node1", "path": "/b"}]}]}
+    details = about(model.View(state), Plan(changes=(Change("volumes/v1", record),)))
+    assert details["bricks"] == "node1:/b"
+
+
 def test_the_end_of_a_command_reports_its_user_and_outcome() -> None:
     record = Transaction(
         id="t", command="volume-start", phase=Phase.COMPLETING, initiator="p1", started=1.0,
