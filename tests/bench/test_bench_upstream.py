@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -70,10 +71,10 @@ def test_a_failure_is_excused_only_if_glusterd_fails_at_the_same_check(
     )
 
 
-def test_every_known_failure_is_explained_in_the_design_notes() -> None:
-    notes = (run.HERE.parents[1] / "docs/design/compatibility-tests.md").read_text()
-    names = [test.removeprefix("tests/") for test in run.known_failures()]
-    assert [name for name in names if f"`{name}`" not in notes] == []
+def test_every_known_failure_has_a_reason_and_an_explanation() -> None:
+    known = run.known_failures()
+    assert len(known) > 20
+    assert [test for test, why in known.items() if not re.fullmatch(r"It .+: \w.+\.", why)] == []
 
 
 def test_each_test_counts_in_one_suite(tmp_path: Path) -> None:
