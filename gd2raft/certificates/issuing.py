@@ -17,8 +17,10 @@ import sys
 import threading
 
 from gd2raft.certificates.orders import Issued, Order, fill
+from gd2raft.process import procfs
 
-TIMEOUT_S = 60.0
+TIMEOUT_S, LOOK_S = 60.0, 0.5
+"""The time in which the child waits for a disk does not count, because a start depends on it."""
 STAYS_S = 5.0
 
 
@@ -70,10 +72,13 @@ class Issuer:
         self.process.stdin.flush()
         poll = select.poll()
         poll.register(self.process.stdout, select.POLLIN)
-        if not poll.poll(TIMEOUT_S * 1000):
-            raise TimeoutError(
-                f"the process that issues certificates did not respond within {TIMEOUT_S:.0f} s"
-            )
+        left_s = TIMEOUT_S
+        while not poll.poll(LOOK_S * 1000):
+            left_s -= 0.0 if procfs.waits_for_disk(self.process.pid) else LOOK_S
+            if left_s <= 0:
+                raise TimeoutError(
+                    f"the process that issues certificates did not respond within {TIMEOUT_S:.0f} s"
+                )
         if not (answer := self.process.stdout.readline()).endswith(b"\n"):
             raise ChildProcessError(
                 "the process that issues certificates exited without a response"

@@ -55,6 +55,7 @@ class Daemon:
 
     async def run(self) -> None:
         """Start, serve until a signal or a disk failure, and then stop. Raises CantStart."""
+        self._supervisor.excuse_disk_waits()
         try:
             await self._start()
             self._on_ready()

@@ -8,8 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import socket
+import threading
+import time
 from collections.abc import MutableMapping
+
+from gd2raft.process import procfs
 
 PINGS_PER_PERIOD = 3
 """systemd recommends two. With three, one late tick of a busy loop is not mistaken for a hang."""
@@ -29,6 +34,7 @@ class Supervisor:
     def __init__(self, address: str, watchdog_s: float) -> None:
         self.address = address
         self.watchdog_s = watchdog_s
+        self._is_ready = False
 
     @classmethod
     def of(cls, environment: MutableMapping[str, str], pid: int) -> Supervisor:
@@ -57,6 +63,25 @@ class Supervisor:
 
     async def ping(self) -> None:
         """Ping the watchdog while the event loop runs. Return at once if it is disabled."""
+        self._is_ready = True
         while self.watchdog_s:
             self.say("WATCHDOG=1")
             await asyncio.sleep(self.watchdog_s / PINGS_PER_PERIOD)
+
+    def excuse_disk_waits(self) -> None:
+        """Keep systemd from killing a daemon that waits for its disk, which a restart cannot help.
+
+        A thread does this, because some writes block the event loop.
+        """
+        if self.watchdog_s:
+            threading.Thread(target=self._excuse, name="watchdog", daemon=True).start()
+
+    def _excuse(self) -> None:
+        more_time = f"EXTEND_TIMEOUT_USEC={round(self.watchdog_s * MICROSECONDS)}"
+        while True:
+            time.sleep(self.watchdog_s / PINGS_PER_PERIOD)
+            if self._is_ready:
+                if procfs.waits_for_disk(os.getpid()):
+                    self.say("WATCHDOG=1")
+            elif any(procfs.waits_for_disk(int(each)) for each in os.listdir("/proc/self/task")):
+                self.say(more_time)

@@ -37,7 +37,7 @@ from gd2raft.peers.store_backend import PoolStore
 from gd2raft.process import installed
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.server import RpcServer
-from gd2raft.store.interface import StoreError
+from gd2raft.store.interface import NoLeader, NoQuorum, OutcomeUnknown, StoreError
 from gd2raft.store.raft.adoption import ADOPTED
 from gd2raft.store.raft.commit_index_file import CommitHint
 from gd2raft.store.raft.disk import RealDisk
@@ -47,6 +47,8 @@ from gd2raft.store.raft.mirror import Partner
 from gd2raft.store.raft.raft_store import Links, RaftStore
 from gd2raft.store.raft.storage import WAL
 from gd2raft.tasks import Tasks, loop_time
+
+FOUND_S, FOUND_AGAIN_S = 10.0, 1.0
 
 log = structlog.get_logger("pool")
 
@@ -266,7 +268,23 @@ class PoolSwitch:
                 with contextlib.suppress(StoreError):  # A full or read-only disk means no leader.
                     await store.linearizable(timeout_s=2.0)
             return
-        await store.linearizable(timeout_s=10.0)  # Apply what the log already holds.
+        while True:
+            try:
+                await self._first_commit(store)
+                return
+            except (NoLeader, NoQuorum, OutcomeUnknown) as error:
+                # The only voter of a pool depends on nothing but its own disk.
+                if not isinstance(store, RaftStore) or store.is_full():
+                    raise
+                log.warning(
+                    "the first write to this peer's new pool is slow, so the daemon keeps waiting; "
+                    "check the load on the state disk",
+                    why=error.cause,
+                )
+                await store.wait_change(FOUND_AGAIN_S)
+
+    async def _first_commit(self, store: PoolStore) -> None:
+        await store.linearizable(timeout_s=FOUND_S)  # Apply what the log already holds.
         if store.get(model.CLUSTER) is not None:
             return
         host = self._config.peer_host or socket.gethostname()
@@ -286,7 +304,7 @@ class PoolSwitch:
             ("peers", b"1"),
         ]
         expect = tuple(Expect(key, ABSENT) for key, _ in records)
-        await store.commit(Commit(expect, tuple(Put(k, v) for k, v in records)), timeout_s=10.0)
+        await store.commit(Commit(expect, tuple(Put(k, v) for k, v in records)), timeout_s=FOUND_S)
 
     def _own_record(self, host: str) -> model.Peer:
         return model.Peer(

@@ -117,10 +117,10 @@ class ProcessManager:
         # Without pid files, nothing has been started since boot. The scan of /proc is then skipped,
         # because it is slow when many daemons share a machine.
         if any(path.is_dir() for path in Path(self._places.rundir).glob("*")):
-            await self._adopt(only_shared=False)
+            await self._adopt(only_shared=False, timeout_s=None)  # Giving up would end the daemon.
 
-    async def _adopt(self, *, only_shared: bool) -> None:
-        async with asyncio.timeout(_ADOPT_S):
+    async def _adopt(self, *, only_shared: bool, timeout_s: float | None = _ADOPT_S) -> None:
+        async with asyncio.timeout(timeout_s):
             found = await self._resources.in_thread(
                 lambda: adoption.find_all(self._places, self.inherited, only_shared=only_shared)
             )

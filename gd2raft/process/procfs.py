@@ -130,6 +130,11 @@ def is_suspended(pid: int) -> bool:
     return _read(f"/proc/{pid}/stat", 128).rpartition(b") ")[2][:1] in (b"T", b"t")
 
 
+def waits_for_disk(thread: int) -> bool:
+    """Return whether a thread, or a process's main thread, is in an uninterruptible sleep."""
+    return _read(f"/proc/{thread}/stat", 128).rpartition(b") ")[2][:1] == b"D"
+
+
 def sockets_of(pid: int) -> set[int]:
     """Return the inodes of the process's sockets, even if only some of its threads are left."""
     with contextlib.suppress(OSError):

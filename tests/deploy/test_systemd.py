@@ -80,7 +80,9 @@ def test_the_service_notifies_systemd_that_it_is_ready_alive_and_stopping(
 ) -> None:
     address = f"127.{demo.free_net(1)}.0.1"
     process = daemon(directory, address)
-    assert systemd.recv(100) == b"READY=1", (directory / "out").read_text()
+    while (first := systemd.recv(100)).startswith(b"EXTEND_TIMEOUT_USEC="):
+        pass  # The start has waited for the disk.
+    assert first == b"READY=1", (directory / "out").read_text()
     with urllib.request.urlopen(f"http://{address}:24007/ping", timeout=DEADLINE_S) as answer:
         assert answer.status == 200
     for _ in range(3):
