@@ -10,7 +10,6 @@ from typing import Any
 import msgspec
 import pool_kit
 import pytest
-from gd2raft.core.volumes.heal_sets import healed_on
 from pool_kit import Pool, World
 
 import gd2volgen
@@ -18,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result, check_limits
 from gd2raft.core.plan import Ids, Refused, Step
 from gd2raft.core.transactions.phases import StepProblem
+from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.gluster.volgen_input import Describer
 from gd2raft.rpc.fields import PAYLOAD_BYTES_MAX
 from gd2raft.transaction.plan_checks import check_size

@@ -8,7 +8,7 @@ know the syntax of a volfile, and must not name an option that a table could hol
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gd2raft.core.volumes.client_addresses import as_glusterfs_reads
@@ -167,11 +167,13 @@ class _Maker:
         words = {"host": brick.host, "name": brick.alias or brick.path}
         return self.block("protocol/client", name, (), words, tls_facts(brick))
 
-    def clusters(self) -> tuple[list[Block], list[str]]:
-        """Return all blocks below distribute, and the names of distribute's subvolumes."""
+    def clusters(self, sets: Collection[int] | None = None) -> tuple[list[Block], list[str]]:
+        """Return the blocks below distribute, and the names of distribute's subvolumes."""
         clients: list[Block] = []
         clusters: list[Block] = []
         for number, subvol in enumerate(self.description.subvols):
+            if sets is not None and number not in sets:
+                continue
             own = [self.client(brick) for brick in subvol.bricks]
             if subvol.thin_arbiter:
                 own.append(self._thin_arbiter_client(number, subvol))
@@ -314,10 +316,10 @@ def _distributed(description: Description, graph: str, facts: Facts) -> list[Blo
     return blocks + ahead + stack
 
 
-def shd_graph(description: Description) -> list[Block]:
+def shd_graph(description: Description, sets: Collection[int] | None = None) -> list[Block]:
     """Build the self-heal graph. It has no distribute, because each set is healed separately."""
     maker = _Maker(description, "shd", frozenset({"trusted"}))
-    blocks, tops = maker.clusters()
+    blocks, tops = maker.clusters(sets)
     return blocks + maker.stack(tops)
 
 

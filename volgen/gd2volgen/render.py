@@ -6,7 +6,7 @@ description always gives the same bytes.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import cache
 from importlib import resources
 from typing import TYPE_CHECKING
@@ -56,9 +56,9 @@ def rebalance_volfile(description: Description) -> str:
     return text_of(graph.rebalance_graph(description))
 
 
-def shd_volfile(description: Description) -> str:
-    """Render the volfile with the key shd/NAME. See also needs_shd."""
-    return text_of(graph.shd_graph(description))
+def shd_volfile(description: Description, sets: Collection[int] | None = None) -> str:
+    """Render the volfile with the key shd/NAME, for all sets or these. See also needs_shd."""
+    return text_of(graph.shd_graph(description, sets))
 
 
 def snapd_volfile(description: Description) -> str:
