@@ -457,6 +457,22 @@ def test_a_webhooks_token_is_sent_in_clear_text_only_to_an_explicit_http_endpoin
     assert "standard input" in gd2(*words, peers=peer).err
 
 
+@pytest.mark.parametrize("command", ["apply", "diff"])
+@pytest.mark.parametrize(
+    "text",
+    ["webhooks: {'https://a.example/': {secret: hush}}", "alerts: {a: {url: 'ntfy://hush'}}"],
+)
+def test_a_pool_files_secrets_are_sent_in_clear_text_only_to_an_explicit_http_endpoint(
+    gd2, peer, tmp_path, command, text
+):
+    (file := tmp_path / "pool.yaml").write_text(text)
+    peer.answers["POST /v1/pool-file/plan"] = (200, {"id": "1", "actions": []})
+    result = gd2(command, "-f", str(file), peers=peer.url.removeprefix("http://"))
+    assert result.code == 1 and "unencrypted" in result.err
+    assert "POST" not in {seen.method for seen in peer.seen}
+    assert gd2(command, "-f", str(file), peers=peer).code == 0
+
+
 @pytest.mark.parametrize(
     ("code", "why"),
     [(9, "not valid yet"), (10, "has expired"), (62, "is not for"), (20, "not trusted here")],

@@ -144,9 +144,8 @@ class _Attempt:
         self.method = method
         self.path = prefix + "".join(f"/{quote(p, safe='')}" for p in path)
         self.body = None if body is None else json.dumps(body).encode()
-        alerts = to_https.has_alert_url(self.path, body)
-        self.has_secret = has_secret(body) or alerts
-        self.protected_as = to_https.ALERTS if alerts else self.path
+        self.protected_as = to_https.protected_as(self.path, body)
+        self.has_secret = to_https.has_secret(self.protected_as, body)
         self.write = method != "GET"
         self.timeout_s = self.settings.timeout_s or (WRITE_S if self.write else READ_S)
         self.deadline = time.monotonic() + self.timeout_s
@@ -357,14 +356,6 @@ class _Attempt:
         problem = NoPeerAnswered(message, hint=hint, lines=lines, trail=trail)
         problem.untrusted = any(untrusted)
         return problem
-
-
-def has_secret(body: Any) -> bool:
-    """Return whether a request body has a secret at any depth, as a pool file can."""
-    return isinstance(body, dict) and any(
-        (key in ("token", "secret") and isinstance(value, str)) or has_secret(value)
-        for key, value in body.items()
-    )
 
 
 def read_json(body: bytes) -> tuple[str, Any, str]:

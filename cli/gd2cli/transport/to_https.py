@@ -14,11 +14,11 @@ from gd2cli.transport import token
 from gd2cli.transport.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exchange
 
 PATH = "/v1/cluster/authority"
-ALERTS = "/v1/alerts"
+ALERTS, WEBHOOKS = "/v1/alerts", "/v1/events/webhook"
+SECTIONS = {"alerts": ALERTS, "heartbeat": ALERTS, "webhooks": WEBHOOKS}
 WITH_SECRETS = (
     *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
-    *("/v1/users", "/v1/tokens", "/v1/clients/certificate", "/v1/events/webhook"),
-    ALERTS,
+    *("/v1/users", "/v1/tokens", "/v1/clients/certificate", WEBHOOKS, ALERTS),
 )
 OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0
@@ -32,19 +32,27 @@ def exposes(path: str, endpoint: Endpoint) -> bool:
     return readable_by_others(endpoint) and path.startswith(WITH_SECRETS)
 
 
-def has_alert_url(path: str, body: object) -> bool:
-    """Return whether a request, or the pool file in it, can hold the secret URL of an alert.
+def protected_as(path: str, body: object) -> str:
+    """Return the route whose rules apply. A pool file gets those of its sections with secrets.
 
-    >>> has_alert_url("/v1/pool-file/plan", {"file": {"alerts": {"a": {"url": "ntfy://b"}}}})
-    True
-    >>> [has_alert_url(f"{ALERTS}/heartbeat", body) for body in ({"url": "https://b"}, None)]
-    [True, False]
+    >>> protected_as("/v1/pool-file/plan", {"file": {"webhooks": ["https://a"]}})
+    '/v1/events/webhook'
     """
+    file = body.get("file") if isinstance(body, dict) else None
+    sections = file if isinstance(file, dict) else {}
+    return next((route for key, route in SECTIONS.items() if key in sections), path)
+
+
+def has_secret(route: str, body: object) -> bool:
+    """Return whether a body has a secret at any depth. The URL of an alert is one."""
     if not isinstance(body, dict):
         return False
-    if isinstance(file := body.get("file"), dict):
-        return "alerts" in file or "heartbeat" in file
-    return path.startswith(ALERTS) and "url" in body
+    if route.startswith(ALERTS) and not body.keys().isdisjoint(("url", "file")):
+        return True
+    return any(
+        (key in ("token", "secret") and isinstance(value, str)) or has_secret(route, value)
+        for key, value in body.items()
+    )
 
 
 def way_for(path: str, endpoint: Endpoint, settings: Settings) -> tuple[Endpoint, Tls]:
