@@ -17,6 +17,7 @@ from gd2raft.certificates.issuing import CannotIssue
 from gd2raft.core import model
 from gd2raft.core.plan import BadExtension
 from gd2raft.core.volumes import jobs
+from gd2raft.daemon.admission import undurable_bricks
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import client_statedump, volfile_delivery
 from gd2raft.gluster.brick_status import brick_facts
@@ -51,7 +52,8 @@ class VolumeQueries:
         self.context = context
         self._processes = context.processes
         self._queries: dict[str, AnyQuery | DiskQuery[Any, Any]] = {
-            q.name: q for q in (brick_listing.LIST, REPLICA_ROOT, previews.QUERY)
+            q.name: q
+            for q in (brick_listing.LIST, REPLICA_ROOT, previews.QUERY, undurable_bricks.QUERY)
         }
         self.add(
             Query.of(

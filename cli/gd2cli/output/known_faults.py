@@ -12,9 +12,6 @@ MIGRATION = (
     "A record that is appended while the file is being moved can be written twice.",
 )
 REMOVAL = ("Files that are being written will not move. Stop their programs first.", *MIGRATION)
-_EVERY_TYPE = (
-    "A power cut can undo the last renames and deletions on bricks that are mounted without wsync.",
-)
 _BY_TYPE = {
     "Replicate": ("Self-heal can bring back an old name of a hard-linked file.",),
     "Disperse": (
@@ -26,10 +23,10 @@ _BY_TYPE = {
 
 def of_volume_type(volume_type: str) -> tuple[str, ...]:
     """Return the faults that affect a volume, given its type as the REST API names it."""
-    return _EVERY_TYPE + _BY_TYPE.get(volume_type.removeprefix("Dist-"), ())
+    return _BY_TYPE.get(volume_type.removeprefix("Dist-"), ())
 
 
 def note(faults: tuple[str, ...]) -> str:
     """Return the lines to append to a command's output."""
     heading = f"\nnote: GlusterFS has these limits (see {PAGE}):"
-    return "\n  ".join((heading, *faults))
+    return "\n  ".join((heading, *faults)) if faults else ""

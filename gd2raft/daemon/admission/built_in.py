@@ -9,6 +9,7 @@ from gd2raft.daemon.admission import (
     applied_options,
     client_compatibility,
     command_warnings,
+    undurable_bricks,
     unmounted,
     volume_options,
 )
@@ -36,6 +37,7 @@ def entries(
         volume_options.USER_XLATORS,
         *new_copies.entries(),
         unmounted.ENTRY,
+        undurable_bricks.ENTRY,
         *applied_options.ENTRIES,
         *command_warnings.client_list_entries(reach),
         *Connectivity(network).entries(),
