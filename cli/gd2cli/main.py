@@ -159,6 +159,7 @@ def settings_of(given: dict[str, Any]) -> Settings:
         else given["secret_file"] or "",
         script=given["yes"] or given["mode"] == "script" or given["dry_run"],
         dry_run=given["dry_run"],
+        previews_dialog=given["dry_run"] and not given["yes"] and given["mode"] != "script",
         context=given["context"],
     )
 

@@ -70,7 +70,7 @@ class Session:
                     self.client.write(method, *path, body=body, query=query, if_match=if_match)
                 )
 
-        if not self.client.open_files and not self.settings.script and has_terminal():
+        if not self.client.open_files and self.can_ask():
             self.client.open_files = "ask"
         try:
             return send()
@@ -84,6 +84,10 @@ class Session:
         )
         self.client.open_files = "accept"
         return send()
+
+    def can_ask(self) -> bool:
+        """Return whether a person can confirm a risk, or could without --dry-run."""
+        return (not self.settings.script or self.settings.previews_dialog) and has_terminal()
 
     def inquire(self, *path: str, body: Any) -> Response:
         """Send a POST request that changes nothing."""

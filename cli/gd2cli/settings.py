@@ -45,6 +45,8 @@ class Settings(NamedTuple):
     secret_file: str = ""
     context: str = ""
     dry_run: bool = False
+    previews_dialog: bool = False
+    """`script` is set only because of `dry_run`."""
 
     @property
     def api_token(self) -> str:

@@ -53,7 +53,7 @@ class DaemonSimulation:
     async def look_up(self, hosts: Sequence[str]) -> None:
         self.view.resolved = {**self.view.resolved, **await self._admission.look_up(hosts)}
 
-    async def run(self, name: str, request: Request) -> effects.Preview:
+    async def run(self, name: str, request: Request, consent: Consent) -> effects.Preview:
         command, view = self._registry.commands[name], self.view
         request.check_body()
         request, resolved = await self._admission.preview(self._context, request)
@@ -66,7 +66,8 @@ class DaemonSimulation:
         created = (change.key for change in preview.changes if change.action == "create")
         view.online |= {k.removeprefix(model.PEERS) for k in created if k.startswith(model.PEERS)}
         found = switches(self._context.view(), plan)
-        warnings = await check_open_files(self._admission.context, found, Consent.ACCEPT)
+        consent = Consent.ACCEPT if consent is Consent.ASK else consent  # A person could confirm.
+        warnings = await check_open_files(self._admission.context, found, consent)
         self.state.carry_out(plan, facts)
         warnings += await self._admission.cautions(view, request)
         cautions = [f"warning: {text}" for text in warnings]

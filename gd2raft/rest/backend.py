@@ -146,8 +146,8 @@ class Simulation(Protocol):
         """Resolve host names in DNS, so that the view also finds peers by these names."""
         ...
 
-    async def run(self, name: str, request: Request) -> Preview:
-        """Simulate the command with this name. Raises CommandError."""
+    async def run(self, name: str, request: Request, consent: Consent) -> Preview:
+        """Simulate the command with this name. Raises CommandError, also for `consent`."""
         ...
 
 

@@ -130,7 +130,9 @@ async def run(
     )
     if is_dry_run(call):
         await call.api.linearizable(call.limits.catch_up_s)
-        return Reply(body=await call.api.simulation().run(command.name, request))
+        return Reply(
+            body=await call.api.simulation().run(command.name, request, context.open_files)
+        )
     done = await call.api.run(command.name, request, context)
     await call.reach(done.revision)
     if command.route.reply == "job":
@@ -138,8 +140,8 @@ async def run(
     return reply_to(call, command, reply, done)
 
 
-def consent_of(call: Call) -> Consent:
-    text = call.headers.get("X-Gluster-Open-Files", Consent.WARN.value)
+def consent_of(call: Call, default: Consent = Consent.WARN) -> Consent:
+    text = call.headers.get("X-Gluster-Open-Files", default.value)
     try:
         return Consent(text)
     except ValueError:

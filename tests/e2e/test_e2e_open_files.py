@@ -172,6 +172,12 @@ def test_a_protected_volume_refuses_scripts_but_a_person_can_confirm(
         assert (refused.status, refused.code) == (409, "open-files-protected")
         for ran in (peer.gd2(*NEW_GRAPH), peer.gluster(*NEW_GRAPH), peer.gd2("apply", "-f", file)):
             assert ran.code and BOTH in ran.prose
+        for words in (NEW_GRAPH, ("apply", "-f", file)):
+            ran = peer.gd2("--dry-run", *words)
+            assert ran.code and "user.protect-open-files" in ran.prose
+        assert BOTH in peer.gd2_done("diff", "-f", file).prose
+        code, shown = at_terminal(peer, "n", "--dry-run", *NEW_GRAPH)
+        assert code == 0 and "Continue?" not in shown
         code, shown = at_terminal(peer, "n", *NEW_GRAPH)
         assert code and BOTH in shown and "Continue?" in shown
         assert not has_new_graph(peer) and not at_risk(peer)

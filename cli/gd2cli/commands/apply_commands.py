@@ -54,6 +54,8 @@ def apply(session: Session, words: Parsed) -> None:
             "add -y",
         )
     source = _read(words)
+    if not session.can_ask():  # A protected volume then refuses the plan, before any change.
+        session.client.open_files = "warn"
     plan = _plan(session, source)
     _check_id(plan, words.text("plan") or plan["id"])
     if session.settings.dry_run or not plan["actions"]:

@@ -14,9 +14,10 @@ import msgspec
 from gd2raft.core.plan import Command, CommandError, Request
 from gd2raft.core.pool_file import Action, Invalid, Location
 from gd2raft.core.transactions import requests
+from gd2raft.core.volumes.open_files import Consent
 from gd2raft.rest.backend import Simulation
 from gd2raft.rest.call import Call
-from gd2raft.rest.command_routes import THINGS, encoded_name, thing_of
+from gd2raft.rest.command_routes import THINGS, consent_of, encoded_name, thing_of
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import READ, Routes, fields_of
 from gd2raft.rest.schemas import Shape
@@ -124,7 +125,8 @@ async def _simulate(call: Call, simulation: Simulation, action: Action) -> Plann
             )
         in_path, body = _split(command, action.request)
         if_match = _etag(simulation, in_path)
-        preview = await simulation.run(command.name, action.simulate_as or action.request)
+        consent = consent_of(call, Consent.ACCEPT)  # `gd2 diff` only describes the changes.
+        preview = await simulation.run(command.name, action.simulate_as or action.request, consent)
     except CommandError as error:
         raise _located(error, action.at) from None
     segments = command.route.path.split("/")[2:]
