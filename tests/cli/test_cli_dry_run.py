@@ -5,7 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from cli_kit import Cli, Peer, error
+from cli_kit import SECRET, Cli, Peer, error
+
+from gd2cli.main import main as run_gd2
 
 pytestmark = pytest.mark.fast
 
@@ -33,3 +35,14 @@ def test_a_command_that_would_change_this_machine_is_stopped(
 def test_the_counters_of_a_profile_are_not_reset(gd2: Cli, peer: Peer) -> None:
     result = gd2("volume", "profile", "v", "info", "clear", "--dry-run", peers=peer)
     assert (result.code, peer.seen) == (2, [])
+
+
+@pytest.mark.parametrize(("flags", "consent"), [((), "ask"), (("-y",), None)])
+def test_a_dry_run_at_a_terminal_previews_what_a_person_could_confirm(
+    peer, monkeypatch, flags, consent
+):
+    monkeypatch.setattr("gd2cli.session.has_terminal", lambda: True)
+    words = ("volume", "set", "v1", "performance.io-cache", "on")
+    run_gd2(["--endpoints", peer.url, "--secret", SECRET, "--dry-run", *flags, *words])
+    (sent,) = (seen for seen in peer.seen if seen.method == "POST")
+    assert sent.headers.get("X-Gluster-Open-Files") == consent
