@@ -89,7 +89,7 @@ def root(release: int) -> Path:
     """Return the release's root, creating it if needed. It is shared, so change only an overlay."""
     packages = CLIENT_PACKAGES + (() if release in CLIENTS_ONLY else SERVER_PACKAGES)
     directory = CACHE / f"debian{release}-{_digest(*packages)}"
-    return _once(directory, lambda: _bootstrap(release, directory, packages))
+    return once(directory, lambda: _bootstrap(release, directory, packages))
 
 
 def mirror() -> str:
@@ -103,7 +103,7 @@ def mirror() -> str:
 def minimal_root(release: int) -> Path:
     """Return a system with only python3 and git, as on a newcomer's machine. It is shared too."""
     directory = CACHE / f"debian{release}-minimal"
-    return _once(directory, lambda: _bootstrap(release, directory, ("python3", "git")))
+    return once(directory, lambda: _bootstrap(release, directory, ("python3", "git")))
 
 
 def _bootstrap(release: int, directory: Path, packages: Sequence[str]) -> None:
@@ -146,7 +146,7 @@ def _locked_packages(release: int) -> Path:
             (directory / "wanted.txt").write_text("\n".join(part))
             _run(_after(system, [*pip, "--no-build-isolation", "-r", directory / "wanted.txt"]))
 
-    return _once(directory, make)
+    return once(directory, make)
 
 
 def _environment(release: int) -> Path:
@@ -172,7 +172,7 @@ def _environment(release: int) -> Path:
         sources = [CHECKOUT / name for name in ("gd2raft", "cli", "volgen")]
         _run(_after(system, ["/usr/bin/python3", "-m", "compileall", "-q", *sources]))
 
-    return _once(directory, make)
+    return once(directory, make)
 
 
 def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> list[str]:
@@ -181,7 +181,7 @@ def _after(first: Sequence[str], words: Sequence[str | os.PathLike[str]]) -> lis
     return [*private, "sh", "-c", script, "sh", *(os.fspath(word) for word in words)]
 
 
-def _once(directory: Path, make: Callable[[], None]) -> Path:
+def once(directory: Path, make: Callable[[], None]) -> Path:
     """Build the directory in one process while others wait. An incomplete one is rebuilt."""
     done = directory / ".complete"
     if done.exists():

@@ -53,14 +53,27 @@ def run_in_guest(
     `pinned` guest keeps them on one CPU, which makes programs start two to three times faster.
     """
     pinning = ["taskset", "--cpu-list", str(_current_cpu())] if pinned else []
+    exchange = prepare_exchange(directory, command)
+    boot = [*pinning, *_boot_command(exchange, _images(directory, disks))]
+    return run_kernel(boot, exchange, command, timeout_s)
+
+
+def prepare_exchange(directory: Path, command: Sequence[str | Path]) -> Path:
+    """Create the directory in which a guest finds its command and leaves the result."""
     exchange = directory / "exchange"
     shutil.rmtree(exchange, ignore_errors=True)
     exchange.mkdir(parents=True)
     (exchange / "command").write_text(_script(command))
     (exchange / "output").touch()
+    return exchange
+
+
+def run_kernel(
+    boot: Sequence[str], exchange: Path, command: Sequence[str | Path], timeout_s: float
+) -> subprocess.CompletedProcess[str]:
     with (exchange / "console").open("wb") as console:
         kernel = subprocess.Popen(
-            [*pinning, *_boot_command(exchange, _images(directory, disks))],
+            boot,
             stdin=subprocess.DEVNULL,
             stdout=console,
             stderr=console,

@@ -79,6 +79,7 @@ Feature = Literal[
     "tcp-timeouts",
     "automatic-checks",
     "default-checks",
+    "disk-health",
     "alerts",
     "ended-sessions",
     "brick-isolation",
@@ -153,6 +154,8 @@ FEATURES: Mapping[Feature, int] = {
     "automatic-checks": 7,
     # New volumes get a check schedule. An older daemon would report a stopped volume's as missed.
     "default-checks": 7,
+    # An older daemon would take the stored SMART data for a change of the pool's history.
+    "disk-health": 7,
     # An older daemon would send no alerts while it leads.
     "alerts": 7,
     # An older daemon would keep the record of a deleted session when it deletes the volume.

@@ -50,7 +50,7 @@ async def _warnings(context: FeatureContext, request: VolumeCreate) -> list[str]
         return []
     return [
         "a power cut can undo the last renames and deletions on some bricks: "
-        f"{listed(found, NAMED_MAX, '; ')}; see the mount options in docs/operate/devices.md"
+        f"{listed(found, NAMED_MAX, '; ')}; mount them again with that option, or use another file system"
     ]
 
 

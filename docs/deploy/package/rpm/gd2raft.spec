@@ -33,7 +33,7 @@ Requires:       (%{gd2_any_python})
 Requires:       glibc >= %{gd2_libc}, libgcc, coreutils, findutils, util-linux, glusterfs-fuse
 # A Kubernetes node that is not a peer needs none of these.
 Recommends:     glusterfs-server >= 10, glusterfs-geo-replication
-Recommends:     logrotate, lvm2, openssh-clients, openssh-server, rsync, xfsprogs
+Recommends:     logrotate, lvm2, openssh-clients, openssh-server, rsync, smartmontools, xfsprogs
 
 %description
 gd2raft keeps the configuration of a GlusterFS pool in a built-in replicated

@@ -1,0 +1,14 @@
+"""Lists what the monitoring of disks adds to the daemon."""
+
+from __future__ import annotations
+
+from gd2raft.extension.feature import Feature
+from gd2raft.features.smart import health, records, watch
+
+FEATURE = Feature(
+    name="smart",
+    records=records.KEY_SPACES,
+    amend={"peer-remove": records.delete_peer},
+    health=(health.CHECK,),
+    controllers=(watch.CONTROLLER,),
+)

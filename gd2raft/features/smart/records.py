@@ -1,0 +1,69 @@
+"""What each peer knows about its disks. The key is features/smart/disks/PEER-ID."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from gd2raft.core import model, plan
+from gd2raft.core.keyspace import KeySpace
+
+DISKS = f"{model.FEATURES}smart/disks/"
+
+
+class SectorCount(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A count that is above `base` has grown, most recently at the time `grown`."""
+
+    count: int
+    base: int
+    grown: float = 0.0
+
+
+class Disk(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A physical disk that has answered smartctl.
+
+    id: Its WWID, or its name if it has none.
+    sectors: The counts by kind, which is pending or reallocated.
+    problems, since: Why it should be replaced, and when that was first seen.
+    bricks, has_state, arrays: The paths of its bricks, whether it holds the state directory, and
+        the software RAID arrays that it belongs to. They are stored only while it has problems.
+    unlisted: The number of its bricks that did not fit into `bricks`.
+    """
+
+    id: str
+    device: str = ""
+    model: str = ""
+    serial: str = ""
+    sectors: dict[str, SectorCount] = {}
+    problems: tuple[str, ...] = ()
+    since: float = 0.0
+    bricks: tuple[str, ...] = ()
+    unlisted: int = 0
+    has_state: bool = False
+    arrays: tuple[str, ...] = ()
+
+
+class Disks(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    disks: tuple[Disk, ...] = ()
+
+
+KEY_SPACES = (KeySpace(DISKS, Disks),)
+
+
+def of_peer(view: model.View, peer_id: str) -> tuple[Disk, ...]:
+    return (model.read(view.reader, DISKS + peer_id, Disks) or Disks()).disks
+
+
+def failing(view: model.View) -> Iterator[tuple[str, Disk]]:
+    """Yield each disk that has problems, after the id of its peer."""
+    for key, _ in view.reader.list(DISKS):
+        if view.peer(peer_id := key.removeprefix(DISKS)):
+            yield from ((peer_id, disk) for disk in of_peer(view, peer_id) if disk.problems)
+
+
+def delete_peer(view: plan.View, request: object, planned: plan.Plan) -> plan.Plan:
+    deleted = (change.key for change in planned.changes if change.record is None)
+    keys = (DISKS + key.removeprefix(model.PEERS) for key in deleted if key.startswith(model.PEERS))
+    deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
+    return replace(planned, changes=(*planned.changes, *deletions))
