@@ -22,6 +22,7 @@ import structlog
 
 from gd2raft.brick.inside_volume import inside
 from gd2raft.brick.tree import gfid_of
+from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
@@ -29,7 +30,6 @@ from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.scan.attributes import LINK_TO
 
-FLAGS = stat.S_ISGID | stat.S_ISVTX
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 RESTORE_S = 60.0
@@ -99,7 +99,7 @@ def _flagged(brick: str) -> Iterator[list[Flagged]]:
 
 
 def _has_flags(mode: int) -> bool:
-    return stat.S_ISREG(mode) and mode & FLAGS == FLAGS
+    return stat.S_ISREG(mode) and mode & MOVING == MOVING
 
 
 def _has_left(file: Flagged) -> bool:
@@ -116,4 +116,4 @@ def _restore(root: Path, files: Sequence[Flagged]) -> None:
             if stat.S_ISREG(mode) and file.gfid.encode() in os.getxattr(
                 name, "glusterfs.gfid.string"
             ):
-                os.chmod(name, stat.S_IMODE(mode) & ~(FLAGS if _has_flags(mode) else 0))
+                os.chmod(name, stat.S_IMODE(mode) & ~(MOVING if _has_flags(mode) else 0))

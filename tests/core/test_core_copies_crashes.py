@@ -6,10 +6,25 @@ from collections.abc import Sequence
 from typing import Any
 
 import pytest
-from copies_kit import PAIR, REPLICA, Brick, Copy, evidence, in_set, other_file, outcome
+from copies_kit import (
+    ARBITER,
+    DATA,
+    FILE,
+    LINK_FILE,
+    PAIR,
+    REPLICA,
+    Brick,
+    Copy,
+    evidence,
+    flipped,
+    in_set,
+    other_file,
+    outcome,
+)
 from msgspec.structs import replace
 
 from gd2raft.core.copies import plan
+from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.copies.judge import Judgement, judge
 from gd2raft.core.copies.sites import Site
 
@@ -66,6 +81,89 @@ def test_the_automatic_repair_changes_no_brick_that_kept_running() -> None:
     def repaired(wish: plan.Wish) -> set[str]:
         return {step.site.path for step in plan.make(sites, wish).steps}
 
-    assert repaired(plan.Wish(crashed=frozenset({0}))) == {"/returned", "/lost"}
+    first, everyone = frozenset({0}), frozenset({0, 1, 2})
+    assert repaired(plan.Wish(crashed=first, outvoted=first)) == {"/returned", "/lost"}
+    assert repaired(plan.Wish(crashed=everyone)) == {"/lost", "/other"}
     assert repaired(plan.Wish(crashed=frozenset())) == set()
     assert repaired(plan.Wish(proven_only=True)) == {"/lost", "/other"}
+
+
+def with_arbiter(first: Copy, second: Copy, arbiter: Copy = Copy(b""), **facts: Any) -> Judgement:
+    return judge(evidence(replace(in_set(ARBITER, [first, second, arbiter]), **facts)))
+
+
+@pytest.mark.parametrize("crashed", [{0}, {0, 1, 2}])
+@pytest.mark.parametrize("kept", [0, 700])
+def test_appends_that_a_crash_has_undone_are_copied_from_the_other_data_brick(
+    crashed: set[int], kept: int
+) -> None:
+    first = with_arbiter(Copy(DATA[:kept]), OLD, crashed=frozenset(crashed))
+    assert outcome(first) == [("data", (0,))]
+    behind = Site(place="/f", path="/f", actions=first.actions).behind(0, 3)
+    assert with_arbiter(Copy(DATA[:kept]), OLD, behind=behind).actions == first.actions
+    assert with_arbiter(OLD, Copy(DATA[:kept]), behind=behind).is_open
+
+
+@pytest.mark.parametrize(
+    ("copy", "crashed"),
+    [
+        pytest.param(Copy(DATA[:700]), set(), id="no crash"),
+        pytest.param(Copy(DATA[:700]), {1}, id="the longer copy crashed"),
+        pytest.param(Copy(flipped(DATA[:700])), {0}, id="the beginning differs"),
+        pytest.param(Copy(flipped(DATA)), {0}, id="the same size"),
+    ],
+)
+def test_a_crash_explains_no_other_difference_between_two_copies(
+    copy: Copy, crashed: set[int]
+) -> None:
+    assert with_arbiter(copy, OLD, crashed=frozenset(crashed)).is_open
+
+
+def test_the_size_of_a_sharded_file_follows_the_two_bricks_that_kept_running() -> None:
+    bricks = OLD.but(length=3000), OLD.but(length=9000), Copy(b"", length=9000)
+    assert outcome(with_arbiter(*bricks, crashed=frozenset({0}))) == [("attributes", (0,))]
+    assert with_arbiter(*bricks).is_open
+    assert with_arbiter(*bricks, crashed=frozenset({0, 2})).is_open
+
+
+def moved(source: Sequence[Brick], target: Sequence[Brick], **more: Any) -> Judgement:
+    """Judge a file that was moving from the first set to the second. `more` describes each copy."""
+    sets = [in_set(REPLICA, source), in_set(REPLICA, target)]
+    for number, found in enumerate(sets):
+        files = (
+            replace(file, copies={at: replace(k, **more) for at, k in file.copies.items()})
+            for file in found.files
+        )
+        sets[number] = replace(found, files=tuple(files))
+    return judge(evidence(*sets))
+
+
+EMPTIED = Copy(b"", mode=LINK_FILE, placement="s1")
+FLAGGED, ARRIVED = OLD.but(mode=FILE | MOVING, placement="s1"), OLD.but(placement="s0")
+
+
+def test_a_link_file_that_clients_bypass_does_not_mean_that_a_file_is_lost() -> None:
+    assert outcome(moved([EMPTIED] * 3, [None] * 3, bypassed=True)) == []
+    assert outcome(moved([EMPTIED, None, None], [None] * 3, bypassed=True)) == [("remove", (0,))]
+    assert outcome(moved([EMPTIED] * 3, [None] * 3))[0] == "lost"
+    assert moved([EMPTIED.but(data=DATA)] * 3, [None] * 3, bypassed=True).is_open
+
+
+@pytest.mark.parametrize("crashed_copy", [ARRIVED, ARRIVED.but(mode=LINK_FILE)])
+def test_the_source_of_a_move_that_was_cut_off_at_its_end_is_set_aside(crashed_copy: Copy) -> None:
+    actions = moved([FLAGGED] * 3, [crashed_copy, ARRIVED, ARRIVED], visible="same").actions
+    assert [a.bad for a in actions if a.remedy == "remove" and not a.loss] == [(0, 1, 2)]
+    assert plan.Wish(crashed=frozenset({0, 3})).permits(actions)
+
+
+@pytest.mark.parametrize(
+    "target",
+    [
+        pytest.param(ARRIVED.but(data=flipped(DATA)), id="other data"),
+        pytest.param(ARRIVED.but(mode=FILE | 0o111), id="another mode"),
+        pytest.param(ARRIVED.but(gfid="h", linked_as="h"), id="another file"),
+        pytest.param(FLAGGED.but(placement="s0"), id="both are flagged"),
+    ],
+)
+def test_the_source_of_a_move_stays_unless_the_target_has_all_of_it(target: Copy) -> None:
+    assert moved([FLAGGED] * 3, [target] * 3, visible="same").is_open

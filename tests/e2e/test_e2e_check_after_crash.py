@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import signal
+import stat
 import sys
 from pathlib import Path
 
@@ -16,7 +18,12 @@ from kit.pool import MakePool
 from kit.repair import tree
 from kit.waiting import until
 
+from gd2raft.brick import name_hash
+from gd2raft.brick.tree import gfid_of
+from gd2raft.core.copies.entries import MOVING
+from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.gluster import crash_note
+from gd2raft.gluster.scan.attributes import LINK_TO
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -172,3 +179,49 @@ def test_volume_create_warns_only_about_bricks_that_lack_wsync(make_pool: MakePo
     assert "power cut" not in safe.gd2_done("volume", "create", "a", safe.brick("a")).prose
     warning = safe.gd2_done("volume", "create", "b", safe.brick("b"), unsafe.brick("b")).err
     assert warning.count("without wsync") == 1 and f"on peer {unsafe.address}," in warning
+
+
+def test_what_a_move_that_was_cut_off_has_left_is_no_lost_file_and_is_cleared(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0, 0])
+    pool.online("v")
+    root, peer = pool.mount("v").path, pool[0]
+    bricks = sorted(path.parent for path in peer.bricks.glob("**/.glusterfs"))
+    names = [f"{'é' * (n % 3)}{'x' * n}-{n}" for n in range(40)] + [".a.rsync", ".b.rsync"]
+    for name in names:
+        (root / name).write_text(name)
+    for brick, name in itertools.product(bricks, names):
+        layout = os.getxattr(brick, "trusted.glusterfs.dht")
+        assert name_hash.is_elsewhere(name.encode(), layout) != (brick / name).exists()
+
+    def leave_source(name: str, *, emptied: bool) -> Path:
+        number = int((bricks[1] / name).exists())
+        target, source = bricks[number] / name, bricks[1 - number] / name
+        gfid = gfid_of(os.fsencode(target))
+        handle = bricks[1 - number] / handle_of(gfid)
+        shell(
+            peer, f"cp -a '{target}' '{source}'; mkdir -p {handle.parent}; ln '{source}' {handle}"
+        )
+        os.setxattr(source, LINK_TO, f"v-client-{number}\0".encode())
+        source.chmod(stat.S_ISVTX if emptied else source.stat().st_mode | MOVING)
+        if emptied:
+            os.truncate(source, 0)
+        else:
+            os.setxattr(target, LINK_TO, f"v-client-{1 - number}\0".encode())
+        return source
+
+    emptied, whole = leave_source(names[1], emptied=True), leave_source(names[2], emptied=False)
+    (root / names[1]).unlink()
+    assert emptied.exists(), "the client did not see it"
+    peer.gd2_done("volume", "check", "v")
+    until(
+        lambda: peer.get("/v1/volumes/v/check")["result"] == "inconsistent", "the check has ended"
+    )
+    problems = peer.get("/v1/volumes/v/check")["problems"]
+    assert [(p["path"], p["repairable"]) for p in problems] == [(f"/{names[2]}", True)]
+    peer.gd2_done("-y", "volume", "repair", "v", "--wait")
+    assert not whole.exists()
+    fresh = pool.mount("v").path
+    assert sorted(p.read_text() for p in fresh.iterdir()) == sorted({*names} - {names[1]})

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator
 
-from gd2raft.core.copies import marks
+from gd2raft.core.copies import crashes, marks
 from gd2raft.core.copies.contents import outvoted
 from gd2raft.core.copies.data import CONTRADICTED, UNMARKED, Ruling
 from gd2raft.core.copies.entries import METADATA, SetShape
-from gd2raft.core.copies.evidence import File
+from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.names import majority
 from gd2raft.core.copies.verdicts import CHOSEN, Verdict, verdict
 
@@ -28,8 +28,8 @@ def _stale(shape: SetShape, file: File) -> set[int]:
     return set() if stale >= file.copies.keys() else stale
 
 
-def rule(shape: SetShape, file: File, chosen: Collection[int] = ()) -> Ruling:
-    values, stale = _values(file), _stale(shape, file)
+def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling:
+    shape, values, stale = found.shape, _values(file), _stale(found.shape, file)
 
     def like(source: int) -> frozenset[int]:
         return frozenset(at for at, value in values.items() if value == values[source])
@@ -51,6 +51,8 @@ def rule(shape: SetShape, file: File, chosen: Collection[int] = ()) -> Ruling:
         if len(visible) == 1 and all(digest for _, digest in visible):
             source = max(values, key=lambda at: file.entries[at].placement)
             return Ruling(like(source), "only the hash ranges differ, and any will do")
+        if not stale and (witness := crashes.witness(found, file, values)) is not None:
+            return Ruling(like(witness), crashes.BEHIND)
         return Ruling()
     good = like(min(voters.keys() - wrong))
     if good <= {shape.arbiter} and len({look.length for look in file.copies.values()}) > 1:

@@ -38,6 +38,7 @@ class Vote(msgspec.Struct, frozen=True, kw_only=True):
     undecided: Whether some data has no majority.
     unverified: Whether some data has no more fragments than a read needs.
     differing: The pairs of replicas that are not equal.
+    conflicting: Those pairs that also differ before the shorter one ends.
     zeros: The pairs of copies of which the first has zeros where the second has data.
     """
 
@@ -46,6 +47,7 @@ class Vote(msgspec.Struct, frozen=True, kw_only=True):
     undecided: bool = False
     unverified: bool = False
     differing: Pairs = frozenset()
+    conflicting: Pairs = frozenset()
     zeros: Pairs = frozenset()
 
     def __or__(self, other: Vote) -> Vote:
@@ -129,7 +131,9 @@ def vote(
 
 def _vote_on_piece(shape: SetShape, held: Mapping[int, Piece]) -> Vote:
     bad = _wrong_pieces(shape, {brick: piece.digest for brick, piece in held.items()})
+    pairs = () if shape.is_dispersed else itertools.permutations(held, 2)
     return Vote(
+        conflicting=frozenset((a, b) for a, b in pairs if held[a].digest != held[b].digest),
         wrong=bad or frozenset(),
         undecided=bad is None,
         unverified=shape.is_dispersed and len(held) <= shape.fragments,

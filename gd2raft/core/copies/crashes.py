@@ -2,16 +2,20 @@
 
 A crash undoes the last changes of names on a brick, and leaves no mark. A deleted journal or lock
 file is then back, and so is the old version of a file that a rename had replaced.
+
+It also undoes appends and changes of attributes that no application has synced. Replicas do not
+sync those before they clear their marks.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Hashable, Mapping
 
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
 
 UNDONE = "a client has deleted or renamed it, and a crash has undone that there"
+BEHIND = "a crash has undone its last changes there"
 WITNESSES_MIN = 2
 
 
@@ -42,3 +46,26 @@ def has_returned(found: SetEvidence, file: File) -> bool:
     known_ns = max(looks[at].parent_changed_ns for at in file.named)
     missed = all(looks[at].parent_changed_ns > known_ns > 0 for at in others)
     return missed or others <= file.copies.keys()
+
+
+def longest(found: SetEvidence, file: File, copies: Collection[int]) -> int | None:
+    """Return the longest of these replicas if each other one is a crashed brick's beginning of it."""
+    sizes, vote = {at: file.entries[at].size for at in copies}, file.vote
+    if not (file.is_regular and file.contents and file.contents.compared >= sizes.keys()):
+        return None
+    source = max(sizes, key=sizes.__getitem__)
+    shorter = {at for at, size in sizes.items() if size < sizes[source]}
+    fits = not any((source, at) in vote.conflicting for at in sizes)
+    return source if shorter and fits and shorter <= _suspects(found, file) else None
+
+
+def witness(found: SetEvidence, file: File, values: Mapping[int, Hashable]) -> int | None:
+    """Return one of the bricks that kept running, if they are enough and have the same value."""
+    running = set(range(len(found.shape.clients))) - (crashed := _suspects(found, file))
+    if not (crashed and is_outvoted(found.shape, crashed) and running <= values.keys()):
+        return None
+    return min(running) if len({values[at] for at in running}) == 1 else None
+
+
+def _suspects(found: SetEvidence, file: File) -> frozenset[int]:
+    return found.crashed | {at for gfid, at in found.behind if gfid == file.gfid}

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from gd2raft.core.copies import marks
+from gd2raft.core.copies import crashes, marks
 from gd2raft.core.copies.contents import Contents
 from gd2raft.core.copies.entries import CHUNK_BYTES, DATA, Entry, SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
@@ -129,10 +129,13 @@ def _replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
         outdated = set()
     left = readable - outdated - unsigned - _condemned(found, file)
     disputed = sum(bool(group & left) for group in groups) > 1
+    unsuspected = disputed and left == readable
     if disputed and file.contents is not None and not vote.undecided and not outdated:
         left -= vote.wrong
     elif disputed:
         left = {at for group in groups if len(group) >= quorum for at in group & left}
+    if not left and unsuspected and (longest := crashes.longest(found, file, readable)) is not None:
+        return Ruling(equal_to(shape, file, longest), crashes.BEHIND)
     if not left:
         return Ruling()
     good = equal_to(shape, file, min(left))

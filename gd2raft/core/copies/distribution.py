@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 import msgspec
 
-from gd2raft.core.copies.entries import Entry
+from gd2raft.core.copies.entries import MOVING, Entry
 from gd2raft.core.copies.verdicts import Remedy
 
 HASH_MAX = 0xFFFFFFFF
@@ -56,6 +56,18 @@ def judge(
         detail = "a link file of the distribute layer does not point to the file"
         return Spread("link-file", detail, tuple(stale), "remove")
     return _directory(len(subvolumes), real) if directories else None
+
+
+def target_of_move(subvolumes: Sequence[str], entries: Mapping[int, Entry]) -> int | None:
+    """Return the set to which a migration had moved a file when it was cut off.
+
+    The target gets the file's mode once it has all the data. The source is still flagged then.
+    """
+    sources = [entry for entry in entries.values() if entry.mode & MOVING == MOVING]
+    if len(entries) != 2 or len(sources) != 1:
+        return None
+    moved = sources[0].placement, sources[0].gfid, sources[0].mode & ~MOVING
+    return next((n for n, e in entries.items() if (subvolumes[n], e.gfid, e.mode) == moved), None)
 
 
 def _directory(subvolumes: int, copies: Mapping[int, Entry]) -> Spread | None:

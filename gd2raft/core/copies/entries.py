@@ -23,6 +23,8 @@ DATA, METADATA, NAMES = range(3)
 """The positions of the three counters in a pending mark."""
 DIRTY = "dirty"
 """The mark of a change that is in progress or that missed an unnamed brick."""
+MOVING = stat.S_ISGID | stat.S_ISVTX
+"""A migration sets these bits on its source, so that clients also write to the target."""
 _SHARD = re.compile(r"/\.shard/([0-9a-f-]{36})\.([0-9]+)")
 
 Fault = Literal["", "no-handle", "other-handle", "bad-file"]
@@ -93,7 +95,8 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     by_gfid: Whether the file was found through its link in .glusterfs instead of its name.
     names: How many names the file has on this brick.
     former_gfid: The gfid under which a file with a wrong gfid is still linked.
-    visible: A digest of the attributes of a directory, without its hash range.
+    visible: A digest of the attributes of a directory or a moving file, without its placement.
+    bypassed: Whether this is a link file in a set in which clients do not look for its name.
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     allocated, free: The bytes that the file occupies, and those left on the brick.
@@ -120,6 +123,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     names: int = 1
     former_gfid: str = ""
     visible: str = ""
+    bypassed: bool = False
     twin: Twin = ""
     name_is_newer: bool = False
     allocated: int = 0

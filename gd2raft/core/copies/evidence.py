@@ -58,6 +58,14 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     @property
+    def is_disused(self) -> bool:
+        """Whether it is a link file that a migration or a new layout has left without a purpose.
+
+        A client that deletes or renames the file does not see it, so it proves no loss.
+        """
+        return self.is_pointer and any(look.bypassed for look in self.copies.values())
+
+    @property
     def backers(self) -> frozenset[int]:
         """The bricks that vouch for the name. A client's deletion leaves no copy without a name."""
         return self.named | {at for at, look in self.copies.items() if not look.names}
@@ -75,6 +83,7 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     awaited: The bricks on which self-heal has yet to create or replace a directory further up.
     crashed: The bricks whose machines have crashed since the last check.
     returned: The gfids of which an earlier check has proven that a crash brought them back.
+    behind: The gfids and bricks of which it has proven that they lost changes in a crash.
     """
 
     shape: SetShape
@@ -85,6 +94,7 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     awaited: frozenset[int] = frozenset()
     crashed: frozenset[int] = frozenset()
     returned: tuple[str, ...] = ()
+    behind: frozenset[tuple[str, int]] = frozenset()
 
     @property
     def is_whole(self) -> bool:

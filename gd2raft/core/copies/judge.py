@@ -145,6 +145,8 @@ def _across(
     filled = [n for n, file in files.items() if any(map(holds_data, file.copies.values()))]
     spread = distribution.judge(evidence.subvolumes, entries, filled)
     everyone = range(evidence.width)
+    if spread and spread.kind == "lost" and _are_disused(evidence, files.values()):
+        spread = None
     if spread is None:
         adopted = [n for n, own in verdicts.items() if any(v.remedy == "adopt" for v in own)]
         for number in adopted:  # Clients look for a file only in the set that its name hashes to.
@@ -159,7 +161,7 @@ def _across(
             )
     elif spread.remedy:
         return {**verdicts, **_removals(evidence, spread, spread.bad, "it holds no data")}
-    elif (keeper := _keeper(evidence, spread, files, verdicts, holder)) is not None:
+    elif (keeper := _keeper(evidence, spread, files, entries, verdicts, holder)) is not None:
         surplus = (number for number in spread.bad if number != keeper)
         proof = "another subvolume has the same file"
         return {**verdicts, **_removals(evidence, spread, surplus, proof, files[keeper])}
@@ -172,23 +174,38 @@ def _across(
     return verdicts
 
 
+def _are_disused(evidence: Evidence, files: Iterable[File]) -> bool:
+    return all(
+        file.is_disused and all(e.placement in evidence.subvolumes for e in file.entries.values())
+        for file in files
+    )
+
+
 def _keeper(
     evidence: Evidence,
     spread: Spread,
     files: Mapping[int, File],
+    entries: Mapping[int, Entry],
     verdicts: BySet,
     holder: int | None,
 ) -> int | None:
     """Return the set that keeps a file of which other sets have only exact duplicates."""
     if spread.kind != "duplicate":
         return None
-    sound = [number for number in spread.bad if not verdicts[number]]
-    if (keeper := holder if holder in sound else min(sound, default=None)) is None:
-        return None
+    keeper = distribution.target_of_move(evidence.subvolumes, {n: entries[n] for n in spread.bad})
+    looks = [look for number in spread.bad for look in files[number].copies.values()]
+    labels: set[object]
+    if keeper is not None and holder in (None, keeper):
+        labels = {(k.owner.partition(" ")[2], k.visible) for k in looks if k.visible}
+        described = all(any(k.visible for k in files[n].copies.values()) for n in spread.bad)
+        if not described or any(v.remedy != "attributes" for v in verdicts[keeper]):
+            return None
+    else:
+        sound = [number for number in spread.bad if not verdicts[number]]
+        if (keeper := holder if holder in sound else min(sound, default=None)) is None:
+            return None
+        labels = {(k.entry.mode, k.entry.attributes) for k in looks if k.entry}
     own, shape = files[keeper], evidence.sets[0].shape
-    labels = {
-        (e.mode, e.attributes) for number in spread.bad for e in files[number].entries.values()
-    }
     others = (
         file for number in spread.bad if number != keeper for file in evidence.sets[number].files
     )

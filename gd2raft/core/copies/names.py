@@ -58,7 +58,7 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         return Naming(files[0], "the marks of its directory say that the others have missed it")
     if len(files) == 1 and not around.is_shard and crashes.has_returned(found, files[0]):
         return Naming(None, crashes.UNDONE)
-    if around.has_file and all(file.is_pointer for file in files):
+    if all(file.is_disused or (around.has_file and file.is_pointer) for file in files):
         return Naming(None, "the link file holds no data")
     if len(files) == 1 and files[0].is_directory and around.has_directory:
         return Naming(files[0], "another subvolume has it")

@@ -32,7 +32,8 @@ NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
     """The request. `whole` says whether the check has seen the whole volume.
 
-    The automatic repair after a crash may change only the bricks in `crashed`.
+    An automatic repair changes only the bricks in `crashed`, apart from removing what a migration
+    has left. It needs a proof unless those bricks are `outvoted` by others that kept running.
     """
 
     paths: tuple[str, ...] = ()
@@ -40,12 +41,18 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
     proven_only: bool = False
     whole: bool = False
     crashed: frozenset[int] | None = None
+    outvoted: frozenset[int] = frozenset()
 
     def permits(self, actions: Sequence[Verdict]) -> bool:
         if self.crashed is None:
             return not self.proven_only or all(action.is_proven for action in actions)
-        changed = {brick for a in actions if a.remedy != "spread" for brick in a.bad}
-        return bool(changed) and changed <= self.crashed and all(map(_follows_others, actions))
+        direct = [action for action in actions if action.remedy != "spread"]
+        return bool(direct) and all(
+            _clears_a_move(action)
+            or (action.is_proven and self.crashed.issuperset(action.bad))
+            or (_follows_others(action) and self.outvoted.issuperset(action.bad))
+            for action in direct
+        )
 
     def includes(self, path: str, place: str) -> bool:
         names = (path, readable(place))
@@ -53,6 +60,11 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
 
     def names(self, site: Site) -> bool:
         return site.path in self.paths or readable(site.place) in self.paths
+
+
+def _clears_a_move(action: Verdict) -> bool:
+    surplus = action.remedy == "remove" and action.kind in ("link-file", "duplicate")
+    return surplus and action.is_proven
 
 
 def _follows_others(action: Verdict) -> bool:

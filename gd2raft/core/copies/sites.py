@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies.crashes import UNDONE
+from gd2raft.core.copies.crashes import BEHIND, UNDONE
 from gd2raft.core.copies.evidence import Evidence
 from gd2raft.core.copies.judge import judge
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
@@ -56,6 +56,11 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def returned(self) -> tuple[str, ...]:
         """The gfids that a crash has brought back. The next change of the directory hides that."""
         return tuple(action.gfid for action in self.actions if action.proof == UNDONE)
+
+    def behind(self, number: int, width: int) -> frozenset[tuple[str, int]]:
+        """Return the gfids and positions of the copies in one set that a crash has set back."""
+        pairs = ((a.gfid, brick) for a in self.actions if a.proof == BEHIND for brick in a.bad)
+        return frozenset((gfid, brick % width) for gfid, brick in pairs if brick // width == number)
 
     def kept(self) -> Site:
         """Return the site with the option that keeps everything, as in a merged directory."""

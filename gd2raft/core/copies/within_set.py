@@ -90,7 +90,7 @@ def _with_copies(
     """Add the verdicts about the copies of the file that keeps the name."""
     shape, file = found.shape, naming.file
     assert file is not None
-    of_attributes = attributes.rule(shape, file, for_attributes)
+    of_attributes = attributes.rule(found, file, for_attributes)
     of_data, more = data.Ruling(frozenset(file.copies)), list[Verdict]()
     if not file.is_directory and (file.is_regular or any(e.size for e in file.entries.values())):
         of_data = data.rule(found, file, for_data)

@@ -63,7 +63,10 @@ class FileExam:
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
         found = replace(self.found, awaited=awaited, signatures_hold=self._bricks.signatures_hold)
         if site := self._bricks.earlier.get(self.path):  # A crash explains no older problem.
-            self.found = replace(found, unproven=site.unproven, returned=site.returned)
+            behind = site.behind(self.subvol.number, self._bricks.width)
+            self.found = replace(
+                found, unproven=site.unproven, returned=site.returned, behind=behind
+            )
         else:
             self.found = replace(found, crashed=self.subvol.on_peers(self._bricks.crashed))
         await self._take(looks)

@@ -79,16 +79,17 @@ def wish(
 
 
 def wish_of(volume: model.Volume, repair: Run) -> Wish:
-    """Return what a repair may do. An automatic one corrects only the bricks that have crashed."""
+    """Return what a repair may do. An automatic one is limited by the peers that have crashed."""
     assert repair.earlier is not None
     wanted = wish(volume, repair.earlier, repair.paths, repair.source, repair.proven_only)
+    crashed = frozenset(n for n, b in enumerate(volume.bricks()) if b.peer_id in repair.crashed)
     outvoted = frozenset(
         subvol.number * len(subvol.bricks) + at
         for subvol in sets_of(volume, ())
-        if crashes.is_outvoted(subvol.shape, crashed := subvol.on_peers(repair.crashed))
-        for at in crashed
+        if crashes.is_outvoted(subvol.shape, own := subvol.on_peers(repair.crashed))
+        for at in own
     )
-    return replace(wanted, crashed=outvoted) if repair.cause else wanted
+    return replace(wanted, crashed=crashed, outvoted=outvoted) if repair.cause else wanted
 
 
 def is_current(

@@ -14,7 +14,7 @@ from collections.abc import Generator, Iterator
 import xxhash
 from msgspec.structs import replace
 
-from gd2raft.brick import marks
+from gd2raft.brick import marks, name_hash
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION
 from gd2raft.brick.tree import (
     GONE,
@@ -225,6 +225,8 @@ class Reader:
             return replace(
                 found,
                 parent=parent,
+                bypassed=bool(entry and entry.is_link_file)
+                and name_hash.is_elsewhere(os.path.basename(name), attribute(directory, LAYOUT)),
                 immutable=bool(flags.protecting(name if found.entry else b".")),
                 parent_version=attribute(directory, EC_VERSION)[:8].hex().lstrip("0"),
                 parent_changed_ns=_changed_by_client_ns(directory),
@@ -302,6 +304,7 @@ class Reader:
         status, keys = os.lstat(name), os.listxattr(name, follow_symlinks=False)
         block = int.from_bytes(attribute(name, "trusted.glusterfs.shard.block-size")[:8])
         length = int.from_bytes(attribute(name, "trusted.glusterfs.shard.file-size")[:8])
+        is_moving = bool(entry.placement) and not entry.is_link_file
         return Look(
             entry=entry,
             marks=marks.read(name),
@@ -314,7 +317,7 @@ class Reader:
             changed_ns=status.st_ctime_ns,
             shards=max(0, length - 1) // block if block else 0,
             length=length,
-            visible=_visible(name, keys) if entry.is_directory else "",
+            visible=_visible(name, keys) if entry.is_directory or is_moving else "",
             allocated=status.st_blocks * 512 if digests.has_data(name) else 0,
         )
 
