@@ -19,6 +19,7 @@ from gd2raft.gluster.diagnostics import glfsheal
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.hooks import Hooks
 from gd2raft.gluster.reconciler import Reconciler
+from gd2raft.gluster.survey import sets_with
 from gd2raft.healing.passes import hurry
 from gd2raft.peers.joining.probe import Prober
 from gd2raft.peers.membership.pool_membership import PoolMembership
@@ -131,7 +132,7 @@ class DaemonStepContext:
     async def heal(self, volume: str) -> None:
         if (found := self.view().volume(volume)) is None:
             return
-        numbers = range(len(found.subvols))
+        numbers = sets_with(found, {brick.id for brick in self.features.bricks(found)})
         for error in await hurry(self.features, found, *numbers, peers=[self.peer_id], timeout_s=5):
             hint = (
                 f"run `gd2 volume status {volume}` to see whether the self-heal daemon is running"
