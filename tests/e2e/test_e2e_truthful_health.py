@@ -81,6 +81,8 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
     )
     assert len(files(new)) == 20
 
+    state = root / ".meta/graphs/active/v-client-2/private"  # The heal can end before it connects.
+    until(lambda: "connected = 1" in state.read_text(), "the mount reaches the new brick")
     (root / "busy").mkdir()
     with writing(root / "busy", every_s=0.0) as writer:
         assert all(peer.get("/v1/health")["healthy"] for _ in range(40)), "busy is not degraded"
