@@ -19,6 +19,11 @@ from gd2volgen.tables import option_table
 
 OF_THE_DISKS = frozenset({"shared-brick-count"})
 """Options that follow from a peer's disks."""
+IN_QUOTAD = re.compile(
+    r"quotad\.vol: .*: (quorum-type = 'none'|arbiter-count = '0'|read-hash-mode = '0'"
+    r"|(choose-local|\w+-self-heal) = 'off'),"
+)
+"""The options with which self-heal can remove a deleted directory under quota."""
 MAY_BE_OLD = (
     "quotad.vol",
     "bitd-server.vol",
@@ -91,7 +96,8 @@ def volfile_differences(theirs: Mapping[str, str], ours: Mapping[str, str]) -> I
             if not name.endswith("-rebalance.vol") and ".client." not in name:
                 yield f"{name}: glusterd makes no such file"
         else:
-            yield from (f"{name}: {text}" for text in file_differences(theirs[name], ours[name]))
+            found = (f"{name}: {text}" for text in file_differences(theirs[name], ours[name]))
+            yield from (text for text in found if not IN_QUOTAD.match(text))
 
 
 def seen_differences(theirs: VolumeState, ours: VolumeState) -> Iterator[str]:

@@ -35,7 +35,10 @@ def test_every_volfile_of_a_volume_equals_the_one_that_glusterd_made(case: Path)
     wanted = {path.name: path.read_text() for path in case.glob("volfiles/*.vol")}
     assert files.keys() == wanted.keys()
     for name, text in wanted.items():
-        assert list(differences(parsed(text), parsed(files[name]))) == [], name
+        # Self-heal could not remove a deleted directory if quotad required a quorum.
+        no_quorum = [f"{case.name}-replicate-0: wanted quorum-type = None, got 'none'"]
+        deliberate = no_quorum if name == "quotad.vol" and "cluster/replicate" in text else []
+        assert list(differences(parsed(text), parsed(files[name]))) == deliberate, name
         check_graph(parsed(files[name]))
 
 
