@@ -21,7 +21,7 @@ from gd2raft.core.extensions import load_all
 from gd2raft.core.follow_ups import followed
 from gd2raft.core.monitoring import feature_checks
 from gd2raft.core.plan import BadExtension, Command
-from gd2raft.core.pool import feature_levels
+from gd2raft.core.pool import duties, feature_levels
 from gd2raft.core.volumes import known_damage
 from gd2raft.core.volumes.volume_services import VOLUME_SERVICES
 from gd2raft.extension.checks import check_feature
@@ -96,6 +96,7 @@ def registry() -> Registry:
     features = [_built_in(), *(manifest.FEATURE for manifest in manifests), *installed]
     feature_checks.register(check for feature in features for check in feature.health)
     known_damage.register(source for feature in features for source in feature.damage)
+    duties.register(source for feature in features for source in feature.duties)
     return Registry(features)
 
 

@@ -12,6 +12,7 @@ from gd2raft.core.follow_ups import FollowUps
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.plan import Command
+from gd2raft.core.pool.duties import DutySource
 from gd2raft.core.pool_file import Section
 from gd2raft.core.volumes.known_damage import DamageSource
 from gd2raft.extension.admission import Admission
@@ -44,6 +45,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     health: Sequence[HealthCheck] = ()
     damage: Sequence[DamageSource] = ()
     """The damage that it knows of. A damaged brick does not count as a complete copy."""
+    duties: Sequence[DutySource] = ()
+    """The work for which it needs a peer. `ok-to-stop` and maintenance respect it."""
     pool_file: Sequence[Section] = ()
     """The keys that it adds to the file of `gd2 apply`."""
 

@@ -29,7 +29,7 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True, rename="kebab"):
     """One reason for a "no".
 
     `reason` is no-redundancy, client-quorum, disperse-redundancy, heal-source, heal-pending,
-    clients-reconnecting, server-quorum, voters, job, damaged or unknown. `volume` and `brick`
+    clients-reconnecting, server-quorum, voters, job, duty, damaged or unknown. `volume` and `brick`
     (PEER:/path) are empty if the reason concerns the whole pool.
     `do` describes what an administrator can do.
 

@@ -11,7 +11,7 @@ import msgspec
 from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
-from gd2raft.core.pool import server_quorum
+from gd2raft.core.pool import duties, server_quorum
 from gd2raft.core.pool.membership import voters_wanted
 from gd2raft.core.volumes import availability, jobs
 from gd2raft.core.volumes.brick_survey import Survey, started_volumes
@@ -65,6 +65,7 @@ def judge(view: model.View, survey: Survey, stop: Stop) -> Verdict:
     staying -= stop.peers
     found = [
         *(() if stop.keep_bricks else _of_volumes(view, survey, stop, staying)),
+        *(() if stop.keep_bricks else _of_duties(view, stop, staying)),
         *_of_server_quorum(view, stop, staying),
         *_of_voters(view, survey.voters, stop, staying),
     ]
@@ -103,6 +104,11 @@ def _of_volumes(
     for volume in view.volumes():
         if volume.state is model.VolumeState.STARTED:
             yield from _of_thin_arbiters(view, volume, stop, staying)
+
+
+def _of_duties(view: model.View, stop: Stop, staying: AbstractSet[str]) -> Iterator[Obstacle]:
+    for duty in duties.of_peers(view, stop.peers, staying):
+        yield Obstacle(reason="duty", acceptable=True, **duty._asdict())
 
 
 def _of_damage(view: model.View, stop: Stop, given: Sequence[Obstacle]) -> Iterator[Obstacle]:
