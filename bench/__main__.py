@@ -55,6 +55,10 @@ BENCHMARKS = {
         "bench.outage.run",
         "Measure how long clients wait for a dead server, a dead client or a hung disk.",
     ),
+    "share": (
+        "bench.share.run",
+        "Measure an SMB share's pause in a failover, and compare its speed with a plain Samba.",
+    ),
     "snapshot": (
         "bench.snapshot.run",
         "Time snapshots and their pause on each back end, and compare LVM with glusterd.",

@@ -44,6 +44,8 @@ SERVER_PACKAGES = (
 )
 NOT_INSTALLED = re.compile("(contourpy|fonttools|matplotlib|mypy|numpy|pillow|ruff|selenium)==")
 """Large packages of requirements.lock that neither the product nor its tests with bricks need."""
+_PRIVATE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
+"""In namespaces of its own, a program leaves no mount or process behind, however it ends."""
 
 # Arguments: the release's root; then, optionally, a Python environment and the one it replaces.
 _SWITCH = """
@@ -76,7 +78,7 @@ def switch(release: int) -> list[str]:
 
     Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
     """
-    python = [] if release in CLIENTS_ONLY else [str(_environment(release)), sys.prefix]
+    python = [] if release in CLIENTS_ONLY else [str(environment(release)), sys.prefix]
     return ["sh", "-c", _SWITCH, "sh", str(root(release)), *python]
 
 
@@ -90,6 +92,20 @@ def root(release: int) -> Path:
     packages = CLIENT_PACKAGES + (() if release in CLIENTS_ONLY else SERVER_PACKAGES)
     directory = CACHE / f"debian{release}-{_digest(*packages)}"
     return once(directory, lambda: _bootstrap(release, directory, packages))
+
+
+def root_with(release: int, packages: Sequence[str]) -> Path:
+    """Return a copy of the release's root that has further packages. It is shared too."""
+    base = root(release)
+    directory = base.with_name(f"{base.name}-{_digest(*packages)}")
+
+    def make() -> None:
+        print(f"adding packages to Debian {release} in {directory} (once)", file=sys.stderr)
+        _run(["cp", "--archive", "--reflink=auto", base, directory])
+        (directory / ".complete").unlink()
+        _install(directory, packages)
+
+    return _once(directory, make)
 
 
 def mirror() -> str:
@@ -108,18 +124,20 @@ def minimal_root(release: int) -> Path:
 
 def _bootstrap(release: int, directory: Path, packages: Sequence[str]) -> None:
     print(f"making Debian {release} in {directory} (once, a few minutes)", file=sys.stderr)
-    # with namespaces of their own they leave no mount or process behind, however they end
-    private = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     base = ["debootstrap", "--variant=minbase", "--merged-usr", CODENAMES[release]]
-    _run([*private, *base, directory, mirror()])
+    _run([*_PRIVATE, *base, directory, mirror()])
     (directory / "etc/apt/apt.conf.d/90host").write_text(_run(["apt-config", "dump", "Acquire"]))
     (directory / "etc/dpkg/dpkg.cfg.d/no-fsync").write_text("force-unsafe-io\n")
     shutil.copy("/etc/hosts", directory / "etc/hosts")
     no_services = directory / "usr/sbin/policy-rc.d"
     no_services.write_text("#!/bin/sh\nexit 101\n")
     no_services.chmod(0o755)
+    _install(directory, packages)
+
+
+def _install(directory: Path, packages: Sequence[str]) -> None:
     apt = [
-        *private,
+        *_PRIVATE,
         f"--root={directory}",
         "env",
         "DEBIAN_FRONTEND=noninteractive",
@@ -149,7 +167,7 @@ def _locked_packages(release: int) -> Path:
     return once(directory, make)
 
 
-def _environment(release: int) -> Path:
+def environment(release: int) -> Path:
     """Build the replacement for .venv, with the release's Python and packages."""
     locked = _locked_packages(release)
     made_of = _digest(str(locked), str(CHECKOUT), (CHECKOUT / "pyproject.toml").read_text())

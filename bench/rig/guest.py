@@ -2,7 +2,7 @@
 
 The guest is User-Mode Linux, which is Debian's kernel running as an ordinary process. It sees this
 machine's files at the same paths, under an overlay that keeps its changes. It has one CPU, no udev,
-and no network except its own loopback. Programs start about twenty times slower than outside.
+and by default no network except its loopback. Programs start about twenty times slower than outside.
 
 A guest never shuts down cleanly. Running another command with the same directory is therefore a
 reboot after a power cut, and only what the first command synced is still there.
@@ -43,6 +43,7 @@ def run_in_guest(
     disks: int = 0,
     timeout_s: float = 240.0,
     pinned: bool = False,
+    network: int = 0,
 ) -> subprocess.CompletedProcess[str]:
     """Boot a guest, run the command as root in the current directory, and cut the power.
 
@@ -51,10 +52,12 @@ def run_in_guest(
 
     Each system call and page fault in a guest switches between two of this machine's processes. A
     `pinned` guest keeps them on one CPU, which makes programs start two to three times faster.
+
+    With a `network` from `Rig.add_tap`, the guest has the interface vec0 on that rig's bridge.
     """
     pinning = ["taskset", "--cpu-list", str(_current_cpu())] if pinned else []
     exchange = prepare_exchange(directory, command)
-    boot = [*pinning, *_boot_command(exchange, _images(directory, disks))]
+    boot = [*pinning, *_boot_command(exchange, _images(directory, disks), network)]
     return run_kernel(boot, exchange, command, timeout_s)
 
 
@@ -110,9 +113,10 @@ def _images(directory: Path, disks: int) -> list[Path]:
     return images
 
 
-def _boot_command(exchange: Path, images: Sequence[Path]) -> list[str]:
+def _boot_command(exchange: Path, images: Sequence[Path], network: int) -> list[str]:
     """Return a command whose death kills all of the kernel's processes."""
-    isolated = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
+    wire = ["nsenter", f"--target={network}", "--net"] if network else ["unshare", "--net"]
+    isolated = [*wire, "unshare", "--pid", "--mount-proc", "--fork", "--kill-child"]
     not_as_pid_1 = ["sh", "-c", '"$@"; exit', "guest"]  # The kernel relies on default signals.
     # Linux shares the CPU equally among sessions (autogroup, sched(7)). The guest runs a whole
     # machine in one session, and would otherwise get no more than each brick of another test.
@@ -125,6 +129,7 @@ def _boot_command(exchange: Path, images: Sequence[Path]) -> list[str]:
         *("linux.uml", "mem=2G", "con=null", "con0=null,fd:1", f"uml_dir={exchange}"),
         *("root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro"),
         *(f"{image.name}={image}" for image in images),
+        *(["vec0:transport=tap,ifname=tap0"] if network else []),
         *(f"init={INIT}", f"EXCHANGE={exchange}"),
     ]
 

@@ -462,6 +462,12 @@ class Rig:
             ]
         )
 
+    def add_tap(self) -> int:
+        """Add the device tap0 to the bridge for a guest. Return a process id in its network."""
+        assert self._switch
+        self._ip(["tuntap add tap0 mode tap", "link set tap0 master br0 up"])
+        return self._switch.pid
+
     def unplug(self, host: Host) -> None:
         """Cut the host off from the others, as if its cable were pulled; it still reaches itself."""
         self._ip([f"link set p{host.number} down"])

@@ -1,0 +1,1 @@
+"""SMB shares on three machines with systemd. The tests in tests/deploy use the same rig."""
