@@ -105,7 +105,7 @@ def root_with(release: int, packages: Sequence[str]) -> Path:
         (directory / ".complete").unlink()
         _install(directory, packages)
 
-    return _once(directory, make)
+    return once(directory, make)
 
 
 def mirror() -> str:

@@ -299,6 +299,19 @@ TREE = {
             ),
         },
     ),
+    "share": Branch(
+        "Share directories with Windows and other SMB clients.",
+        {
+            "setup": Leaf("share_commands:setup", "Serve SMB at a floating address."),
+            "user": Leaf("share_commands:user", "Manage the users of shares."),
+            "add": Leaf("share_commands:add", "Share a directory of a volume."),
+            "set": Leaf("share_commands:set", "Change the settings of a share."),
+            "list": Leaf("share_commands:list", "List the shares."),
+            "status": Leaf("share_commands:status", "Show addresses, peers and clients."),
+            "remove": Leaf("share_commands:remove", "Stop sharing a directory."),
+            "teardown": Leaf("share_commands:teardown", "Stop serving SMB."),
+        },
+    ),
     "csi": Branch(
         "Provide volumes to Kubernetes.",
         {"serve": Leaf("csi_commands:serve", "Run the CSI driver on a Kubernetes node.")},

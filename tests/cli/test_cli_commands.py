@@ -37,6 +37,20 @@ OPTION_HELP = {
             f"success: node2 ({PEER_2})",
         ),
         (
+            "share setup 192.0.2.50/24 peers a,b",
+            "POST /v1/smb/setup",
+            {"addresses": ["192.0.2.50/24"], "peers": ["a", "b"], "interface": "", "force": False},
+            (204, None),
+            "success",
+        ),
+        (
+            "share set office users all read-only off",
+            "POST /v1/smb/shares/office",
+            {"users": [], "read-only": False},
+            (200, {"name": "office"}),
+            "success: office",
+        ),
+        (
             "peer add [fd00::1]:7",
             "POST /v1/peers",
             {"addresses": ["[fd00::1]:7"]},

@@ -232,3 +232,27 @@ def test_alerts_are_set_changed_and_removed_without_showing_a_url(planner: Plann
     assert removed == ["! alert remove a", "! alert heartbeat off"]
     with pytest.raises(Problem, match="missing or hidden"):
         planner.apply("alerts: {a: {url: '[hidden]'}}")
+
+
+def test_shares_are_set_up_changed_and_removed_without_showing_a_password(planner: Planner) -> None:
+    planner.pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    smb = """
+smb:
+  addresses: [192.0.2.50/24]
+  users: {ann: {password: hush}}
+  shares: {office: {volume: data, path: /office, users: [ann], read-only: true}}
+"""
+    assert planner.apply(MINIMAL + smb)[-3:] == [
+        "share setup 192.0.2.50/24",
+        "share user add ann",
+        "share add office data /office users ann read-only",
+    ]
+    assert "hush" not in planner.spec() and planner.apply(smb) == []
+    changed = smb.replace("hush", "other").replace("[ann], read-only: true", "[], read-only: false")
+    assert planner.apply(changed) == [
+        "share user password ann",
+        "share set office users all read-only off",
+    ]
+    with pytest.raises(Problem, match="cannot be changed"):
+        planner.apply(smb.replace("/office", "/other"))
+    assert planner.apply("smb: {state: absent}") == ["! share remove office", "! share teardown"]

@@ -173,6 +173,7 @@ def test_every_route_answers_as_its_description_says(rest: Rest) -> None:
             or endpoint.name.startswith(("volume-check", "check-"))  # See test_rest_check.py.
             or endpoint.name == "volume-repair"
             or endpoint.name.startswith("alert-")  # See test_rest_alerts.py.
+            or endpoint.name.startswith("share-")  # See test_rest_shares.py.
             or endpoint.name.startswith("kept-")  # See test_rest_kept.py.
             or endpoint.name.startswith("georep-")  # See test_e2e_georep.py.
         ):

@@ -169,6 +169,10 @@ def quota_of_an_old_cluster(state: KeyValueState) -> None:
 
 CREATED = ("volume-create", TWO_BRICKS)
 STARTED = ("volume-start", {"volume": "v1"})
+SMB, SHARE = {"addresses": ["192.0.2.50/24"]}, {"name": "s", "volume": "v1"}
+ANN = {"name": "ann", "password": "hush"}
+SERVING = (all_features, ("share-setup", SMB))
+SHARING = (*SERVING, CREATED, STARTED, ("share-add", SHARE))
 SPREAD = (
     "volume-create",
     {"name": "v1", "bricks": ["node1:/b1", "node2:/b1", "node3:/b1"], "force": True},
@@ -331,6 +335,14 @@ EXAMPLES: dict[str, tuple[Example, ...]] = {
     "alert-remove": (Example({"name": "a"}, (all_features, ("alert-add", ALERT | {"name": "a"}))),),
     "alert-heartbeat-set": (Example(ALERT, (all_features,)),),
     "alert-heartbeat-remove": (Example({}, (all_features, ("alert-heartbeat-set", ALERT))),),
+    "share-setup": (Example(SMB, (all_features,)),),
+    "share-teardown": (Example({}, SERVING),),
+    "share-user-add": (Example(ANN, SERVING),),
+    "share-user-password": (Example(ANN, (*SERVING, ("share-user-add", ANN))),),
+    "share-user-remove": (Example({"name": "ann"}, (*SERVING, ("share-user-add", ANN))),),
+    "share-add": (Example(SHARE, (*SERVING, CREATED, STARTED)),),
+    "share-set": (Example({"name": "s", "previous-versions": True}, SHARING),),
+    "share-remove": (Example({"name": "s"}, SHARING),),
     "webhook-add": (Example(HOOK),),
     "webhook-remove": (Example(HOOK, (("webhook-add", HOOK),)),),
     "option-group-create": (Example(GROUP),),

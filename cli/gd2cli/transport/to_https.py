@@ -14,11 +14,11 @@ from gd2cli.transport import token
 from gd2cli.transport.wire import Endpoint, NoAnswer, NotSent, Request, Tls, connect, exchange
 
 PATH = "/v1/cluster/authority"
-ALERTS, WEBHOOKS = "/v1/alerts", "/v1/events/webhook"
-SECTIONS = {"alerts": ALERTS, "heartbeat": ALERTS, "webhooks": WEBHOOKS}
+ALERTS, WEBHOOKS, SHARE_USERS = "/v1/alerts", "/v1/events/webhook", "/v1/smb/users"
+SECTIONS = {"alerts": ALERTS, "heartbeat": ALERTS, "webhooks": WEBHOOKS, "smb": SHARE_USERS}
 WITH_SECRETS = (
     *("/v1/cluster/export", "/v1/cluster/invitations", "/v1/cluster/join"),
-    *("/v1/users", "/v1/tokens", "/v1/clients/certificate", WEBHOOKS, ALERTS),
+    *("/v1/users", "/v1/tokens", "/v1/clients/certificate", WEBHOOKS, ALERTS, SHARE_USERS),
 )
 OWN_MACHINE = ("localhost", "127.0.0.1", "::1")
 ASK_S = 5.0
@@ -44,13 +44,18 @@ def protected_as(path: str, body: object) -> str:
 
 
 def has_secret(route: str, body: object) -> bool:
-    """Return whether a body has a secret at any depth. The URL of an alert is one."""
+    """Return whether a body has a secret at any depth. The URL of an alert is one.
+
+    >>> has_secret(SHARE_USERS, {"file": {"smb": {"users": {"ann": {"password": "hush"}}}}})
+    True
+    """
     if not isinstance(body, dict):
         return False
     if route.startswith(ALERTS) and not body.keys().isdisjoint(("url", "file")):
         return True
+    names = ("token", "secret", *(["password"] if route.startswith(SHARE_USERS) else []))
     return any(
-        (key in ("token", "secret") and isinstance(value, str)) or has_secret(route, value)
+        (key in names and isinstance(value, str)) or has_secret(route, value)
         for key, value in body.items()
     )
 

@@ -86,6 +86,7 @@ Feature = Literal[
     "wide-plans",
     "repair-plans",
     "kept-copies",
+    "shares",
 ]
 FEATURES: Mapping[Feature, int] = {
     # The log file records the level needed to read it, so that an older daemon leaves it alone.
@@ -168,6 +169,8 @@ FEATURES: Mapping[Feature, int] = {
     "repair-plans": 7,
     # An older daemon would not carry out the restore of a kept copy.
     "kept-copies": 7,
+    # An older daemon would neither serve shares nor protect their volumes.
+    "shares": 7,
 }
 assert set(FEATURES) == set(get_args(Feature)) and set(FEATURES.values()) <= set(LEVELS)
 

@@ -25,6 +25,7 @@ HOUSEKEEPING = (
     f"{model.FEATURES}kept/usage/",
     f"{model.FEATURES}open_files/",
     f"{model.FEATURES}smart/",
+    f"{model.FEATURES}share/status",
 )
 """Key prefixes."""
 

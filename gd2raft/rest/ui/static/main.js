@@ -15,6 +15,7 @@ import * as overview from "./overview.js";
 import { loading, prose } from "./parts.js";
 import * as peer from "./peer.js";
 import * as peers from "./peers.js";
+import * as shares from "./shares.js";
 import * as volume from "./volume.js";
 import * as volumes from "./volumes.js";
 
@@ -23,6 +24,7 @@ const PAGES = {
   "": ["Overview", overview],
   volumes: ["Volumes", volumes],
   peers: ["Peers", peers, "viewer"],
+  shares: ["Shares", shares, "viewer"],
   jobs: ["Jobs", jobs],
   events: ["Events", events],
   health: ["Checks", health],

@@ -1,0 +1,1 @@
+"""The commands of SMB shares. These modules perform no I/O."""

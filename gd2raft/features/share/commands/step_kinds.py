@@ -1,0 +1,64 @@
+"""The steps that the commands of shares run on peers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from gd2raft.core import model
+from gd2raft.core.plan import Arguments, Barrier, StepKind
+from gd2raft.features.share import records
+
+LOCK = "share"
+
+
+class CheckPeer(Arguments, frozen=True, kw_only=True):
+    """`peers` holds the ids of all peers that will serve."""
+
+    addresses: tuple[str, ...]
+    interface: str
+    peers: tuple[str, ...]
+
+
+class Account(Arguments, frozen=True, kw_only=True):
+    name: str
+    uid: int
+
+
+class Directory(Arguments, frozen=True, kw_only=True):
+    volume: str
+    path: str
+
+
+class Follow(Arguments, frozen=True, kw_only=True):
+    """With `wait`, the step ends when the peer serves, and when `share` can be opened on it."""
+
+    wait: bool = False
+    share: str = ""
+
+
+CHECK_PEER = StepKind("share.check-peer", CheckPeer, undoable=True, traceless=True)
+CHECK_ACCOUNT = StepKind("share.check-account", Account, undoable=True, traceless=True)
+MAKE_DIRECTORY = StepKind(
+    "share.make-directory", Directory, undoable=True, left="the directory {path} stays in {volume}"
+)
+HAND_OVER = StepKind(
+    "share.hand-over", Arguments, undoable=True, left="this peer serves shares again in a moment"
+)
+FOLLOW = StepKind(
+    "share.follow",
+    Follow,
+    timeout_s=100.0,
+    missed="this peer has yet to apply the change to its shares, and keeps trying. "
+    "See `gd2 share status`",
+)
+
+
+def serving_peers(view: model.View) -> tuple[str, ...]:
+    setup = records.setup(view)
+    return setup.peers if setup else ()
+
+
+def follow(peers: Iterable[str], arguments: Follow) -> tuple[Barrier, ...]:
+    """Return the steps that apply the state. An offline peer applies it when it returns."""
+    steps = tuple(FOLLOW.at(peer_id, arguments, must=False) for peer_id in dict.fromkeys(peers))
+    return (steps,) if steps else ()

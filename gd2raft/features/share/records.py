@@ -1,0 +1,125 @@
+"""The stored addresses, users and shares, and what the leader last saw of them."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from gd2raft.core import model
+from gd2raft.core.keyspace import KeySpace
+
+CONFIGURATION = f"{model.FEATURES}share/config/"
+SETUP = f"{CONFIGURATION}setup"
+NODES = f"{CONFIGURATION}nodes/"
+USERS = f"{CONFIGURATION}users/"
+SHARES = f"{CONFIGURATION}shares/"
+STATUS = f"{model.FEATURES}share/status"
+
+GROUP, GROUP_ID = "gd2share", 70000
+"""The group of all shared files. Our ids lie above those from which `useradd` chooses."""
+
+
+class Setup(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`addresses` are floating, as ADDRESS/PREFIX. A peer's index in `peers` is its CTDB number."""
+
+    addresses: tuple[str, ...]
+    peers: tuple[str, ...]
+    interface: str = ""
+
+
+class Node(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A serving peer's own IP address, and its interface for each floating address."""
+
+    address: str = ""
+    interfaces: dict[str, str] = {}
+
+
+class User(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """A `removed` user's record stays, so that nobody else inherits the id and its files."""
+
+    name: str
+    uid: int
+    nt_hash: model.Secret = ""
+    removed: bool = False
+
+
+class Share(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`path` is a directory of the volume. Empty `users` or `networks` admit all."""
+
+    name: str
+    volume: str
+    path: str
+    users: tuple[str, ...] = ()
+    networks: tuple[str, ...] = ()
+    read_only: bool = False
+    guests: bool = False
+    previous_versions: bool = False
+    comment: str = ""
+
+
+class Problem(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`name` is the address, the peer's id or the share's name. `since` is in epoch seconds."""
+
+    kind: Literal["address", "peer", "share"]
+    name: str
+    why: str
+    since: float = 0.0
+
+
+class Status(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """The ids of the peers that could take an address, and the problems that have lasted."""
+
+    serving: tuple[str, ...] = ()
+    problems: tuple[Problem, ...] = ()
+
+
+KEY_SPACES = (
+    KeySpace(SETUP, Setup),
+    KeySpace(NODES, Node),
+    KeySpace(USERS, User),
+    KeySpace(SHARES, Share),
+    KeySpace(STATUS, Status),
+)
+
+
+def setup(view: model.View) -> Setup | None:
+    return model.read(view.reader, SETUP, Setup)
+
+
+def node(view: model.View, peer_id: str) -> Node:
+    return model.read(view.reader, NODES + peer_id, Node) or Node()
+
+
+def all_users(view: model.View) -> list[User]:
+    """Return the users, including the removed ones."""
+    return model.read_all(view.reader, USERS, User)
+
+
+def users(view: model.View) -> list[User]:
+    return [user for user in all_users(view) if not user.removed]
+
+
+def shares(view: model.View) -> list[Share]:
+    return model.read_all(view.reader, SHARES, Share)
+
+
+def share_key(name: str) -> str:
+    """SMB ignores the case of a share's name."""
+    return SHARES + name.lower()
+
+
+def share(view: model.View, name: str) -> Share | None:
+    return model.read(view.reader, share_key(name), Share)
+
+
+def status(view: model.View) -> Status:
+    return model.read(view.reader, STATUS, Status) or Status()
+
+
+def hand_over_lock(peer_id: str) -> str:
+    """Name the lock that keeps a peer from serving while it enters maintenance."""
+    return f"share/hand-over/{peer_id}"
+
+
+def is_paused(view: model.View, peer_id: str) -> bool:
+    peer = view.peer(peer_id)
+    return bool(peer and peer.bricks_suspended) or view.lock(hand_over_lock(peer_id)) is not None

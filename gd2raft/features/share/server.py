@@ -1,0 +1,196 @@
+"""Keeps this peer's Samba, CTDB and mounts in line with the state.
+
+The units are not enabled. The daemon starts them after a boot, unless the peer is in maintenance.
+From then on systemd restarts them, whether or not the daemon runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+
+from gd2raft.core import model
+from gd2raft.core.kv import Event
+from gd2raft.durable_files import write_durably
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.share import checks, files, programs, records
+from gd2raft.features.share.checks import text_of
+from gd2raft.features.share.commands.step_kinds import serving_peers
+from gd2raft.steps.step import StepFailed
+
+CHECK_EVERY_S, SYSTEMD_S = 10.0, 45.0
+REPLACED = (files.SMB_CONF, files.CTDB_CONF, files.TUNABLES)
+"""The packages' own files, which are set aside and put back."""
+
+
+class Server:
+    def __init__(self, context: FeatureContext) -> None:
+        self.problem = ""
+        """Why the last attempt to apply the state failed or was incomplete, or ""."""
+        self._context = context
+        self._lock = asyncio.Lock()
+        self._installed = context.state_dir / "serves-shares"
+        self._loaded: dict[Path, str] = {}
+        """The files as systemd and Samba have last read them, as far as this daemon knows."""
+
+    async def follow(self) -> None:
+        """Install, start, stop or uninstall as the state requires. Raises StepFailed."""
+        async with self._lock:
+            try:
+                await self._follow(self._context.view())
+            except (OSError, StepFailed) as error:
+                self.problem = str(error)
+                raise error if isinstance(error, StepFailed) else StepFailed(str(error)) from None
+
+    async def _follow(self, view: model.View) -> None:
+        # A state that has not caught up may be older than the files, so it only starts them.
+        context, current = self._context, self._context.current
+        if context.peer_id not in serving_peers(view) or not context.has_glusterd_socket:
+            if current and self._installed.exists():
+                await self._uninstall()
+            return
+        try:
+            if current:
+                await self._install(view)
+        finally:
+            if not records.is_paused(view, context.peer_id) and self._installed.exists():
+                # systemd refuses this while it stops one of them, as at a shutdown.
+                units = (*_mount_units(), files.CTDB_UNIT)
+                await programs.attempt(
+                    "systemctl", "start", "--no-block", "--job-mode=fail", *units
+                )
+        if current and records.is_paused(view, context.peer_id):
+            await _stop_all()
+
+    async def _install(self, view: model.View) -> None:
+        if not self._installed.exists():
+            await self._take_over()
+        users, problems = await _with_accounts(records.users(view))
+        wanted = files.render(view, self._machine(), users)
+        found = await asyncio.to_thread(lambda: {path: text_of(path) for path in wanted})
+        if any(found[path] != wanted[path] for path in files.OF_CTDB):
+            await _systemctl("stop", files.CTDB_UNIT)
+        self._loaded.setdefault(files.SMB_CONF, found[files.SMB_CONF])
+        for path, text in wanted.items():
+            if found[path] != text or not path.exists():
+                await asyncio.to_thread(write_durably, path, text.encode(), files.mode_of(path))
+        if self._loaded != wanted or found != wanted:
+            await self._reload(wanted)
+        self.problem = "; ".join(problems)
+
+    async def _take_over(self) -> None:
+        """Stop the packages' services, and set their default configuration aside."""
+        await asyncio.to_thread(checks.check_machine)
+        await _systemctl("disable", "--now", files.CTDB_UNIT, programs.smbd_unit())
+        await programs.attempt("systemctl", "disable", "--now", "nmbd.service")
+        for path in REPLACED:
+            if path.exists() and not checks.is_ours(path):
+                await asyncio.to_thread(write_durably, _saved(path), path.read_bytes(), 0o644)
+        if not files.INCLUDED.exists():
+            note = b"# Your own settings for [global]. Keep this file the same on all peers.\n"
+            await asyncio.to_thread(write_durably, files.INCLUDED, note, 0o644)
+        await asyncio.to_thread(write_durably, self._installed, b"")
+
+    async def _reload(self, wanted: Mapping[Path, str]) -> None:
+        """Disconnect only the clients that have lost access, and remove unused mounts."""
+        old, new = (files.sections(each[files.SMB_CONF]) for each in (self._loaded, wanted))
+        # These fail if Samba does not run, and it then reads the files when it starts.
+        await programs.attempt("smbcontrol", "smbd", "reload-config")
+        for name in (name for name in old if old[name] != new.get(name)):
+            how = "close-denied-share" if name in new else "close-share"
+            await programs.attempt("smbcontrol", "smbd", how, name)
+        if unused := [unit for unit in _mount_units() if files.UNITS / unit not in wanted]:
+            await _systemctl("stop", *unused)
+            for unit in unused:
+                (files.UNITS / unit).unlink()
+        if unused or _units(self._loaded) != _units(wanted):
+            await _systemctl("daemon-reload")
+        self._loaded = dict(wanted)
+
+    async def _uninstall(self) -> None:
+        await _stop_all()
+        drop_ins = map(files.drop_in, (files.CTDB_UNIT, programs.smbd_unit()))
+        mounts = (files.UNITS / unit for unit in _mount_units())
+        own = (files.NODES, files.ADDRESSES, files.SCRIPT, files.INTERFACE_OPTIONS, files.PASSWORDS)
+        for path in (*own, files.FENCE_UNIT, *drop_ins, *mounts):
+            path.unlink(missing_ok=True)
+        for path in REPLACED:
+            if _saved(path).exists():
+                _saved(path).replace(path)
+            elif checks.is_ours(path):
+                path.unlink()
+        await _systemctl("daemon-reload")
+        self._installed.unlink()
+        self._loaded, self.problem = {}, ""
+
+    def _machine(self) -> files.Machine:
+        place = self._context.mounts
+        return files.Machine(
+            peer_id=self._context.peer_id,
+            smbd_unit=programs.smbd_unit(),
+            glusterfs=shutil.which("glusterfs") or "/usr/sbin/glusterfs",
+            host=place.host,
+            port=place.port,
+            logdir=place.logdir,
+        )
+
+
+async def _with_accounts(users: list[records.User]) -> tuple[list[records.User], list[str]]:
+    """Create the missing Unix accounts. Return the users that have one, and why others do not."""
+    if not await asyncio.to_thread(programs.check_group):
+        await programs.add_group()
+    usable, problems = [], []
+    for user in users:
+        try:
+            if not await asyncio.to_thread(programs.check_account, user.name, user.uid):
+                await programs.add_account(user.name, user.uid)
+            usable.append(user)
+        except StepFailed as error:
+            problems.append(str(error))
+    return usable, problems
+
+
+def _saved(path: Path) -> Path:
+    return path.with_name(f"{path.name}.before-gd2raft")
+
+
+def _units(texts: Mapping[Path, str]) -> dict[Path, str]:
+    return {path: text for path, text in texts.items() if path.is_relative_to(files.UNITS)}
+
+
+def _mount_units() -> list[str]:
+    return sorted(path.name for path in files.UNITS.glob(files.MOUNT_UNIT.format("*")))
+
+
+async def _stop_all() -> None:
+    await _systemctl("stop", files.CTDB_UNIT, programs.smbd_unit(), *_mount_units())
+
+
+async def _systemctl(*arguments: str) -> None:
+    await programs.run("systemctl", *arguments, timeout_s=SYSTEMD_S)
+
+
+async def _reconcile(context: FeatureContext) -> float | None:
+    serves = context.peer_id in serving_peers(context.view())
+    try:
+        await context.instance(Server).follow()
+    except StepFailed:
+        if not serves:  # Otherwise SHARE_PEER_UNHEALTHY reports it.
+            raise
+    return CHECK_EVERY_S if serves or not context.current else None
+
+
+def _is_relevant(context: FeatureContext, event: Event) -> bool:
+    return not event.key.startswith(model.PEERS) or event.key == model.peer_key(context.peer_id)
+
+
+CONTROLLER = Controller(
+    name="SMB server",
+    reconcile=_reconcile,
+    watches=(records.CONFIGURATION, model.PEERS),
+    is_relevant=_is_relevant,
+    needs_current_state=False,  # Like a brick, a share does not depend on the voters' quorum.
+)

@@ -1,0 +1,183 @@
+"""The commands of SMB shares, the guards around them, and the files that a peer gets."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pool_kit import Pool, World, peer_id
+
+from gd2raft.core import model
+from gd2raft.core.keyspace import hide_secrets
+from gd2raft.core.plan import Refused
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.core.pool.housekeeping import is_housekeeping
+from gd2raft.core.volumes import tcp_timeouts
+from gd2raft.core.volumes.shared_storage import NAME as LOCK_VOLUME
+from gd2raft.features.share import files, health, records
+from gd2raft.features.share.commands import guards
+from gd2raft.features.share.commands.nt_hash import md4
+from gd2raft.features.share.report import Report
+
+pytestmark = pytest.mark.fast
+
+ADDRESS = "192.0.2.50/24"
+ONE, TWO, THREE = (peer_id(number) for number in (1, 2, 3))
+MACHINE = files.Machine(ONE, "smbd.service", "/sbin/glusterfs", "127.0.0.1", 1, Path("/log"))
+
+
+def upgraded(peers: int = 3) -> Pool:
+    pool = Pool(peers)
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=FEATURE_LEVEL))
+    return pool
+
+
+def done(pool: Pool, command: str, /, **fields: Any) -> None:
+    node = {"address": "10.0.0.1", "interfaces": {ADDRESS: "eth0"}}
+    world = World(pool.state)
+    world.found["share.check-peer"] = node
+    assert pool.do(command, world, **fields).outcome == "done"
+
+
+def refusal(pool: Pool, command: str, /, **fields: Any) -> Refused:
+    with pytest.raises(Refused) as caught:
+        pool.plan(command, **fields)
+    return caught.value
+
+
+def options(pool: Pool, name: str) -> dict[str, str]:
+    return pool.view().volume(name).options
+
+
+@pytest.fixture
+def pool() -> Pool:
+    made = upgraded()
+    made.volume("data", "node1:/b", "node2:/b", "node3:/b", replica=3)
+    done(made, "volume-start", volume="data")
+    done(made, "share-setup", addresses=[ADDRESS])
+    done(made, "share-user-add", name="ann", password="password")
+    done(made, "share-add", name="My Office", volume="data", path="//office/", users=["ann"])
+    return made
+
+
+@pytest.mark.parametrize(
+    ("data", "digest"),
+    [
+        (b"", "31d6cfe0d16ae931b73c59d7e0c089c0"),
+        (b"abc", "a448017aaf21d8525fc10ae87aa6729d"),
+        (b"1234567890" * 8, "e33b4ddc9c38f2199c3e7b164fcc0536"),
+    ],
+)
+def test_md4_gives_the_digests_of_its_rfc(data: bytes, digest: str) -> None:
+    assert md4(data).hex() == digest
+
+
+def test_the_lock_and_the_data_get_short_timeouts_and_write_behind_stays_off(pool: Pool) -> None:
+    for name in (LOCK_VOLUME, "data"):
+        assert tcp_timeouts.OPTIONS.items() <= options(pool, name).items()
+        assert "network.ping-timeout" not in options(pool, name)
+    assert "features.uss" not in options(pool, "data")
+    done(pool, "share-set", name="my office", previous_versions=True)
+    assert options(pool, "data")["features.uss"] == "on"
+    refused = refusal(pool, "volume-set", volume="data", options={"write-behind": "on"})
+    assert "share My Office" in refused.message
+    done(pool, "volume-reset", volume="data", all=True)
+    assert options(pool, "data")["performance.write-behind"] == "off"
+
+
+@pytest.mark.parametrize(
+    ("command", "fields"),
+    [
+        ("volume-stop", {"volume": "data", "force": True}),
+        ("volume-stop", {"volume": LOCK_VOLUME}),
+        ("cluster-set", {"options": {"cluster.enable-shared-storage": "disable"}}),
+        ("share-user-remove", {"name": "ann"}),
+        ("share-teardown", {}),
+    ],
+)
+def test_what_would_break_a_share_is_refused_with_its_name(
+    pool: Pool, command: str, fields: dict[str, Any]
+) -> None:
+    assert "My Office" in refusal(pool, command, **fields).message
+    done(pool, "share-remove", name="MY OFFICE")
+    if command != "share-teardown":
+        done(pool, "share-teardown")
+    done(pool, command, **fields)
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        *({"name": n} for n in ("", "a]", "a\n", "%U", "Global", "glo bal", "IPC$", "a  b", "-a")),
+        *({"name": name} for name in ("myoffice", "a" * 65)),
+        *({"path": p} for p in ("a", "/../b", "/%H", "/a\nb", "/a'b", "/a\\", "/a /", "/$(a)")),
+        *({"comment": text} for text in ("%m", "a\nguest ok = yes", "a\\", "a\u2028b", "a" * 201)),
+        *({"users": [name]} for name in ("bob", "@staff", "ann,root")),
+        *({"networks": [text]} for text in ("ALL", "10.0.0.0/8\n", "fe80::1%U")),
+        {"users": ["ann"], "guests": True},
+        {"volume": LOCK_VOLUME},
+        {"volume": "none"},
+    ],
+    ids=str,
+)
+def test_a_bad_share_is_refused(pool: Pool, fields: dict[str, Any]) -> None:
+    pool.plan("share-add", **(good := {"name": "new", "volume": "data"}))
+    refusal(pool, "share-add", **good | fields)
+
+
+@pytest.mark.parametrize(
+    "text", ["192.0.2.50", "192.0.2.0/24", "127.0.0.2/8", "files/24", "fe80::1%a\nb/64", ""]
+)
+def test_a_bad_address_is_refused(text: str) -> None:
+    assert refusal(upgraded(), "share-setup", addresses=[text]).code == "bad-address"
+
+
+def test_a_pool_of_two_needs_force_and_an_old_pool_is_refused() -> None:
+    refused = refusal(pool := upgraded(2), "share-setup", addresses=[ADDRESS])
+    assert refused.code == "two-peers" and "third peer" in refused.hint
+    done(pool, "share-setup", addresses=[ADDRESS], force=True)
+    assert refusal(Pool(), "share-setup", addresses=[ADDRESS]).code == "old-peer"
+
+
+def test_the_id_of_a_removed_user_goes_to_nobody_else(pool: Pool) -> None:
+    done(pool, "share-user-add", name="bob", password="a")
+    done(pool, "share-user-remove", name="bob")
+    assert refusal(pool, "share-user-add", name="c", password="a", uid=70002).code == "uid-taken"
+    assert refusal(pool, "share-user-add", name="c", password="a", uid=1).code == "bad-uid"
+    for name in ("carl", "bob"):
+        done(pool, "share-user-add", name=name, password="a")
+    found = {user.name: user.uid for user in records.users(pool.view())}
+    assert found == {"ann": 70001, "bob": 70002, "carl": 70003}
+
+
+def test_only_the_password_file_has_the_hash(pool: Pool) -> None:
+    (ann,) = users = records.users(pool.view())
+    made = files.render(pool.view(), MACHINE, users)
+    assert [path for path, text in made.items() if ann.nt_hash in text] == [files.PASSWORDS]
+    assert files.mode_of(files.PASSWORDS) == 0o600 and hide_secrets(ann, str).nt_hash == ""
+    (section,) = files.sections(made[files.SMB_CONF]).values()
+    assert "\tpath = /run/gluster/shares/data/office\n" in section
+
+
+def test_the_last_peer_that_serves_has_a_duty(pool: Pool) -> None:
+    def duties(*serving: str) -> list[str]:
+        pool.store(records.STATUS, records.Status(serving=serving))
+        return [duty.volume for duty in guards.last_server(pool.view(), {ONE}, {TWO})]
+
+    assert (duties(ONE, TWO), duties(ONE, THREE)) == ([], ["data"])
+    assert is_housekeeping(records.STATUS) and not is_housekeeping(records.SETUP)
+
+
+def test_a_peer_without_a_daemon_still_counts_as_the_holder_of_an_address(pool: Pool) -> None:
+    def kinds(report: Report) -> list[str]:
+        return [problem.kind for problem in health.problems(pool.view(), {ONE: report})]
+
+    assert kinds(Report(state="serving", holders={"192.0.2.50": TWO})) == []
+    assert kinds(Report(state="banned", why="no lock")) == ["address", "peer"]
+
+
+def test_the_script_of_ctdb_is_valid_shell(pool: Pool) -> None:
+    script = files.render(pool.view(), MACHINE, [])[files.SCRIPT]
+    subprocess.run(["sh", "-n"], input=script, text=True, check=True)

@@ -1,0 +1,489 @@
+"""SMB shares on three Debian 13 machines with systemd, as their clients and administrators see them.
+
+One pool serves all tests. Each test leaves the share `office` as it found it.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from bench.common.browser import PHONE, WIDE, open_page
+from bench.rig.guest import run_in_guest
+from bench.rig.namespaces import NETWORK
+from bench.share import machines
+from bench.share.load import GUEST_NETWORK, SHARED, Contenders, KernelClient
+from bench.share.machines import Machine
+from bench.share.office import FLOATING, PASSWORD, THREE_COMMANDS, USER, Office, office, until
+from gd2raft.features.share.files import UNCACHED
+
+pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
+
+MOUNT = "/run/gluster/shares/data"
+LOCK_MOUNT = "share-mount-gluster_shared_storage"
+SUITES = ("smb2.sharemode", "smb2.lock")
+NFS_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/details/nfs.md"
+Load = tuple[KernelClient, Contenders]
+
+
+def pool_of(release: int) -> Iterator[Office]:
+    if reason := machines.why_not():
+        pytest.skip(reason)
+    with office(release) as made:
+        made.share()
+        assert made.opens(), "the last command returned before a client could connect"
+        yield made
+
+
+@pytest.fixture(scope="module")
+def pool() -> Iterator[Office]:
+    yield from pool_of(13)
+
+
+@pytest.fixture
+def site(pool: Office) -> Office:
+    for server in pool.servers:
+        if not server.is_on:  # An earlier test has failed.
+            server.power_on()
+    pool.settle()
+    return pool
+
+
+def refusal(site: Office, arguments: str) -> str:
+    done = site.servers[0].attempt(f"gd2 -y {arguments}")
+    assert done.returncode, done.stdout
+    return " ".join(done.stdout.split())
+
+
+def codes(site: Office) -> set[str]:
+    return {each["code"] for each in site.json("health")["findings"] if "SHARE" in each["code"]}
+
+
+def put(site: Office, name: str, data: bytes, share: str = "office", login: str = "") -> bool:
+    (site.client.exchange / "upload").write_bytes(data)
+    return site.smbclient(f'put upload "{name}"', share=share, login=login).returncode == 0
+
+
+def got(site: Office, name: str, at: str = FLOATING) -> bytes:
+    done = site.smbclient(f'get "{name}" download', at)
+    assert done.returncode == 0, done.stdout
+    return (site.client.exchange / "download").read_bytes()
+
+
+def check_previous_version(site: Office) -> None:
+    old, new = os.urandom(200_000), os.urandom(100_000)
+    assert site.smbclient("mkdir letters").returncode == 0 and put(site, "letters/offer", old)
+    name = re.findall(r"hourly_GMT\S+\d", site.run("gd2 snapshot create hourly data"))[0]
+    site.run(f"gd2 snapshot activate {name}")
+    assert put(site, "letters/offer", new)
+    token = "@" + name.partition("_")[2]
+    until("the version is listed", lambda: token in site.smbclient("allinfo letters/offer").stdout)
+    for server in site.servers:
+        assert got(site, f"{token}/letters/offer", server.address) == old
+        assert got(site, "letters/offer", server.address) == new
+    assert site.smbclient("del letters/offer").returncode == 0
+    assert got(site, f"{token}/letters/offer") == old
+    assert not put(site, f"{token}/letters/offer", new)
+    site.run(f"gd2 -y snapshot delete {name}")
+
+
+class TestDebian12:
+    """This comes first, so that its pool is gone before the other one starts."""
+
+    @pytest.fixture(scope="class")
+    def pool(self) -> Iterator[Office]:
+        yield from pool_of(12)
+
+    def test_its_samba_serves_previous_versions_and_fails_over(self, site: Office) -> None:
+        assert "4.17" in site.run("smbd --version")
+        check_previous_version(site)
+        with Contenders(site).running() as contenders:
+            assert len(site.json("share status")["clients"]) == 4
+            (server := site.busiest()).cut_power()
+            contenders.await_appends(FLOATING, *(other.address for other in site.others(server)))
+            site.restart(server)
+            contenders.await_appends()
+        assert (contenders.lost(), contenders.double_opens()) == ([], 0)
+
+
+class TestUse:
+    def test_a_file_arrives_on_the_volume_with_one_owner_on_all_peers(self, site: Office) -> None:
+        assert put(site, "Grüße 1.txt", data := os.urandom(3 << 20))
+        assert site.fetch("Grüße*").with_name("Grüße 1.txt").read_bytes() == data
+        for server in site.servers:
+            assert server.run(f"stat -c %U:%G:%a {MOUNT}/office/Grüße*") == "ann:gd2share:660"
+        assert codes(site) == set()
+
+    def test_a_file_is_fetched_from_a_snapshot_as_a_previous_version(self, site: Office) -> None:
+        check_previous_version(site)
+
+    def test_the_status_shows_the_holder_and_the_clients(self, site: Office) -> None:
+        with Contenders(site).running():
+            status = site.json("share status")
+        assert [each["peer"] for each in status["addresses"]] == [site.holder().name]
+        seen = {(c["peer"], c["user"], c["share"], c["address"]) for c in status["clients"]}
+        assert seen == {(s.name, USER, "office", site.client.address) for s in site.servers}
+        assert len(status["clients"]) == 4
+
+    def test_the_judge_notices_opens_that_are_not_exclusive(self, site: Office) -> None:
+        with Contenders(site, SHARED).running() as contenders:
+            until("opens overlap", contenders.double_opens)
+            until("appends overwrite each other", contenders.lost)
+
+    def test_only_those_who_are_admitted_can_open_or_change_a_share(self, site: Office) -> None:
+        bob, team = "bob%secret", "Team Ü"
+        site.run("echo secret | gd2 share user add bob")
+        site.run(f"gd2 share add '{team}' data '/teams/a b;#[x]' comment 'guest ok = yes; [x]'")
+        assert not any(site.opens(login=each) for each in (bob, "ann%wrong", "%", "nobody%x"))
+        assert "guest ok = yes; [x]" in site.client.run(f"smbclient -L {FLOATING} -U {bob}")
+        assert not site.opens(share=team, login="%")
+        assert put(site, "plan", b"ann", team) and put(site, "plan", b"bob", team, bob)
+
+        site.run(f"gd2 share set '{team}' read-only on")
+        assert site.opens(share=team) and not put(site, "plan", b"ann", team)
+        site.run(f"gd2 share set '{team}' networks 192.0.2.0/24")
+        assert not site.opens(share=team)
+        site.run(f"gd2 share set '{team}' networks {site.client.address} guests on")
+        assert site.opens(share=team, login="stranger%x") and not site.opens(login="stranger%x")
+        site.run(f"gd2 share set '{team}' guests off")
+
+        site.run("echo öther € | gd2 share user password bob")
+        for server in site.servers:
+            assert site.opens(server.address, team, "bob%öther €")
+            assert not site.opens(server.address, team, bob)
+        session = f"sleep 900 | smbclient '//{FLOATING}/{team}' -U 'bob%öther €'"
+        site.client.run(f'systemd-run -E LANG --unit=bob sh -c "{session}"')
+        until("bob is connected", lambda: site.json("share status")["clients"])
+        site.run("gd2 share user remove bob")
+        until("bob is disconnected", lambda: not site.json("share status")["clients"])
+        site.client.run("systemctl stop bob")
+        assert not site.opens(share=team, login="bob%öther €")
+        site.run(f"gd2 -y share remove '{team}'")
+        assert not site.opens(share=team)
+        assert site.run(f"cat '{MOUNT}/teams/a b;#[x]/plan'") == "bob"
+
+    def test_a_user_whose_id_clashes_on_one_peer_is_refused(self, site: Office) -> None:
+        site.servers[2].run("useradd --uid 2001 carl")
+        for arguments in ("carl", "dora uid 2001"):
+            assert "Unix account carl" in refusal(site, f"share user add {arguments} <<< x")
+        site.run("gd2 share user add carl uid 2001 <<< x")
+        assert {server.run("id -u carl") for server in site.servers} == {"2001"}
+
+    def test_no_password_or_hash_reaches_a_log_or_a_bundle(self, site: Office) -> None:
+        nt_hash = site.run(f"grep ^{USER}: /etc/samba/gd2raft.smbpasswd | cut -d: -f4")
+        assert len(nt_hash) == 32
+        for server in site.servers:
+            text = server.run(
+                "cd $(mktemp -d) && gd2 support-bundle && tar -xOf *.tar* | iconv -c -f utf8 -t utf8"
+                "; journalctl; cat /var/log/gd2raft/*.log; gd2 spec; gd2 --json events"
+            )
+            assert "SHARE_USER_ADD" in text and PASSWORD not in text and nt_hash not in text
+
+    def test_a_directory_that_is_gone_or_a_link_is_reported_and_not_served(
+        self, site: Office
+    ) -> None:
+        site.run(f"gd2 share add old data /old && rmdir {MOUNT}/old && ln -s /etc {MOUNT}/old")
+        assert not site.opens(share="old") and site.opens()
+        assert "symbolic link" in refusal(site, "share add link data /old/x")
+        until("health reports it", lambda: codes(site) == {"SHARE_UNAVAILABLE"})
+        site.run("gd2 -y share remove old")
+        until("health is clear", lambda: not codes(site))
+
+    def test_turning_caches_off_goes_through_the_check_for_open_files(self, site: Office) -> None:
+        bricks = " ".join(f"{server.name}:/bricks/db" for server in site.servers)
+        site.run(f"gd2 volume create db replica 3 {bricks} && gd2 volume start db")
+        site.run("gd2 volume set db user.protect-open-files on")
+        site.client.run("mount --mkdir -t glusterfs peer1:/db /mnt/db")
+        site.client.run("systemd-run --unit=db -p StandardOutput=append:/mnt/db/open sleep 900")
+        until("the file is open", lambda: site.client.attempt("ls /mnt/db/open").returncode == 0)
+        assert "new graph" in refusal(site, "share add db db /smb")
+        site.client.run("systemctl stop db && umount /mnt/db")
+        site.run("gd2 share add db db /smb")
+        assert put(site, "a", b"a", "db")
+        assert "share db" in refusal(site, "volume stop db")
+        site.run("gd2 -y share remove db && gd2 -y volume stop db && gd2 -y volume delete db")
+        assert not any("shares/db" in server.run("findmnt") for server in site.servers)
+
+
+@pytest.fixture(scope="class")
+def load(pool: Office) -> Iterator[Load]:
+    with KernelClient(pool).running() as client, Contenders(pool).running() as contenders:
+        yield client, contenders
+    assert client.lost() == []
+
+
+def await_move(site: Office, source: Machine) -> None:
+    until("another server has the address", lambda: site.holders() not in ([], [source]))
+    until("only one server has the address", lambda: len(site.holders()) == 1)
+
+
+class TestFailures:
+    @pytest.fixture(autouse=True)
+    def nothing_is_lost_or_opened_twice(self, site: Office, load: Load) -> Iterator[None]:
+        client, contenders = load
+        yield
+        assert all(server.is_on for server in site.servers)
+        site.settle()
+        client.await_writes()
+        contenders.await_appends()
+        assert (contenders.lost(), contenders.double_opens()) == ([], 0)
+
+    def test_maintenance_moves_the_address_first_and_knows_the_last_server(
+        self, site: Office, load: Load
+    ) -> None:
+        server = site.busiest()
+        watch = "while pgrep -x glusterfsd; do sleep 0.05; done; ip address > /exchange/addresses"
+        server.run(f"systemd-run --unit=watch sh -c '{watch}'")
+        site.run(f"gd2 -y peer maintenance {server.name} enter")
+        until("the bricks stop", lambda: server.attempt("systemctl is-active watch").returncode)
+        assert FLOATING not in (server.exchange / "addresses").read_text()
+        assert site.holder() is not server and site.opens()
+        second, third = site.others(server)
+        second.run("ctdb disable")
+
+        def obstacles() -> list[str]:
+            return [o["reason"] for o in site.json(f"peer ok-to-stop {third.name}")["obstacles"]]
+
+        until("the third server is needed for the share", lambda: "duty" in obstacles())
+        second.run("ctdb enable")
+        server.shut_down()
+        server.power_on()
+        server.await_boot()
+        load[0].await_writes()
+        assert server.attempt("pgrep 'ctdbd|smbd'").returncode
+        site.run(f"gd2 peer maintenance {server.name} exit --wait")
+
+    def test_a_reboot_moves_the_address_before_the_bricks_stop(
+        self, site: Office, load: Load
+    ) -> None:
+        server, began = site.busiest(), int(time.time())
+        server.shut_down()
+        load[0].await_writes()
+        site.restart(server)
+        journal = server.run(f"journalctl --merge --since=@{began}")
+        assert journal.index("Stopped ctdb.service") < journal.index("Stopping gd2raft-shutdown")
+
+    def test_the_share_survives_a_loss_of_power(self, site: Office, load: Load) -> None:
+        server = site.busiest()
+        server.cut_power()
+        load[0].await_writes()
+        load[1].await_appends(FLOATING, *(other.address for other in site.others(server)))
+        site.restart(server)
+
+    @pytest.mark.parametrize("has_lock", [True, False], ids=["leader", "follower"])
+    def test_a_peer_that_is_cut_off_writes_nothing_and_gives_up_the_address(
+        self, site: Office, load: Load, has_lock: bool
+    ) -> None:
+        client, contenders = load
+        server = site.move_address(site.leader() if has_lock else site.others(site.leader())[0])
+        with site.cut_off(server):
+            cut = time.time()
+            await_move(site, server)
+            client.await_writes()
+            contenders.await_appends(*(other.address for other in site.others(server)))
+            assert [each for each in contenders.appends(server.address) if each.sent > cut] == []
+
+    @pytest.mark.parametrize("unit", ["smbd", "ctdb", "share-mount-data", LOCK_MOUNT])
+    def test_a_killed_process_is_restarted(self, site: Office, load: Load, unit: str) -> None:
+        server = site.busiest()
+        server.run(f"systemctl kill --signal=KILL {unit}")
+        load[0].await_writes()
+        load[1].await_appends(server.address)
+        until("one server has the address", lambda: len(site.holders()) == 1)
+
+    def test_without_its_mount_a_peer_gives_up_the_address_and_writes_nothing_below_it(
+        self, site: Office, load: Load
+    ) -> None:
+        site.run("gd2 share add all data / && chmod 777 " + MOUNT)
+        server = site.busiest()
+        # Without its daemon, the mount cannot fetch a volfile and stays away.
+        server.run("systemctl stop gd2raft && systemctl kill --signal=KILL share-mount-data")
+        await_move(site, server)
+        load[0].await_writes()
+        server.run(f"systemctl stop share-mount-data && mkdir -p -m 777 {MOUNT} {MOUNT}/office")
+        for share in ("all", "office"):
+            assert site.smbclient("put /etc/passwd x", server.address, share).returncode
+        assert server.run(f"rmdir {MOUNT}/office {MOUNT} && systemctl start gd2raft") == ""
+        site.settle()
+        site.run("gd2 -y share remove all")
+
+    def test_shares_work_and_fail_over_without_any_daemon(self, site: Office, load: Load) -> None:
+        server = site.busiest()
+        for each in site.servers:
+            each.run("systemctl stop gd2raft")
+            load[0].await_writes()
+            assert site.opens()
+        server.cut_power()
+        load[0].await_writes()
+        for each in site.others(server):
+            each.run("systemctl start gd2raft")
+        site.restart(server)
+
+    def test_shares_return_when_all_servers_boot_together(self, site: Office) -> None:
+        for server in site.servers:
+            server.cut_power()
+        for server in site.servers:
+            server.power_on()
+        until("the share opens", site.opens)
+
+
+def tortured(site: Office, at: str) -> dict[str, str]:
+    """Return the result of each of Samba's tests of share modes and byte-range locks."""
+    words = ["smbtorture", f"//{at}/office", f"--user={USER}%{PASSWORD}", *SUITES]
+    output = site.client.attempt(f"cd /tmp && {shlex.join(words)}", timeout_s=900).stdout
+    print(output)
+    return {
+        name: result
+        for result, name in re.findall(r"^(success|failure|error|skip): (\S+)", output, re.M)
+    }
+
+
+def connected_peers(site: Office) -> set[str]:
+    return {each["peer"] for each in site.json("share status")["clients"]}
+
+
+class TestPeersAgree:
+    def test_smbtorture_passes_through_two_peers_as_on_one_plain_samba(self, site: Office) -> None:
+        plain = tortured(site, site.plain_samba().address)
+        site.spare.cut_power()
+        # Each new connection goes to the other peer, so the two clients of a test meet through CTDB.
+        first, second = (server.address for server in site.servers[:2])
+        turns = f"dnat to numgen inc mod 2 map {{ 0 : {first}, 1 : {second} }}"
+        chain = f"type nat hook output priority -100; ip daddr {FLOATING} {turns};"
+        site.client.run(f"nft 'table ip turns {{ chain output {{ {chain} }}; }}'")
+        try:
+            session = f"sleep 20 2>&- | smbclient //{FLOATING}/office -U '{USER}%{PASSWORD}' &>/dev/null &"
+            site.client.run(f"{session} {session}")
+            until("two connections reach two peers", lambda: len(connected_peers(site)) == 2)
+            ours = tortured(site, FLOATING)
+        finally:
+            site.client.run("nft delete table ip turns")
+        print(plain, ours, sep="\n")
+        assert ours == plain and [*ours.values()].count("success") >= 20
+
+    def test_the_mounts_of_shares_agree_at_once_and_those_with_group_samba_do_not(
+        self, site: Office
+    ) -> None:
+        bricks = " ".join(f"{server.name}:/bricks/two" for server in site.servers)
+        site.run(f"gd2 volume create two replica 3 {bricks} && gd2 volume start two")
+
+        def stale(name: str, *options: str) -> list[list[int]]:
+            mount = f"glusterfs -s peer1 --volfile-id=/two --acl {shlex.join(options)} /mnt/$m"
+            probe = f"python3 {Path(__file__).with_name('two_mounts.py')} /mnt/{{a,b}}/{name}"
+            output = site.client.run(
+                f"for m in a b; do mkdir -p /mnt/$m && {mount} &>/dev/null; done"
+                f"; mkdir /mnt/a/{name} && {probe} && umount /mnt/a /mnt/b"
+            )
+            print(name, output)
+            return [*json.loads(output).values()]
+
+        stale("defaults")
+        site.run("gd2 volume set two performance.write-behind off")
+        assert stale("share", *UNCACHED) == [[0, 0]] * 3
+        site.run("gd2 volume set two group samba")
+        stale("share-with-group", *UNCACHED)
+        assert any(at_once for at_once, _ in stale("group"))
+        site.run("gd2 -y volume stop two && gd2 -y volume delete two")
+
+
+class TestNeighbours:
+    def test_the_dashboard_shows_shares_holder_and_clients(self, site: Office) -> None:
+        markup, secret = "<b>Letters & 'plans'</b>", site.run("cat /var/lib/gd2raft/auth")
+        site.run(f"gd2 share set office comment {shlex.quote(markup)}")
+        with Contenders(site).running(), site.rig.hosts[3].network(), open_page() as page:
+            page.log_in(site.servers[0].address, secret)
+            page.click("nav a", "Shares")
+            assert site.holder().name in page.find("tr", FLOATING).text
+            assert USER in page.find("tr", site.client.address).text
+            page.find("tr", markup)
+            if directory := os.environ.get("GD2_PICTURES"):
+                for width in (PHONE, WIDE):
+                    page.picture(Path(directory, f"shares-{width}.png"), width)
+            page.resize(PHONE)
+            assert page.run("return document.documentElement.scrollWidth") == PHONE
+            assert page.run("return document.querySelector('b')") is None
+
+    def test_the_nfs_server_of_the_manual_serves_after_a_boot(self, site: Office) -> None:
+        fstab, settings, drop_in = re.findall(r"```\w+\n(.*?)```", NFS_PAGE.read_text(), re.S)
+        server, units = site.servers[2], "/etc/systemd/system/nfs-ganesha.service.d"
+        server.run(f"mkdir -p {units} /mnt/data && mkdir -m 777 {MOUNT}/projects")
+        for path, text in {
+            "/etc/fstab": fstab,
+            "/etc/ganesha/ganesha.conf": settings.replace("192.0.2.0", f"{NETWORK}.0.0"),
+            f"{units}/override.conf": drop_in,
+        }.items():
+            server.run(f"printf %s {shlex.quote(text)} > {path}")
+        server.run("systemctl enable nfs-ganesha")
+        server.shut_down()
+        site.restart(server)
+        at = server.address
+        script = (
+            f"set -e; {GUEST_NETWORK}; modprobe nfsv4; head -c 1M /dev/urandom > /run/exchange/sent;"
+            f"mount -i -t nfs4 -o vers=4.2,addr={at} {at}:/projects /mnt;"
+            "cp /run/exchange/sent /mnt; umount /mnt"
+        )
+        guest = site.rig.directory / "nfs"
+        done = run_in_guest(guest, ["sh", "-c", script], network=site.guest_network)
+        assert done.returncode == 0, done.stdout
+        site.run(f"cp {MOUNT}/projects/sent /exchange")
+        sent = (guest / "exchange/sent").read_bytes()
+        assert (site.servers[0].exchange / "sent").read_bytes() == sent
+        server.run("systemctl disable --now nfs-ganesha")
+
+
+class TestAdministration:
+    def test_health_reports_unhealthy_peers_and_an_address_that_nobody_has(
+        self, site: Office
+    ) -> None:
+        site.servers[0].run("ctdb ban 900")
+        until("the ban is reported", lambda: codes(site) == {"SHARE_PEER_UNHEALTHY"})
+        assert site.json("share status")["peers"][0]["state"] == "banned" and site.opens()
+        for server in site.servers[1:]:
+            server.run("systemctl stop smbd")
+        until("the address is reported", lambda: "SHARE_ADDRESS_UNSERVED" in codes(site))
+        assert "does not listen on port 445" in site.run("gd2 share status")
+        site.servers[0].run("ctdb unban")
+        for server in site.servers[1:]:
+            server.run("systemctl start smbd")
+        until("health is clear", lambda: not codes(site))
+
+    def test_a_peer_that_joins_later_is_checked_and_gets_the_users(self, site: Office) -> None:
+        new, setup = site.client, THREE_COMMANDS[0].removeprefix("gd2 ")
+        new.run("systemctl start gd2raft")
+        site.run(f"gd2 peer probe {new.name}")
+        wider = setup.replace("peer3", new.name)
+        new.run("mv /usr/sbin/ethtool /root")
+        assert "apt install ethtool" in refusal(site, wider)
+        new.run("mv /root/ethtool /usr/sbin && echo '[mine]' >> /etc/samba/smb.conf")
+        assert "already configured in /etc/samba/smb.conf" in refusal(site, wider)
+        new.run("cp /usr/share/samba/smb.conf /etc/samba")
+        assert "own address" in refusal(site, wider.replace(FLOATING, new.address))
+        assert "no interface" in refusal(site, wider.replace(FLOATING, "192.0.2.50"))
+        assert "warning" not in site.run(f"gd2 {wider}").lower()
+        assert site.opens(new.address) and site.opens()
+        assert not site.opens(site.servers[2].address)
+        site.servers[2].run("cmp /etc/samba/smb.conf /usr/share/samba/smb.conf")
+        assert "serves SMB shares" in refusal(site, f"peer detach {new.name}")
+        site.run(f"gd2 {setup} && gd2 -y peer detach {new.name}")
+        new.run("systemctl stop gd2raft")
+
+    def test_teardown_restores_the_packages_files_and_deletes_no_data(self, site: Office) -> None:
+        assert put(site, "kept", data := os.urandom(1000))
+        disable = "volume set all cluster.enable-shared-storage disable"
+        assert "share office" in refusal(site, disable)
+        assert "office" in refusal(site, "share teardown")
+        site.run("gd2 spec > /root/pool.yaml && gd2 -y share remove office && gd2 share teardown")
+        assert site.holders() == []
+        for server in site.servers:
+            assert server.run("dpkg --verify ctdb | grep /etc/ || :") == ""
+            server.run("cmp /etc/samba/smb.conf /usr/share/samba/smb.conf")
+            assert server.attempt("pgrep 'ctdbd|smbd' || findmnt | grep shares/").returncode
+        site.run("gd2 -y apply -f /root/pool.yaml")
+        assert got(site, "kept") == data
