@@ -119,10 +119,6 @@ BENCHMARKS = {
         "bench.resources.footprint",
         "Compare memory use, start time and installed size with glusterd and etcd.",
     ),
-    "life": (
-        "bench.life.run",
-        "Expand, rebalance, shrink and repair a volume in use while daemons are killed.",
-    ),
     "space": (
         "bench.space.run",
         "Check that device records match the disks when daemons are killed during provisioning.",

@@ -7,7 +7,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from bench.georep.sites import GD2RAFT, GLUSTERD
-from bench.integrity import checks, disks, managers, outages, reshaping, second_site, snapshots
+from bench.integrity import (
+    checks,
+    daemon_kills,
+    disks,
+    managers,
+    outages,
+    reshaping,
+    second_site,
+    snapshots,
+)
 from bench.integrity.cell import Cell
 from bench.integrity.pool import PEERS, Pool
 from bench.integrity.volume_types import TYPES, VolumeType
@@ -66,6 +75,7 @@ OPERATIONS = {
         Operation("grow", reshaping.grow),
         Operation("shrink", reshaping.shrink, least_sets=2),
         Operation("replace-brick", reshaping.replace_brick, needs_redundancy=True),
+        Operation("kill-daemons", daemon_kills.reshape, applications=(), cells_per_pool=4),
         _outage("reset-brick", reshaping.reset_brick),
         _outage("maintenance", outages.maintenance),
         _outage("power-cut-one", outages.power_cut_one),

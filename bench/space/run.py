@@ -19,9 +19,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.common import arguments
+from bench.common.killer import Killer
+from bench.common.orders import Orders
 from bench.common.proof import proved
-from bench.life.killer import Killer
-from bench.life.orders import Orders
 from bench.rig import ours
 from bench.rig.namespaces import why_not as no_rig
 from bench.rig.sides import BRICK, NotDone, count, wait_for

@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from bench.life.orders import Answered, Orders, code_of
+from bench.common.orders import Answered, Orders, code_of
 from bench.rig.ours import Peer
 from bench.rig.rest_client import RestResponse
 from bench.rig.sides import NotDone

@@ -27,25 +27,23 @@ class Killer(threading.Thread):
         self, peers: Sequence[Peer], seed: str, every_s: float, say: Callable[[str], None]
     ) -> None:
         super().__init__(name="killer", daemon=True)
-        self._peers = list(peers)
+        self.peers = list(peers)
         self._every_s = every_s
         self._say = say
         self._dice = random.Random(seed)
         self._end = threading.Event()
-        self._at_it = threading.Lock()
         self.kills = 0
         self.violations: list[str] = []
 
     def run(self) -> None:
         while not self._end.wait(self._every_s * self._dice.uniform(0.5, 1.5)):
-            with self._at_it:
-                try:
-                    self._once()
-                except (NotDone, OSError, http.client.HTTPException) as error:
-                    self._violate(str(error))
+            try:
+                self._once()
+            except (NotDone, OSError, http.client.HTTPException) as error:
+                self._violate(str(error))
 
     def _once(self) -> None:
-        for peer in self._peers:
+        for peer in self.peers:
             if not peer.running():
                 self._violate(
                     f"{peer.host.name} exited unexpectedly ({peer.process.returncode}): {peer.log_tail()}"
@@ -64,17 +62,12 @@ class Killer(threading.Thread):
 
     def _choose(self) -> list[Peer]:
         thrown = self._dice.random()
-        count = len(self._peers) if thrown < ALL else 2 if thrown < ALL + TWO else 1
-        return self._dice.sample(self._peers, count)
+        count = len(self.peers) if thrown < ALL else 2 if thrown < ALL + TWO else 1
+        return self._dice.sample(self.peers, count)
 
     def _violate(self, text: str) -> None:
         self.violations.append(text)
         self._say(f"VIOLATION: {text}")
-
-    def leave_alone(self, peer: Peer) -> None:
-        """Wait until the daemon runs, and never kill it again."""
-        with self._at_it:
-            self._peers.remove(peer)
 
     def end(self) -> None:
         """Stop killing, and wait until all killed daemons run again."""

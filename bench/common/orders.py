@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import random
+import re
 import time
 import uuid
 from collections import Counter
@@ -33,7 +34,7 @@ class Answered(NotDone):
 
 
 class Orders:
-    """`given` counts the completed commands, and `repeated` the retries by reason."""
+    """`repeated` counts the retries by reason."""
 
     def __init__(self, peers: Sequence[Peer], seed: str, say: Callable[[str], None]) -> None:
         self._peers = list(peers)
@@ -41,13 +42,12 @@ class Orders:
         self._dice = random.Random(seed)
         self._rest = RestClient(peers, ANSWER_S)
         self._revision = 0
-        self.given = 0
         self.repeated: Counter[str] = Counter()
 
     def give(self, path: str, body: Any = None, final: str = "") -> Any:
         """Repeat a POST until it succeeds, and return the response.
 
-        Raises NotDone with the last refusal, or Answered immediately if a refusal contains `final`.
+        Raises NotDone with the last refusal, or Answered immediately if a refusal matches `final`.
         """
         last, until = "no daemon answered", time.monotonic() + GIVE_UP_S
         while time.monotonic() < until:
@@ -55,7 +55,7 @@ class Orders:
             if answer.status < 300:
                 return answer.body
             last = words_of(answer)
-            if final and final in last:
+            if final and re.search(final, last):
                 raise Answered(f"POST {path}: {last}")
             self.repeated[code_of(answer)] += 1
             time.sleep(PAUSE_S)
@@ -83,7 +83,6 @@ class Orders:
 
     def _learn(self, answer: RestResponse) -> None:
         if answer.status < 300:
-            self.given += 1
             self._revision = max(self._revision, int(answer.headers.get("X-Gluster-Revision", "0")))
 
     def read(self, path: str) -> Any:
@@ -115,10 +114,6 @@ class Orders:
         with contextlib.suppress(OSError, http.client.HTTPException):
             return self._rest.ask(self._dice.choice(self._peers), method, path, body, headers)
         return None
-
-    def leave_out(self, peer: Peer) -> None:
-        """Stop sending requests to a dead peer."""
-        self._peers.remove(peer)
 
     def close(self) -> None:
         self._rest.close()
