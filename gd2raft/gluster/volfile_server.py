@@ -10,7 +10,7 @@ import asyncio
 import errno
 import heapq
 import re
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -78,6 +78,8 @@ class VolfileServer:
         self._mount_readiness = MountReadiness(membership)
         self._changelog_links = ChangelogLinks()
         self.names = BrickNames(membership)
+        self.before_port: Callable[[str], Awaitable[None]] | None = None
+        """Is awaited with a brick's path before a client learns its port."""
 
     async def await_bricks(self, key: str, connection: ConnectionInfo) -> None:
         if is_of_mount(key) and connection.program not in ADMINISTRATION_TOOLS:
@@ -267,6 +269,8 @@ class VolfileServer:
         path = self.names.path_of(brick)
         if self._processes.status(path).state == "starting":
             await self._processes.settled([path], SIGN_IN_S)
+        if self.before_port is not None:
+            await self.before_port(path)
 
     def port_of_brick(self, brick: str, local_address: str) -> int:
         return self._processes.port_of(self.names.path_of(brick))

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import shutil
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -65,6 +67,33 @@ def test_open_files_lose_nothing_when_bricks_are_replaced_on_their_hosts(
     ]
     pool[0].gd2_done("volume", "reset-brick", "v", pool[0].brick("v"), "start")
     assert verdict(pool.mount("v").path) == (60, 30), "as the two new bricks alone have it"
+
+
+@pytest.mark.parametrize(("shape", "how"), [("replica", "replace"), ("arbiter", "reset")])
+def test_writes_under_a_lock_reach_a_new_brick_through_a_descriptor_from_before(
+    make_pool: MakePool, shape: str, how: str
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0, 0, 0], options=NO_SPINNING, **SHAPES[shape])
+    brick, peer, mount = min(pool.online("v")), pool[0], pool.mount("v")
+    directory = Path(brick.partition(":")[2])
+    (mount.path / "a/b").mkdir(parents=True)
+    with (mount.path / "a/b/db").open("w+b", buffering=0) as file:
+        file.write(b"before")
+        if how == "replace":
+            peer.gd2_done("volume", "replace-brick", "v", brick, f"{brick}-new", "commit", "force")
+            directory = Path(f"{directory}-new")
+        else:
+            peer.gd2_done("volume", "reset-brick", "v", brick, "start")
+            shutil.rmtree(directory)
+            peer.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+        await_all_bricks(pool, mount)
+        assert (directory / "a/b/db").read_bytes() == b"before"
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        os.pwrite(file.fileno(), b"after!", 0)
+        os.fsync(file.fileno())
+        assert (directory / "a/b/db").read_bytes() == b"after!"
+    assert "reopen failed" not in mount.log.read_text()
 
 
 def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: MakePool) -> None:

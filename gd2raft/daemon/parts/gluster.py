@@ -24,6 +24,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
+from gd2raft.healing.new_replicas import NewReplicas
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
@@ -97,6 +98,7 @@ class GlusterParts:
             global_threading=config.globalthreading,
         )
         self.gluster.rebalances.half_moved = HalfMoved(self.context)
+        self.gluster.volfiles.before_port = NewReplicas(self.context).until_prepared
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )

@@ -1,0 +1,90 @@
+"""Creates the names of the open files on an empty replica before clients may connect to it.
+
+A client reopens its descriptors once, when it connects. If the brick lacks a file then, every write
+under a lock misses that brick, however often self-heal copies the file. For a second after such a
+write, another descriptor can read the old data from there, and SQLite then loses a commit.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Collection
+from pathlib import Path
+
+import structlog
+
+from gd2raft.brick import marks
+from gd2raft.brick.inside_volume import inside
+from gd2raft.core import model
+from gd2raft.core.copies.entries import DIRTY
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.evidence import open_files
+from gd2raft.process.mount import MountFailed
+
+CLIENT_PID = -4
+"""Root squashing does not apply to this client."""
+DISK_S, PREPARE_S = 1.0, 20.0
+
+log = structlog.get_logger("healing")
+
+
+class NewReplicas:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._prepared: dict[str, tuple[int, asyncio.Task[None]]] = {}
+        """The process of a brick and its preparation, by path."""
+
+    async def until_prepared(self, path: str) -> None:
+        """Wait until clients may learn the port of a brick. Each start is prepared only once."""
+        status = self._context.processes.status
+        if not status(path).online:
+            return
+        if path not in self._prepared or self._prepared[path][0] != status(path).pid:
+            self._prepared = {p: each for p, each in self._prepared.items() if status(p).pid}
+            self._prepared[path] = status(path).pid, asyncio.create_task(self._prepare(path))
+        await asyncio.shield(self._prepared[path][1])
+
+    async def _prepare(self, path: str) -> None:
+        context = self._context
+        claim = context.view().brick_claims(context.peer_id).get(path)
+        volume = context.view().volume(claim.volume) if claim else None
+        if volume is None or volume.kind != "replicate" or not await _is_unfilled(path):
+            return
+        try:
+            async with asyncio.timeout(PREPARE_S):
+                files = (await open_files.survey(context, volume)).open.files.values()
+                for brick in (b for b in context.bricks(volume) if files and b.path == path):
+                    await self._create(volume, brick, [file.path for file in files])
+        except (MountFailed, TimeoutError) as error:
+            log.warning(
+                "files that are open may keep missing the new brick; restart their programs",
+                volume=volume.name,
+                brick=path,
+                cause=str(error) or "it took too long to create them there",
+            )
+
+    async def _create(self, volume: model.Volume, brick: model.Brick, paths: list[str]) -> None:
+        port = self._context.processes.port_of(brick.path)
+        options = (
+            f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
+            "--xlator-option=*-replicate-*.quorum-type=none",  # Otherwise a lookup heals no name.
+        )
+        async with self._context.mounts.mounted(
+            volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
+        ) as root:
+            await asyncio.to_thread(_look_up, root, paths)
+
+
+async def _is_unfilled(path: str) -> bool:
+    """Return whether the root still has the mark that a command gives to an empty copy."""
+    with contextlib.suppress(OSError, TimeoutError):
+        return DIRTY in await asyncio.wait_for(asyncio.to_thread(marks.read, path), DISK_S)
+    return False
+
+
+def _look_up(root: Path, paths: Collection[str]) -> None:
+    for path in paths:
+        with contextlib.suppress(OSError), inside(root, path) as name:
+            os.stat(name)
