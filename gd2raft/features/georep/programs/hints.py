@@ -94,7 +94,9 @@ def _entries_for_secondary(brick: Brick, records: Iterable[list[str]]) -> Iterat
         elif words[2] == "SYMLINK" and (status := brick.status(words[1])) and status.st_nlink > 2:
             yield ["E", words[1], "LINK", words[3]]  # A second SYMLINK of one gfid would fail.
         elif words[1] not in hidden and words[-1][:36] not in hidden:
-            yield words
+            # A correction may have created the file under a later name. Only MKNOD then links it.
+            is_named = words[2] == "CREATE" and words[-1] in map(escaped, brick.entries(words[1]))
+            yield [*words[:2], "MKNOD", *words[3:]] if is_named else words
 
 
 class ChangelogLine(str):

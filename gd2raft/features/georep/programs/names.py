@@ -24,6 +24,8 @@ ATTEMPTS = 3
 CACHE_S = 1.1
 """How long the kernel of either site may remember a name that another client has changed."""
 REMOVING = ("UNLINK", "RMDIR")
+NOT_THAT_FILE = (errno.EEXIST, errno.EISDIR)
+"""The errors of a deletion whose name belongs to another file, or to a directory that awaits RMDIR."""
 
 
 class Names:
@@ -42,8 +44,7 @@ class Names:
             self._give_up(crawler, [each for each in failures if gfid_of(each[0][key])])
             return
         applied = self._delivery.applied
-        # A name that belongs to another file needs no deletion.
-        failures = [f for f in failures if f[0]["op"] not in REMOVING or f[1] != errno.EEXIST]
+        failures = [f for f in failures if f[0]["op"] not in REMOVING or f[1] not in NOT_THAT_FILE]
         for operation, number, *_details in failures:
             logging.warning("%s failed: %s", operation, os.strerror(number))
         if self._attempt == ATTEMPTS:

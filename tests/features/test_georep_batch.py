@@ -1,0 +1,207 @@
+"""What geo-replication's workers create and delete on the secondary (see georep_workers_kit.py)."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import stat
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from georep_workers_kit import History, Sites, two_sites
+from searches import LONG, draws
+
+from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
+from gd2raft.features.georep.programs.session_files import session_file
+
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning:primary")
+
+A, B, C = (f"{ROOT}/{name}" for name in "abc")
+
+
+@pytest.fixture
+def sites(tmp_path: Path) -> Iterator[Sites]:
+    with two_sites(tmp_path) as made:
+        yield made
+
+
+def assert_equal(sites: Sites) -> None:
+    assert sites.tree(sites.secondary) == sites.tree(sites.primary)
+    assert [worker.skipped() for worker in sites.workers] == ["", ""]
+
+
+@pytest.mark.parametrize(("method", "count"), [("rsync", 1000), ("tarssh", 100)])
+def test_both_trees_end_equal_however_two_workers_are_interleaved(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, method: str, count: int
+) -> None:
+    caplog.set_level(logging.CRITICAL)
+    first = draws().randrange(1 << 32) if LONG else 0
+    with two_sites(tmp_path, sync_method=method) as sites, ThreadPoolExecutor(2) as threads:
+        for seed in range(first, first + count):
+            (history := History(sites, seed)).run(threads)
+            here, there = (
+                sites.tree(site, *history.directories) for site in (sites.primary, sites.secondary)
+            )
+            assert there == here, "\n".join([f"history {seed}:", *history.told])
+        assert [worker.skipped() for worker in sites.workers] == ["", ""]
+
+
+def test_a_file_keeps_its_first_name_if_a_correction_has_created_its_second(sites: Sites) -> None:
+    sites.create(A, 0)
+    sites.rename(A, B)
+    sites.create(C, 1)
+    sites.link(C, A)
+    sites.catch_up()
+    assert_equal(sites)
+
+
+def test_the_removal_of_another_bricks_pointer_deletes_nothing(sites: Sites) -> None:
+    gfid = sites.create(A, 0)
+    sites.workers[1].open.append(f"E {gfid} UNLINK {A}")
+    sites.catch_up()
+    assert_equal(sites)
+
+
+@pytest.mark.parametrize("doubt", ["", "offline set", "ignore-deletes"])
+def test_a_name_whose_fate_no_changelog_records_is_deleted_only_if_it_is_surely_gone(
+    sites: Sites, doubt: str
+) -> None:
+    sites.create(A, 0)
+    sites.rename(A, B)
+    sites.create(C, 1)
+    sites.rename(C, B)
+    sites.delete(B)
+    sites.workers[1].crawl()
+    sites.is_complete = doubt != "offline set"
+    sites.unreadable = {B} if doubt == "unreadable name" else set()
+    sites.settings["ignore-deletes"] = doubt == "ignore-deletes"
+    sites.workers[0].crawl()
+    assert (B in sites.tree(sites.secondary)) == bool(doubt)
+
+
+def test_a_file_that_loses_a_name_to_a_rename_is_compared(sites: Sites) -> None:
+    sites.create(A, 0)
+    sites.link(A, B)
+    sites.catch_up()
+    Path(BY_GFID + B).write_text("a change without a record, such as a punched hole")
+    sites.create(C, 1)
+    sites.rename(C, B)
+    sites.catch_up()
+    assert_equal(sites)
+
+
+def test_a_written_file_that_the_secondary_lacks_is_created(sites: Sites) -> None:
+    sites.create(A, 0)
+    sites.workers[0].open.clear()
+    sites.write(A)
+    sites.catch_up()
+    assert_equal(sites)
+
+
+def test_a_name_that_cannot_be_created_is_reported_and_stops_no_other(sites: Sites) -> None:
+    sites.immutable.add(BY_GFID + A)
+    sites.create(A, 0)
+    sites.create(B, 0)
+    sites.catch_up()
+    assert sites.tree(sites.secondary) == {B: sites.tree(sites.primary)[B]}
+    assert "/a (Operation not permitted)" in sites.workers[0].skipped()
+
+
+def test_a_renamed_directory_that_a_later_changelog_removes_is_not_reported(sites: Sites) -> None:
+    gfid, worker = sites.directory(), sites.workers[0]
+    os.rmdir(BY_GFID + gfid)
+    sites.make(sites.secondary, gfid, A, stat.S_IFDIR)
+    for line in (f"E {gfid} RENAME {A} {B}", f"E {gfid} RMDIR {B}"):
+        worker.open.append(line)
+        worker.crawl()
+    assert_equal(sites)
+
+
+def with_a_damaged_copy(sites: Sites) -> str:
+    gfid = sites.create(A, 0)
+    sites.link(A, B)
+    sites.catch_up()
+    sites.damaged.add(gfid)
+    sites.write(A)
+    return gfid
+
+
+def test_a_damaged_copy_is_replaced_under_all_its_names(sites: Sites) -> None:
+    with_a_damaged_copy(sites)
+    sites.catch_up()
+    assert_equal(sites)
+
+
+def test_with_tarssh_a_damaged_copy_is_kept_and_reported(tmp_path: Path) -> None:
+    with two_sites(tmp_path, sync_method="tarssh") as sites:
+        gfid, worker = with_a_damaged_copy(sites), sites.workers[0]
+        logging.getLogger().addHandler(worker.notes)
+        try:
+            sites.catch_up()
+        finally:
+            logging.getLogger().removeHandler(worker.notes)
+        assert sites.tree(sites.secondary) == dict.fromkeys((A, B), (gfid, gfid.encode()))
+        assert len(worker.skipped().splitlines()) == 1
+
+
+def test_a_worker_that_dies_after_removing_a_damaged_copy_creates_it_again(sites: Sites) -> None:
+    with_a_damaged_copy(sites)
+
+    def die_once_it_is_removed() -> None:
+        if not sites.tree(sites.secondary):
+            raise SystemExit
+
+    sites.pause = die_once_it_is_removed
+    with pytest.raises(SystemExit):
+        sites.catch_up()
+    sites.pause = lambda: None
+    sites.workers[0].start()
+    sites.catch_up()
+    assert_equal(sites)
+    assert not json.loads(sites.workers[0].notes.path.read_text())["removed"]
+
+
+def test_a_batch_is_not_given_up_while_even_a_new_copy_fails(sites: Sites) -> None:
+    with_a_damaged_copy(sites)
+    sites.is_full = True
+    with pytest.raises(OSError, match="Input/output error"):
+        sites.catch_up()
+    sites.is_full = False
+    sites.workers[0].start()
+    sites.catch_up()
+    assert_equal(sites)
+
+
+def test_the_copies_that_another_brick_left_unfinished_are_sent_once(sites: Sites) -> None:
+    gfid, worker = sites.create(A, 0), sites.workers[0]
+    sites.link(A, B)
+    worker.open.clear()
+    turn = {"unfinished": [{"failed_ns": 7, "removed": [gfid], "rewrite": []}]}
+    session_file("turn", worker.brick.path, ".json").write_text(json.dumps(turn))
+    worker.crawl()
+    assert_equal(sites)
+    worker.crawl()
+    assert json.loads(worker.notes.path.read_text())["finished"] == [7]
+
+
+@pytest.mark.parametrize("is_complete", [True, False])
+def test_a_repair_sends_missing_files_and_deletes_only_those_that_are_surely_gone(
+    sites: Sites, is_complete: bool
+) -> None:
+    worker = sites.workers[0]
+    sites.create(B, 0)
+    worker.crawl()
+    sites.create(A, 0)
+    sites.delete(B)
+    worker.open.clear()
+    (requests := session_file("resend", worker.brick.path)).mkdir()
+    work = {"paths": [BY_GFID + A, BY_GFID + B], "since": 0}
+    (requests / "1.json").write_text(json.dumps(work))
+    sites.is_complete = is_complete
+    worker.crawl()
+    there = sites.tree(sites.secondary)
+    assert (there[A], B in there) == (sites.tree(sites.primary)[A], not is_complete)
+    assert not list(requests.iterdir())
