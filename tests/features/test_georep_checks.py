@@ -22,6 +22,7 @@ from gd2raft.features.georep import (
     workers,
 )
 from gd2raft.features.georep.programs import attributes, brick_files, unlogged
+from gd2raft.features.georep.programs.session_files import WorkerNotes
 
 NAMES = (
     "plain",
@@ -102,7 +103,7 @@ def test_a_restarted_worker_is_faulty_until_it_makes_progress() -> None:
     def state(attempts: int) -> str:
         seen = workers.Observation(
             worker=progress.WorkerStatus(worker_status="Active"),
-            notes=progress.WorkerNotes(pid=1, registered=1, attempts=attempts),
+            notes=WorkerNotes(pid=1, registered=1, attempts=attempts),
             alive=True,
             synced=1,
             oldest=5,

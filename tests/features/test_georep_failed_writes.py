@@ -8,9 +8,8 @@ import msgspec
 import pytest
 
 from gd2raft.features.georep.programs.brick_files import Brick
-from gd2raft.features.georep.programs.session_files import Notes
+from gd2raft.features.georep.programs.session_files import Notes, WorkerNotes
 from gd2raft.features.georep.programs.transfers import Transfers
-from gd2raft.features.georep.progress import WorkerNotes
 
 pytestmark = pytest.mark.fast
 

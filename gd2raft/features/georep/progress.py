@@ -37,38 +37,6 @@ class WorkerStatus(msgspec.Struct):
     failures: int | str = 0
 
 
-class WorkerNotes(msgspec.Struct):
-    """What programs/gsyncd_shim.py records about a worker.
-
-    `registered` is when the worker began to read the brick's changelogs. `attempts` is above 1
-    from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
-    `unlogged` is the end of the last period with changes that no changelog has recorded. The
-    worker has yet to search for such changes from `unsearched` on, unless that is 0.
-    The remaining notes are those of status.Unfinished.
-    """
-
-    pid: int = 0
-    host: str = ""
-    registered: int = 0
-    attempts: int = 0
-    error: str = ""
-    cause: str = ""
-    cause_is_older: bool = False
-    unlogged: int = 0
-    unsearched: int = 0
-    failed_ns: int = 0
-    failed_mark: int = 0
-    rewrite: tuple[str, ...] = ()
-    removed: tuple[str, ...] = ()
-    finished: tuple[int, ...] = ()
-
-    def why_exited(self) -> str:
-        """Return the latest failure. The cause that an earlier worker found must not hide it."""
-        if self.cause and self.cause_is_older:
-            return f"{self.error}; before that: {self.cause}"
-        return self.cause or self.error or "without an error message"
-
-
 class Journal(msgspec.Struct, frozen=True):
     """The times of the first and the latest rollover since changelogs were enabled, or 0."""
 

@@ -21,7 +21,8 @@ from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.diagnosis import Fault
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.programs.changelog_files import read_mark
-from gd2raft.features.georep.progress import WorkerNotes, WorkerStatus
+from gd2raft.features.georep.programs.session_files import WorkerNotes
+from gd2raft.features.georep.progress import WorkerStatus
 from gd2raft.features.georep.status import Report, Which
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
 

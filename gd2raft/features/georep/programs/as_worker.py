@@ -57,7 +57,7 @@ def note_if_added(notes: Notes, wanted: dict[str, Any]) -> None:
     """
     brick, prefix = notes.brick.path, wanted["xattr_prefix"]
     is_new = f"{prefix}.stime" not in os.listxattr(brick)
-    is_unfinished = notes.notes.get("added") and not read_mark(brick, prefix)
+    is_unfinished = notes.state.added and not read_mark(brick, prefix)
     notes.update(added=bool(is_new or is_unfinished))
 
 
@@ -100,10 +100,10 @@ class Rebalances:
 
     def __init__(self, search: Unlogged, notes: Notes) -> None:
         self._search, self._notes = search, notes
-        self._covered = notes.notes.get("covered_job", "")
+        self._covered = notes.state.covered_job
 
     def records(self, start: int, end: int, written: set[str], named: set[str]) -> list[str]:
-        if self._covered != self._notes.notes.get("covered_job", ""):
+        if self._covered != self._notes.state.covered_job:
             self._notes.update(covered_job=self._covered)  # The previous batch has been sent.
         now = launch()
         moves = now.get("job", "") not in ("", self._covered)
@@ -177,7 +177,7 @@ def read_changelogs_directly(role: Role, notes: Notes) -> None:
 
     def register_with_notes(brick: str, work: str, *_: object) -> None:
         register(brick, work)
-        if notes.notes["added"]:
+        if notes.state.added:
             started = int(min(wanted["first_started"], time.time()))  # It is another peer's time.
             first = max(Index(index_paths(brick)[-1]).created, started)
             reader.continue_from(first)

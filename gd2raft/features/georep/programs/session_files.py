@@ -1,7 +1,7 @@
 """The files through which the daemon and gsyncd's processes on the primary inform each other.
 
 They are in the directory of gsyncd.conf. The daemon describes the session in launch.json
-(monitors.Launch). Each worker reports in worker_BRICK.json (progress.WorkerNotes) and lists what it
+(monitors.Launch). Each worker reports in worker_BRICK.json (WorkerNotes) and lists what it
 gave up on in skipped_BRICK. In a replica or disperse set, it obeys turn_BRICK.json (turns.Turn).
 """
 
@@ -13,8 +13,10 @@ import os
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Iterable
+from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote_plus
@@ -73,6 +75,41 @@ def reset_notes(brick: str) -> None:
     _write_json(path, {name: notes[name] for name in LASTING_NOTES if name in notes})
 
 
+@dataclass(frozen=True)
+class WorkerNotes:
+    """What a worker records about itself.
+
+    `registered` is when the worker began to read the brick's changelogs. `attempts` is above 1
+    from a restart until the worker makes progress. `cause` is more exact than `error`, if it is known.
+    `unlogged` is the end of the last period with changes that no changelog has recorded. The
+    worker has yet to search for such changes from `unsearched` on, unless that is 0.
+    The notes from `failed_ns` on are those of status.Unfinished.
+    """
+
+    pid: int = 0
+    host: str = ""
+    registered: int = 0
+    attempts: int = 0
+    error: str = ""
+    cause: str = ""
+    cause_is_older: bool = False
+    unlogged: int = 0
+    unsearched: int = 0
+    added: bool = False
+    covered_job: str = ""
+    failed_ns: int = 0
+    failed_mark: int = 0
+    rewrite: tuple[str, ...] = ()
+    removed: tuple[str, ...] = ()
+    finished: tuple[int, ...] = ()
+
+    def why_exited(self) -> str:
+        """Return the latest failure. The cause that an earlier worker found must not hide it."""
+        if self.cause and self.cause_is_older:
+            return f"{self.error}; before that: {self.cause}"
+        return self.cause or self.error or "without an error message"
+
+
 class Notes(logging.Handler):
     """Records what gsyncd reports only in its log."""
 
@@ -80,18 +117,21 @@ class Notes(logging.Handler):
         super().__init__()
         self.brick, self._has_explained = brick, False
         self.path = session_file("worker", brick.path, ".json")
-        self.notes = read_json(self.path)
+        known = {field.name for field in fields(WorkerNotes)}
+        stored: Any = {name: value for name, value in read_json(self.path).items() if name in known}
+        self.state, self._lock = WorkerNotes(**stored), threading.Lock()
         host = option("--resource-remote").rpartition("@")[2]
-        attempts = max(self.notes.get("attempts", 0), 1) + 1 if "pid" in self.notes else 1
+        attempts = max(self.state.attempts, 1) + 1 if self.state.pid else 1
         self.update(pid=os.getpid(), host=host, registered=0, attempts=attempts)
 
-    def update(self, **values: object) -> None:
-        self.notes.update(values)
-        _write_json(self.path, self.notes)
+    def update(self, **values: Any) -> None:
+        with self._lock:
+            self.state = replace(self.state, **values)
+            _write_json(self.path, vars(self.state))
 
     def add_unfinished(self, note: str, gfids: Iterable[str]) -> None:
         """Add files to one of the UNFINISHED_NOTES, and record the time and the progress mark."""
-        known = set(self.notes.get(note, ()))
+        known = set(getattr(self.state, note))
         if new := set(gfids) - known:
             mark = read_mark(self.brick.path, launch()["xattr_prefix"])
             self.update(**{note: sorted(known | new)}, failed_ns=time.time_ns(), failed_mark=mark)
@@ -103,7 +143,7 @@ class Notes(logging.Handler):
 
     def progressed(self) -> None:
         """Record that the worker has done its work, which alone ends an earlier fault."""
-        if self.notes["attempts"] or self.notes.get("error"):
+        if self.state.attempts or self.state.error:
             self.update(attempts=0, error="", cause="")
 
     def skip(self, path: str = "", reason: str = "") -> None:

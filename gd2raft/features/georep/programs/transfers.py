@@ -57,13 +57,10 @@ class Transfers:
 
     def finish_batch(self, sent: Collection[str]) -> None:
         self.written.clear()
-        if listed := self._to_rewrite():
+        if listed := self._notes.state.rewrite:
             self._notes.update(
                 rewrite=[g for g in listed if g not in sent and self._brick.status(g)]
             )
-
-    def _to_rewrite(self) -> set[str]:
-        return set(self._notes.notes.get("rewrite", ()))
 
     def _start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
         if (options := getattr(self._rsync, "options", None)) is not None:
@@ -85,7 +82,7 @@ class Transfers:
         unwritten = {gfid: self._brick.status(gfid) for gfid in gfids if gfid not in self.written}
         cost = sum(FILE_COST_BYTES + (each.st_size if each else 0) for each in unwritten.values())
         groups: dict[str, dict[str, str]] = {}
-        whole = self._to_rewrite()
+        whole = set(self._notes.state.rewrite)
         for gfid in gfids:
             trusted = gfid in unwritten and cost > RSYNC_COST_BYTES
             name, option = self.path_for_rsync(gfid), "" if trusted else "--ignore-times"

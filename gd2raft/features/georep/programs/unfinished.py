@@ -29,10 +29,9 @@ class UnfinishedCopies:
         return read_json(session_file("turn", self._notes.brick.path, ".json"))
 
     def _send_first(self, crawl: Callable[[Any], None], crawler: Any) -> None:
-        own = self._notes.notes
-        for left in (*self._turn().get("unfinished", ()), own):
+        for left in (*self._turn().get("unfinished", ()), vars(self._notes.state)):
             gfids = [gfid for name in UNFINISHED_NOTES for gfid in left.get(name, ())]
-            failure, finished = left.get("failed_ns", 0), own.get("finished", [])
+            failure, finished = left.get("failed_ns", 0), self._notes.state.finished
             if gfids and failure not in finished:
                 for name in UNFINISHED_NOTES:
                     self._notes.add_unfinished(name, left.get(name, ()))
@@ -41,7 +40,7 @@ class UnfinishedCopies:
         crawl(crawler)
 
     def _forget_finished(self, is_active: Callable[[Any], bool], crawler: Any) -> bool:
-        failure = self._notes.notes.get("failed_ns")
+        failure = self._notes.state.failed_ns
         if failure and failure in self._turn().get("finished", ()):
             self._notes.update(failed_ns=0, removed=[], rewrite=[])
         return is_active(crawler)

@@ -90,7 +90,7 @@ class Unwritable:
     def _creations(self) -> list[str]:
         return [
             hints.creation(gfid, status, entry)
-            for gfid in self._notes.notes.get("removed", ())
+            for gfid in self._notes.state.removed
             if (status := self._brick.status(gfid))
             for entry in self._brick.entries(gfid)
         ]
