@@ -65,7 +65,7 @@ def test_the_removal_of_another_bricks_pointer_deletes_nothing(sites: Sites) -> 
     assert_equal(sites)
 
 
-@pytest.mark.parametrize("doubt", ["", "offline set", "ignore-deletes"])
+@pytest.mark.parametrize("doubt", ["", "offline set", "unreadable name", "ignore-deletes"])
 def test_a_name_whose_fate_no_changelog_records_is_deleted_only_if_it_is_surely_gone(
     sites: Sites, doubt: str
 ) -> None:

@@ -7,7 +7,6 @@ worker compares the contested names after its own operations, so the last one le
 
 from __future__ import annotations
 
-import contextlib
 import os
 import stat
 import time
@@ -16,8 +15,8 @@ from typing import Any
 
 from . import hints, patches
 from .brick_files import BY_GFID, NO_PARENT, Brick, gfid_of, is_complete
+from .corrections import CACHE_S, Suspect, corrections
 from .delivery import Delivery, Entry
-from .names import CACHE_S
 from .transfers import OF_VOLUME
 
 RECORDS_FILE = "CONTESTED.0"
@@ -67,7 +66,7 @@ class Contested:
             if not (wrong := self._wrong(wanted)):
                 break
             wanted = {name: wanted[name] for name in wrong}
-            records = [r for name in wrong for r in self._records(name, wrong[name], wanted[name])]
+            records = list(corrections(self._suspects(wrong, wanted), self._brick))
             hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
             self._changed_at = time.monotonic()
             if not wait(crawler):
@@ -89,39 +88,22 @@ class Contested:
         may_delete = not patches.find("primary.gconf.get")("ignore-deletes") and is_complete()
         return {n: found[n] for n in now if now[n] == wanted[n] and (now[n] or may_delete)}
 
-    def _records(self, name: str, found: str, wanted: str) -> Iterator[str]:
-        entry = name.removeprefix(BY_GFID)
-        if found:
-            # Link the file's current names first, so that it does not have to be copied again.
-            for other in self._brick.entries(found):
-                yield from _creation(found, other)
-            yield f"E {found} UNLINK {hints.escaped(entry)}"
-        if wanted:
-            yield from _creation(wanted, entry)
-
-
-def _creation(gfid: str, entry: str) -> Iterator[str]:
-    with _unless_unreadable():
-        if gfid_of(BY_GFID + entry) == gfid:
-            status = os.lstat(BY_GFID + gfid)
-            yield hints.creation(gfid, status, entry)
-            yield f"D {gfid}" if stat.S_ISREG(status.st_mode) else f"M {gfid} SETATTR"
+    def _suspects(self, wrong: dict[str, str], wanted: dict[str, str]) -> Iterator[Suspect]:
+        for name, found in wrong.items():
+            if found:
+                yield Suspect(found, self._brick.entries(found), [name.removeprefix(BY_GFID)])
+            if wanted[name]:
+                yield Suspect(wanted[name], [name.removeprefix(BY_GFID)])
 
 
 def _on_primary(names: Iterable[str]) -> dict[str, str]:
     """Return the gfid of each name, or "" if it is free. Directories are left to names.py."""
     found = {}
     for name in names:
-        with _unless_unreadable():
+        try:
             if not (gfid := gfid_of(name)) or not stat.S_ISDIR(os.lstat(name).st_mode):
                 found[name] = gfid
+        except OSError as error:
+            if error.errno in OF_VOLUME:
+                raise
     return found
-
-
-@contextlib.contextmanager
-def _unless_unreadable() -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        if error.errno in OF_VOLUME:
-            raise

@@ -20,22 +20,10 @@ from typing import Any
 
 from . import patches
 from .brick_files import BY_GFID, HEAL_DIRECTORY, Brick, gfid_of
+from .corrections import creation, escaped
 from .unlogged import has_lost_its_time
 
 CREATING = ("CREATE", "MKNOD", "MKDIR")
-
-
-def escaped(text: str) -> str:
-    return text.replace("%", "%25").replace(" ", "%20").replace("\n", "%0A")
-
-
-def creation(gfid: str, status: os.stat_result, entry: str, new_name: bool = True) -> str:
-    """Return the record that creates a file. With `new_name`, it links a file that exists."""
-    if stat.S_ISLNK(status.st_mode):
-        return f"E {gfid} LINK {escaped(entry)}"
-    operation = "MKDIR" if stat.S_ISDIR(status.st_mode) else "MKNOD" if new_name else "CREATE"
-    mode = status.st_mode & ~stat.S_ISVTX  # gsyncd gives this bit another meaning.
-    return f"E {gfid} {operation} {mode} {status.st_uid} {status.st_gid} {escaped(entry)}"
 
 
 def replay(crawler: Any, file: str, records: list[str], process: Callable[[str], None]) -> None:

@@ -16,6 +16,7 @@ from typing import Any
 
 from . import attributes, hints
 from .brick_files import ROOT, Brick, gfid_of, is_complete
+from .corrections import Suspect, corrections
 from .delivery import BATCH_MAX, Delivery
 from .session_files import session_file
 from .shards import last_shard, shard_path
@@ -73,10 +74,9 @@ class Resend:
         if status := self._brick.status(gfid):
             if stat.S_IFMT(status.st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
                 _purge(server, path)  # A link's target and a device's numbers cannot be changed.
-            if gfid != ROOT:
-                parent, name = os.path.split(path)
-                yield hints.creation(gfid, status, f"{gfid_of(parent or '.')}/{name}")
-            yield f"D {gfid}" if stat.S_ISREG(status.st_mode) else f"M {gfid} SETATTR"
+            parent, name = os.path.split(path)
+            names = [] if gfid == ROOT else [f"{gfid_of(parent or '.')}/{name}"]
+            yield from corrections([Suspect(gfid, names)], self._brick)
         yield from self._shards(server, gfid, has_first_block=status is not None)
 
     def _shards(self, server: Any, gfid: str, has_first_block: bool) -> Iterator[str]:

@@ -16,8 +16,8 @@ from typing import Any, NoReturn
 
 from . import hints, patches
 from .brick_files import BY_GFID
+from .corrections import CACHE_S, Suspect, corrections
 from .delivery import Delivery
-from .names import CACHE_S
 from .session_files import Notes, printable
 
 RECORDS_FILE = "UNWRITABLE.0"
@@ -88,12 +88,8 @@ class Unwritable:
         raise OSError(errno.EIO, os.strerror(errno.EIO), path)
 
     def _creations(self) -> list[str]:
-        return [
-            hints.creation(gfid, status, entry)
-            for gfid in self._notes.state.removed
-            if (status := self._brick.status(gfid))
-            for entry in self._brick.entries(gfid)
-        ]
+        removed = [Suspect(gfid, self._brick.entries(gfid)) for gfid in self._notes.state.removed]
+        return list(corrections(removed, self._brick))
 
 
 def _is_readable(gfid: str) -> bool:
