@@ -39,12 +39,9 @@ def install(notes: Notes) -> Any:
     from gd2raft.features.georep.programs import as_worker as w
 
     brick = notes.brick
-    delivery = w.Delivery(brick, notes, False)
-    w.hints.install(brick, delivery.transfers.written)
-    delivery.install()
+    (batch := w.Batch(notes, False)).install()
+    delivery = batch.delivery
     w.Names(brick, delivery).install()
-    w.Contested(brick, delivery).install()
-    w.Unwritable(notes, delivery).install()
     w.UnfinishedCopies(notes).install()
     w.replaced.install(brick, delivery)
     w.follow_crawls(notes, w.Resend(brick, delivery))

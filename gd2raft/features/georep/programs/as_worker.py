@@ -12,12 +12,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import hints, patches, replaced
+from . import patches, replaced
+from .batch import Batch
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
-from .contested import Contested
-from .delivery import Delivery
 from .mount_options import FRESH
 from .names import Names
 from .patches import POLL_S
@@ -25,7 +24,6 @@ from .resend import RECORDS_FILE, Resend
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
 from .unfinished import UnfinishedCopies
 from .unlogged import Unlogged
-from .unwritable import Unwritable
 
 TURN_S = 5.0
 
@@ -133,12 +131,9 @@ def adjust() -> None:
     patches.poll_quickly("resource", "inhibit")
     patches.poll_quickly("primary", "crawl")
     read_changelogs_directly(role, notes)
-    delivery = Delivery(brick, notes, wanted["invited"])
-    hints.install(brick, delivery.transfers.written)
-    delivery.install()
+    (batch := Batch(notes, wanted["invited"])).install()
+    delivery = batch.delivery
     Names(brick, delivery).install()
-    Contested(brick, delivery).install()
-    Unwritable(notes, delivery).install()
     UnfinishedCopies(notes).install()
     replaced.install(brick, delivery)
     follow_crawls(notes, Resend(brick, delivery))

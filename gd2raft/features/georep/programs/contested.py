@@ -10,16 +10,15 @@ from __future__ import annotations
 import os
 import stat
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from . import hints, patches
+from . import patches
 from .brick_files import BY_GFID, NO_PARENT, Brick, gfid_of, is_complete
-from .corrections import CACHE_S, Suspect, corrections
+from .corrections import CACHE_S, Suspect
 from .delivery import Delivery, Entry
 from .transfers import OF_VOLUME
 
-RECORDS_FILE = "CONTESTED.0"
 CORRECTIONS_MAX = 3
 
 
@@ -33,8 +32,6 @@ class Contested:
 
     def install(self) -> None:
         self._delivery.on_applied = self._note
-        for engine in ("RsyncEngine", "TarSSHEngine"):
-            patches.wrap(f"primary.{engine}.syncdata_wait", self._finish_batch)
 
     def _note(self, operations: list[Entry], failures: list[Any]) -> None:
         """Note the names of renames, or all names if a failure makes gsyncd repeat the operations."""
@@ -58,24 +55,21 @@ class Contested:
         if not found:
             self._unplaced.add((gfid, name))
 
-    def _finish_batch(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
-        if not ((done := wait(crawler)) and self._names):
-            return done
+    def rounds(self) -> Iterator[Iterable[Suspect]]:
+        """Yield the files of the wrong names, and compare those again when the caller returns."""
+        if not self._names:
+            return
         wanted = _on_primary(self._names)
         for _ in range(CORRECTIONS_MAX):
             if not (wrong := self._wrong(wanted)):
                 break
             wanted = {name: wanted[name] for name in wrong}
-            records = list(corrections(self._suspects(wrong, wanted), self._brick))
-            hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
+            yield self._suspects(wrong, wanted)
             self._changed_at = time.monotonic()
-            if not wait(crawler):
-                return False
         else:
             for name in self._wrong(wanted):
                 self._delivery.skip(name, "the name does not lead to the same file at both sites")
         self._names.clear()
-        return done
 
     def _wrong(self, wanted: dict[str, str]) -> dict[str, str]:
         """Return the secondary's gfid, or "", for each name that differs.

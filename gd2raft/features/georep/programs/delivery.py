@@ -40,8 +40,6 @@ class Delivery:
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
-        for engine in ("RsyncEngine", "TarSSHEngine"):
-            patches.wrap(f"primary.{engine}.syncdata_wait", self._finish_batch)
         patches.replace("primary.matching_disk_gfid", self._may_have_name)
         self.transfers.install()
 
@@ -181,9 +179,8 @@ class Delivery:
     def skip(self, name: str, reason: str) -> None:
         self._notes.skip(self._brick.with_paths(name), reason)
 
-    def _finish_batch(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
+    def finish(self, crawler: Any, done: bool | None) -> bool:
         """Send the remaining attributes after the data, because a write removes some of them."""
-        done = wait(crawler)
         sent = {name.removeprefix(BY_GFID) for name in crawler.datas_in_batch}
         gfids = sorted(sent - set(self.transfers.failed)) if self.has_receiver else []
         path_of = self.transfers.path_for_rsync
@@ -194,7 +191,7 @@ class Delivery:
         self.flush(sent - set(self.transfers.failed))  # gsyncd moves its progress mark next.
         if done:
             self.transfers.finish_batch(sent)
-        return done
+        return bool(done)
 
     def _send_times(self, gfids: Iterable[str]) -> None:
         """Send the brick's times of sharded files, because a mount may report a later, cached time."""

@@ -29,7 +29,7 @@ NAMES = {
     "get_slv_dir_path SSH.rsync SSH.connect_remote Server.pid Server.entry_ops Server.meta_ops Server.purge",
     "primary": "libgfchangelog time CHANGELOG_ROLLOVER_TIME GPrimaryCommon.should_crawl "
     "GPrimaryCommon.__init__ GPrimaryChangelogMixin.process GPrimaryChangelogMixin.crawl "
-    "GPrimaryCommon.crawlwrap GPrimaryCommon.wait GPrimaryChangelogMixin.process_change "
+    "GPrimaryCommon.crawlwrap GPrimaryChangelogMixin.process_change "
     "GPrimaryChangelogMixin.log_failures GPrimaryXsyncMixin.is_sticky "
     "GPrimaryXsyncMixin.write_entry_change RsyncEngine.syncdata_wait matching_disk_gfid gconf.get "
     "TarSSHEngine.syncdata_wait",

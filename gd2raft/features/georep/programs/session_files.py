@@ -119,7 +119,7 @@ class Notes(logging.Handler):
         self.path = session_file("worker", brick.path, ".json")
         known = {field.name for field in fields(WorkerNotes)}
         stored: Any = {name: value for name, value in read_json(self.path).items() if name in known}
-        self.state, self._lock = WorkerNotes(**stored), threading.Lock()
+        self.state, self._lock = WorkerNotes(**stored), threading.RLock()
         host = option("--resource-remote").rpartition("@")[2]
         attempts = max(self.state.attempts, 1) + 1 if self.state.pid else 1
         self.update(pid=os.getpid(), host=host, registered=0, attempts=attempts)

@@ -38,33 +38,29 @@ class Unwritable:
 
     def install(self) -> None:
         patches.wrap("primary.GPrimaryChangelogMixin.process", self._start_batch)
-        patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish_try)
 
     def _start_batch(self, process: Callable[..., None], crawler: Any, *more: object) -> None:
         self._replaced.clear()
         self._new.clear()
-        if records := self._creations():
+        if records := list(corrections(self.removed(), self._brick)):
             hints.replay(crawler, RECORDS_FILE, records, lambda file: process(crawler, [file], 0))
             self._notes.update(removed=[])
         process(crawler, *more)
 
-    def _finish_try(self, wait: Callable[[Any], Any], crawler: Any) -> Any:
-        """Replace the damaged copies whose contents this batch would overwrite anyway."""
-        done, failed = wait(crawler), self._delivery.transfers.failed
+    def remove_damaged(self) -> bool:
+        """Remove the damaged copies whose contents this batch would overwrite anyway, if any.
+
+        Only rsync names the files that it cannot write, so this does nothing with tarssh.
+        """
+        failed = self._delivery.transfers.failed
         damaged = {gfid for gfid, number in failed.items() if number == errno.EIO}
         for gfid in damaged & self._new:
             self._wait_for_room(gfid)
         damaged = (damaged & self._delivery.transfers.written) - self._replaced
         self._replaced |= damaged
-        failed.clear()
         if gfids := [gfid for gfid in damaged if self._brick.status(gfid) and _is_readable(gfid)]:
             self._remove(gfids)
-            records = self._creations()
-            hints.replay(crawler, RECORDS_FILE, records, lambda f: crawler.process_change(f, 0, 0))
-            self._notes.update(removed=[])
-            crawler.wait(crawler.FLAT_DIR_HIERARCHY, None)  # gsyncd's next try sends them too.
-            failed.clear()
-        return done
+        return bool(gfids)
 
     def _remove(self, gfids: list[str]) -> None:
         time.sleep(CACHE_S)  # gsyncd needs the copy's status, which only a new lookup can provide.
@@ -87,9 +83,8 @@ class Unwritable:
         )
         raise OSError(errno.EIO, os.strerror(errno.EIO), path)
 
-    def _creations(self) -> list[str]:
-        removed = [Suspect(gfid, self._brick.entries(gfid)) for gfid in self._notes.state.removed]
-        return list(corrections(removed, self._brick))
+    def removed(self) -> list[Suspect]:
+        return [Suspect(gfid, self._brick.entries(gfid)) for gfid in self._notes.state.removed]
 
 
 def _is_readable(gfid: str) -> bool:
