@@ -42,9 +42,6 @@ def install(notes: Notes) -> Any:
     (batch := w.Batch(notes, False)).install()
     delivery = batch.delivery
     w.Names(brick, delivery).install()
-    w.UnfinishedCopies(notes).install()
-    w.replaced.install(brick, delivery)
-    w.follow_crawls(notes, w.Resend(brick, delivery))
     return delivery.transfers
 
 

@@ -138,11 +138,7 @@ def test_a_damaged_copy_is_replaced_under_all_its_names(sites: Sites) -> None:
 def test_with_tarssh_a_damaged_copy_is_kept_and_reported(tmp_path: Path) -> None:
     with two_sites(tmp_path, sync_method="tarssh") as sites:
         gfid, worker = with_a_damaged_copy(sites), sites.workers[0]
-        logging.getLogger().addHandler(worker.notes)
-        try:
-            sites.catch_up()
-        finally:
-            logging.getLogger().removeHandler(worker.notes)
+        sites.catch_up()
         assert sites.tree(sites.secondary) == dict.fromkeys((A, B), (gfid, gfid.encode()))
         assert len(worker.skipped().splitlines()) == 1
 

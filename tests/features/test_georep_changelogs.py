@@ -7,7 +7,7 @@ import socket
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -50,6 +50,7 @@ class Brick:
         self.index.touch()
         self.limit, self.listener = math.inf, listener
         self.reader = Reader(str(path), listener.getsockname(), "", lambda: self.limit, LookupError)
+        self.reader.skip = self.skip = Mock()
         self.reader.register(str(path), str(path / "work"))
         self.connection = listener.accept()[0]
         self.reader.history_changelog("", 1000)
@@ -98,7 +99,7 @@ def test_an_overwritten_changelog_is_reported_unless_it_was_read(
     for gfid in "cd":
         brick.roll_over(1006, gfid)
     assert [brick.read(), brick.read()] == [["d"], []]
-    assert caplog.text.count("moving on") == 1
+    assert caplog.text.count("has overwritten") == brick.skip.call_count == 1
 
 
 @pytest.mark.parametrize("state", ["open", "closed"])

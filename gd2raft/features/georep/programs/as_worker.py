@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import patches, replaced
+from . import patches, unfinished
 from .batch import Batch
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
@@ -20,9 +20,7 @@ from .changelog_reader import Reader
 from .mount_options import FRESH
 from .names import Names
 from .patches import POLL_S
-from .resend import RECORDS_FILE, Resend
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
-from .unfinished import UnfinishedCopies
 from .unlogged import Unlogged
 
 TURN_S = 5.0
@@ -120,11 +118,13 @@ def adjust() -> None:
         setup(**arguments)
         logging.getLogger().addHandler(notes)
 
+    def should_crawl(by_default: Callable[[object], bool], crawler: object) -> bool:
+        unfinished.forget_finished(notes)
+        return role.is_active(by_default(crawler))
+
     patches.wrap("gsyncd.setup_logging", setup_with_notes)
     patches.replace("primary.CHANGELOG_ROLLOVER_TIME", wanted["rollover_s"] + 1)
-    patches.wrap(
-        "primary.GPrimaryCommon.should_crawl", lambda asks, crawler: role.is_active(asks(crawler))
-    )
+    patches.wrap("primary.GPrimaryCommon.should_crawl", should_crawl)
     patches.wrap(
         "resource.Mounter.__init__", lambda init, mounter, given: init(mounter, [*given, *FRESH])
     )
@@ -134,37 +134,16 @@ def adjust() -> None:
     (batch := Batch(notes, wanted["invited"])).install()
     delivery = batch.delivery
     Names(brick, delivery).install()
-    UnfinishedCopies(notes).install()
-    replaced.install(brick, delivery)
-    follow_crawls(notes, Resend(brick, delivery))
     note_if_added(notes, wanted)
     apply_position(brick.path, wanted)
     use_private_directory()
-
-
-def follow_crawls(notes: Notes, resend: Resend) -> None:
-    """Note the worker's progress, and let it repair files between two batches of changes."""
-
-    def process(
-        original: Callable[..., None], crawler: object, files: list[str], *more: int
-    ) -> None:
-        original(crawler, files, *more)
-        if not files[0].endswith(RECORDS_FILE):
-            notes.progressed()
-
-    def crawl(original: Callable[[object], None], crawler: object) -> None:
-        resend.run(crawler)
-        original(crawler)
-        notes.progressed()
-
-    patches.wrap("primary.GPrimaryChangelogMixin.process", process)
-    patches.wrap("primary.GPrimaryChangelogMixin.crawl", crawl)
 
 
 def read_changelogs_directly(role: Role, notes: Notes) -> None:
     brick, wanted = role.brick, role.wanted
     no_history = patches.find("syncdutils.ChangelogHistoryNotAvailable")
     reader = Reader(brick, wanted["sockets"][brick], wanted["xattr_prefix"], role.limit, no_history)
+    reader.skip = notes.skip
     since = (wanted["position"] or {}).get("time", 0)
     search = Unlogged(notes.brick, wanted["xattr_prefix"], notes.update, since)
     reader.unlogged = Rebalances(search, notes).records

@@ -55,6 +55,8 @@ class Reader:
         """The gfids in the batch that gained, lost or changed a name."""
         self.unlogged: Callable[[int, int, set[str], set[str]], list[str]] = lambda *_: []
         """Returns further gfids whose data changed in a period (see unlogged.py)."""
+        self.skip: Callable[[], None] = lambda: None
+        """Records that changes were lost."""
 
     def register(self, brick: str, work: str, *_: object) -> None:
         """Wait until the brick records changes. The connection only shows when the brick stops."""
@@ -151,7 +153,8 @@ class Reader:
                 self._publish(name, list(new.values()))
         while len(versions) < closed:
             versions.add((0, len(versions)))
-            logging.error("the brick has overwritten the first %s, moving on", name)
+            logging.error("the brick has overwritten the first %s", name)
+            self.skip()
 
     def _publish(self, name: str, changelogs: list[bytes]) -> None:
         with (self._work / name).open("wb") as file:
@@ -163,7 +166,8 @@ class Reader:
                     elif line.startswith((b" LINK ", b" UNLINK ", b" RENAME "), GFID_END):
                         self._named.add(line[2:GFID_END].decode(errors="replace"))
             except ValueError as error:
-                logging.error("cannot read all of %s, because %s, moving on", name, error)
+                logging.error("cannot read all of %s, because %s", name, error)
+                self.skip()
         self._batch.append(file.name)
 
 

@@ -7,28 +7,18 @@ secondary still knows which file had the name, so it is queried before it gets t
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator
 from urllib.parse import unquote
 
-from . import hints, patches
+from . import hints
 from .brick_files import BY_GFID, NO_PARENT, Brick
 from .delivery import Delivery
-from .resend import replay
 
 
-def install(brick: Brick, delivery: Delivery) -> None:
-    def compare_first(
-        process: Callable[..., None], crawler: Any, files: list[str], *more: int
-    ) -> None:
-        renames = [rename for file in files for rename in _renames(file)]
-        names = {name for gfid, name in renames if not brick.directory(gfid)}
-        replaced = set(delivery.files_named(sorted(names)).values()) - {""}
-        if records := [f"D {gfid}" for gfid in sorted(replaced) if hints.is_file(gfid)]:
-            replay(crawler, records)
-        process(crawler, files, *more)
-
-    patches.wrap("primary.GPrimaryChangelogMixin.process", compare_first)
+def records(brick: Brick, delivery: Delivery, changelogs: list[str]) -> list[str]:
+    names = {n for file in changelogs for gfid, n in _renames(file) if not brick.directory(gfid)}
+    replaced = set(delivery.files_named(sorted(names)).values()) - {""}
+    return [f"D {gfid}" for gfid in sorted(replaced) if hints.is_file(gfid)]
 
 
 def _renames(changelog: str) -> Iterator[tuple[str, str]]:

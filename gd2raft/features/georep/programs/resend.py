@@ -11,10 +11,10 @@ import itertools
 import json
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import attributes, hints
+from . import attributes
 from .brick_files import ROOT, Brick, gfid_of, is_complete
 from .corrections import Suspect, corrections
 from .delivery import BATCH_MAX, Delivery
@@ -23,17 +23,15 @@ from .shards import last_shard, shard_path
 from .transfers import OF_VOLUME
 from .unlogged import hidden_changes
 
-RECORDS_FILE = "RESEND.0"
-
 
 class Resend:
     def __init__(self, brick: Brick, delivery: Delivery) -> None:
         self._brick, self._delivery = brick, delivery
         self._has_sent_root = False
 
-    def run(self, crawler: Any) -> None:
+    def run(self, server: Any, send: Callable[[list[str]], None]) -> None:
         if not self._has_sent_root:  # A full crawl leaves out the attributes of the root directory.
-            replay(crawler, [f"M {ROOT} SETATTR"])
+            send([f"M {ROOT} SETATTR"])
             self._has_sent_root = True
         for request in sorted(session_file("resend", self._brick.path).glob("*.json"))[:1]:
             try:
@@ -41,19 +39,15 @@ class Resend:
             except FileNotFoundError:
                 return
             if work["paths"]:
-                self._send(crawler, work["paths"])
-            if work["since"]:
-                self._send_hidden_changes(crawler, work["since"])
+                self._repair(server, send, work["paths"])
+            found = hidden_changes(self._brick, work["since"]) if work["since"] else ()
+            while records := [f"D {gfid}" for gfid in itertools.islice(found, BATCH_MAX)]:
+                send(records)
             request.unlink(missing_ok=True)
 
-    def _send_hidden_changes(self, crawler: Any, since: int) -> None:
-        found = hidden_changes(self._brick, since)
-        while records := [f"D {gfid}" for gfid in itertools.islice(found, BATCH_MAX)]:
-            replay(crawler, records)
-
-    def _send(self, crawler: Any, paths: list[str]) -> None:
+    def _repair(self, server: Any, send: Callable[[list[str]], None], paths: list[str]) -> None:
         records: list[str] = []
-        server, absent = crawler.secondary.server, []
+        absent = []
         for path in paths:
             try:
                 if gfid := gfid_of(path):
@@ -63,7 +57,7 @@ class Resend:
             except OSError as error:  # The next comparison reports the file again.
                 if error.errno in OF_VOLUME:
                     raise
-        replay(crawler, records)
+        send(records)
         # A directory whose rename was lost has been moved by now, and is not deleted.
         for path in absent:
             if is_complete() and not gfid_of(path):
@@ -89,10 +83,6 @@ class Resend:
                 holes.append(os.path.basename(path))
         if holes and self._delivery.has_receiver and is_complete():
             server.drop_shards(holes)
-
-
-def replay(crawler: Any, records: list[str]) -> None:
-    hints.replay(crawler, RECORDS_FILE, records, lambda path: crawler.process([path], 0))
 
 
 def _purge(server: Any, path: str) -> None:

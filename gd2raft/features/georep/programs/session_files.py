@@ -156,8 +156,6 @@ class Notes(logging.Handler):
         if record.levelno < logging.ERROR:
             return
         text = record.getMessage()
-        if "moving on" in text:
-            self.skip()
         if text.startswith(
             "command returned error"
         ):  # The whole command line would hide the cause.

@@ -11,16 +11,12 @@ import errno
 import logging
 import os
 import time
-from collections.abc import Callable
-from typing import Any, NoReturn
+from typing import NoReturn
 
-from . import hints, patches
 from .brick_files import BY_GFID
-from .corrections import CACHE_S, Suspect, corrections
+from .corrections import CACHE_S, Suspect
 from .delivery import Delivery
 from .session_files import Notes, printable
-
-RECORDS_FILE = "UNWRITABLE.0"
 
 
 class Unwritable:
@@ -36,16 +32,9 @@ class Unwritable:
         self._new: set[str] = set()
         """The files of this batch whose copies were really removed."""
 
-    def install(self) -> None:
-        patches.wrap("primary.GPrimaryChangelogMixin.process", self._start_batch)
-
-    def _start_batch(self, process: Callable[..., None], crawler: Any, *more: object) -> None:
+    def start_batch(self) -> None:
         self._replaced.clear()
         self._new.clear()
-        if records := list(corrections(self.removed(), self._brick)):
-            hints.replay(crawler, RECORDS_FILE, records, lambda file: process(crawler, [file], 0))
-            self._notes.update(removed=[])
-        process(crawler, *more)
 
     def remove_damaged(self) -> bool:
         """Remove the damaged copies whose contents this batch would overwrite anyway, if any.
