@@ -28,21 +28,12 @@ import pytest
 
 from gd2raft.features.georep import tools
 from gd2raft.features.georep.programs import patches
+from gd2raft.features.georep.programs.batch import Batch
 from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT, Brick
 from gd2raft.features.georep.programs.session_files import Notes, session_file
 
 MODE = stat.S_IFREG | 0o644
 OWNER = f"{os.getuid()} {os.getgid()}"
-
-
-def install(notes: Notes) -> Any:
-    from gd2raft.features.georep.programs import as_worker as w
-
-    brick = notes.brick
-    (batch := w.Batch(notes, False)).install()
-    delivery = batch.delivery
-    w.Names(brick, delivery).install()
-    return delivery.transfers
 
 
 class Ignored:
@@ -99,12 +90,13 @@ class Worker:
         """Start with a new copy of gsyncd's modules, as a new process does."""
         for name in ("primary", "resource", "syncdutils"):
             sys.modules.pop(name, None)
-        vars(patches).get("_replaced", set()).clear()
+        patches._replaced.clear()
         module, self.notes = import_module("primary"), Notes(self.brick)
         vars(import_module("resource")).update(Xattr=self.sites, get_slv_dir_path=lambda *_: None)
         vars(import_module("syncdutils"))["Xattr"] = self.sites
         vars(module).update(Syncer=lambda *_: self, libgfchangelog=self)
-        self.transfers = install(self.notes)
+        (batch := Batch(self.notes, invited=False)).install()
+        self.transfers = batch.delivery.transfers
         remote = SimpleNamespace(server=Server(self.sites), rsync=None, tarssh=None)
         self.crawler = module.gprimary_builder()(None, remote)
         self.crawler.register(0, Ignored())

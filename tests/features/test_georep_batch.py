@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import stat
+import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,6 +15,7 @@ import pytest
 from georep_workers_kit import History, Sites, two_sites
 from searches import LONG, draws
 
+from gd2raft.features.georep import tools
 from gd2raft.features.georep.programs.brick_files import BY_GFID, ROOT
 from gd2raft.features.georep.programs.session_files import session_file
 
@@ -26,6 +28,36 @@ A, B, C = (f"{ROOT}/{name}" for name in "abc")
 def sites(tmp_path: Path) -> Iterator[Sites]:
     with two_sites(tmp_path) as made:
         yield made
+
+
+ADJUST = """
+import importlib, os, socket, sys
+mode, directory, *sys.path[:0] = sys.argv[1:]
+sys.argv = ["gsyncd", mode, "-c", f"{directory}/conf", "--local-path", directory]
+sys.argv += ["--resource-remote", "secondary"]
+os.environ.update(GD2_GENERATION="1", GD2_RECEIVER="1")
+os.environ["GD2_SUPERVISOR"] = str(socket.socketpair()[0].detach())
+from programs import patches, session_files
+session_files.use_private_directory = lambda: None  # It needs root.
+patches.adjust_everywhere()
+importlib.import_module(f"programs.as_{mode}").adjust()
+print("adjusted")
+patches.wrap("repce.send", print)
+"""
+
+
+@pytest.mark.usefixtures("sites")
+@pytest.mark.parametrize("program", sorted(path.stem for path in tools.PROGRAMS.glob("as_*.py")))
+def test_no_process_wraps_a_name_of_gsyncd_twice(tmp_path: Path, program: str) -> None:
+    launch = {"generation": "1", "pid_file": str(tmp_path / "pid"), "sockets": {str(tmp_path): ""}}
+    launch |= {"rollover_s": 3, "xattr_prefix": "user.s", "invited": True, "position": None}
+    (tmp_path / "launch.json").write_text(json.dumps(launch))
+    arguments = [program.removeprefix("as_"), tmp_path, tools.syncdaemon(), tools.PROGRAMS.parent]
+    done = subprocess.run(
+        [tools.PYTHON, "-Bc", ADJUST, *arguments], capture_output=True, text=True, check=False
+    )
+    assert done.stdout == "adjusted\n", done.stderr
+    assert "repce.send is replaced twice" in done.stderr
 
 
 def assert_equal(sites: Sites) -> None:

@@ -19,6 +19,7 @@ from . import kept, patches, shards
 from .brick_files import BY_GFID, ROOT, SHARDS, gfid_of
 
 PLAIN_DATA = {("_codecs", "encode"), ("os", "stat_result"), ("posix", "stat_result")}
+_device_numbers: dict[str, int] = {}
 
 
 class DataUnpickler(pickle.Unpickler):
@@ -72,8 +73,9 @@ def _drop_shards(names: list[str]) -> list[object]:
     return []
 
 
-def _with_empty_shards(apply: Callable[..., Any], entries: list[dict[str, Any]]) -> Any:
+def _entry_ops(apply: Callable[..., Any], entries: list[dict[str, Any]]) -> Any:
     """Apply gsyncd's operations, and delete the empty shards of the files that they delete."""
+    _device_numbers.update({each["gfid"]: each["device"] for each in entries if "device" in each})
     at_risk = {}
     for entry in entries if os.path.isdir(shards.DIRECTORY) else ():
         path = entry["entry"] if entry["op"] == "UNLINK" else entry.get("entry1")
@@ -124,21 +126,11 @@ def adjust() -> None:
     keeper = kept.Keeper(Path("/view"), Path("/volume"), supervisor.unshard)
     server.keep, server.expire_kept = keeper.keep, keeper.expire
     server.drop_shards = staticmethod(_drop_shards)
-    patches.wrap("resource.Server.entry_ops", _with_empty_shards)
-    _keep_device_numbers()
+    patches.wrap("resource.Server.entry_ops", _entry_ops)
+    patches.wrap("resource.entry_pack_reg", _pack_with_device)
     os.umask(0)
 
 
-def _keep_device_numbers() -> None:
-    numbers: dict[str, int] = {}
-
-    def entry_ops(original: Callable[..., Any], entries: list[dict[str, Any]]) -> Any:
-        numbers.update({each["gfid"]: each["device"] for each in entries if "device" in each})
-        return original(entries)
-
-    def pack(original: Callable[..., bytes], server: object, gfid: str, *more: object) -> bytes:
-        packed = original(server, gfid, *more)  # It ends with the device number and the umask.
-        return packed[:-8] + struct.pack("!I", numbers.pop(gfid, 0)) + packed[-4:]
-
-    patches.wrap("resource.Server.entry_ops", entry_ops)
-    patches.wrap("resource.entry_pack_reg", pack)
+def _pack_with_device(pack: Callable[..., bytes], server: Any, gfid: str, *more: object) -> bytes:
+    packed = pack(server, gfid, *more)  # It ends with the device number and the umask.
+    return packed[:-8] + struct.pack("!I", _device_numbers.pop(gfid, 0)) + packed[-4:]

@@ -18,7 +18,6 @@ from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
 from .changelog_reader import Reader
 from .mount_options import FRESH
-from .names import Names
 from .patches import POLL_S
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
 from .unlogged import Unlogged
@@ -131,9 +130,7 @@ def adjust() -> None:
     patches.poll_quickly("resource", "inhibit")
     patches.poll_quickly("primary", "crawl")
     read_changelogs_directly(role, notes)
-    (batch := Batch(notes, wanted["invited"])).install()
-    delivery = batch.delivery
-    Names(brick, delivery).install()
+    Batch(notes, wanted["invited"]).install()
     note_if_added(notes, wanted)
     apply_position(brick.path, wanted)
     use_private_directory()

@@ -6,14 +6,18 @@ talks to the secondary. gsyncd's `crawler` replays the records.
 
 from __future__ import annotations
 
+import logging
+import os
+import time
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from . import hints, patches, replaced, unfinished
+from . import hints, names, patches, replaced, unfinished
+from .brick_files import gfid_of
 from .contested import Contested
-from .corrections import Suspect, corrections
-from .delivery import Delivery
+from .corrections import CACHE_S, Suspect, corrections
+from .delivery import Delivery, Entry, subject
 from .resend import Resend
 from .session_files import Notes
 from .unwritable import Unwritable
@@ -28,16 +32,24 @@ class Batch:
         self._contested = Contested(notes.brick, delivery)
         self._unwritable, self._resend = Unwritable(notes, delivery), Resend(notes.brick, delivery)
         self._gsyncd_process = patches.find("primary.GPrimaryChangelogMixin.process")
-        self._is_sent = False
+        self._is_sent, self._attempt = False, 0
+        self._applied: list[Entry] = []
 
     def install(self) -> None:
+        patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
         patches.wrap("primary.GPrimaryChangelogMixin.crawl", self._crawl)
         patches.wrap("primary.GPrimaryChangelogMixin.process", self._process)
+        patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._settle)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish)
         patches.wrap("primary.TarSSHEngine.syncdata_wait", self._finish)
+        patches.replace("primary.matching_disk_gfid", self.delivery.may_have_name)
         hints.install(self._brick, self.delivery.transfers.written)
-        self.delivery.install()
-        self._contested.install()
+        self.delivery.transfers.install()
+
+    def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
+        self.delivery.connect(remote.server)
+        remote.server.entry_ops = self._change_names
+        init(crawler, primary, remote)
 
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""
@@ -71,6 +83,39 @@ class Batch:
         if not self._is_sent:  # gsyncd gives up after `max-rsync-retries` tries.
             self._notes.skip()
 
+    def _change_names(self, entries: list[Entry]) -> list[Any]:
+        self._applied, failures = self.delivery.change_names(entries)
+        self._contested.note(self._applied, failures)
+        self.delivery.flush()  # gsyncd now records them as done, and would never repeat them.
+        return failures
+
+    def _settle(
+        self, _: object, crawler: Any, failures: list[Any], key: str, prefix: str, kind: str
+    ) -> None:
+        """Replace gsyncd's report of failures, which would exit if one concerns a directory."""
+        if kind != "ENTRY":
+            self._give_up(crawler, [each for each in failures if gfid_of(each[0][key])])
+            return
+        failures = [each for each in failures if names.matters(each[0], each[1])]
+        for operation, number, *_details in failures:
+            logging.warning("%s failed: %s", operation, os.strerror(number))
+        if self._attempt == ATTEMPTS:
+            self._give_up(
+                crawler, [f for f in failures if names.needs_correction(self._brick, f[0])]
+            )
+            return
+        self._give_up(crawler, [each for each in failures if names.has_lost_source(each[0])])
+        time.sleep(CACHE_S if failures else 0)
+        failed = [names.failed(self._brick, each[0]) for each in failures]
+        self._attempt += 1
+        self._correct(crawler, [*failed, *names.outdated(self._brick, self._applied)])
+        self._attempt -= 1
+
+    def _give_up(self, crawler: Any, failures: list[Any]) -> None:
+        for operation, number, *_details in failures:
+            self.delivery.skip(subject(operation), os.strerror(number))
+        crawler.status.inc_value("failures", len(failures))
+
     def _finish(self, wait: Callable[[Any], Any], crawler: Any) -> bool:
         """Finish one try to send the batch's contents, and return whether it has succeeded."""
         done = self.delivery.finish(crawler, wait(crawler))
@@ -93,4 +138,13 @@ class Batch:
 
 
 def _replay(crawler: Any, records: list[str], process: Callable[[str], None]) -> None:
-    hints.replay(crawler, "REPLAY.0", records, process)
+    """Process records as gsyncd does those of a full crawl, which moves no progress mark.
+
+    gsyncd reads the whole file first, so a nested replay can use the same one.
+    """
+    path, name = os.path.join(crawler.tempdir, "REPLAY.0"), crawler.name
+    with open(path, "wb") as stream:
+        stream.writelines(os.fsencode(f"{line}\n") for line in dict.fromkeys(records))
+    crawler.name = "xsync"
+    process(path)
+    crawler.name = name

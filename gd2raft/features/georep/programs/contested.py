@@ -30,10 +30,7 @@ class Contested:
         self._unplaced: set[tuple[str, str]] = set()
         """The gfids and former names of files that were renamed into an unrecorded directory."""
 
-    def install(self) -> None:
-        self._delivery.on_applied = self._note
-
-    def _note(self, operations: list[Entry], failures: list[Any]) -> None:
+    def note(self, operations: list[Entry], failures: list[Any]) -> None:
         """Note the names of renames, or all names if a failure makes gsyncd repeat the operations."""
         for operation in operations:
             gfid, source, target = (

@@ -8,11 +8,11 @@ import os
 import re
 import stat
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from . import attributes, patches
+from . import attributes
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS, Brick, gfid_of
 from .session_files import Notes, printable
 from .shards import DIRECTORY
@@ -32,18 +32,10 @@ class Delivery:
         self.transfers = Transfers(notes, lambda: self.has_receiver)
         self.has_receiver = invited
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
-        self.applied: list[Entry] = []
-        """The latest operations on names, without those on shards."""
-        self.on_applied: Callable[[list[Entry], list[Any]], None] = lambda *_: None
         self._server: Any = None
         self._can_flush = True
 
-    def install(self) -> None:
-        patches.wrap("primary.GPrimaryCommon.__init__", self._connect)
-        patches.replace("primary.matching_disk_gfid", self._may_have_name)
-        self.transfers.install()
-
-    def _may_have_name(self, gfid: str, name: str) -> bool:
+    def may_have_name(self, gfid: str, name: str) -> bool:
         """Return whether a file has this name on the primary. A damaged name is reported and kept.
 
         A rename during a rebalance can leave a name whose lookup fails until the volume is repaired.
@@ -58,25 +50,24 @@ class Delivery:
         self.skip(name, "the primary cannot look it up; check and repair that volume first")
         return True
 
-    def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
+    def connect(self, server: Any) -> None:
         if self._server is None:  # gsyncd creates three crawlers.
-            self._server = remote.server
+            self._server = server
             self.flush()  # From now on, the secondary notices if one of its peers reboots.
         try:
             if self.has_receiver:
                 self._server.set_attributes([])
         except AttributeError:  # The secondary runs a release before 0.9.0.
             self.has_receiver = False
-        self._server.entry_ops = self._entry_ops
         self._server.meta_ops = partial(self._call, "meta_ops")
-        init(crawler, primary, remote)
 
-    def _entry_ops(self, entries: list[Entry]) -> list[Any]:
+    def change_names(self, entries: list[Entry]) -> tuple[list[Entry], list[Any]]:
+        """Apply operations. Return those that were tried, except on shards, and the failures."""
         # GlusterFS also records an UNLINK when it removes one brick's pointer to another brick.
         wanted = [
             e
             for e in entries
-            if e["op"] != "UNLINK" or not self._may_have_name(e["gfid"], e["entry"])
+            if e["op"] != "UNLINK" or not self.may_have_name(e["gfid"], e["entry"])
         ]
         for entry in wanted:
             is_device = stat.S_IFMT(entry.get("mode", 0)) in (stat.S_IFCHR, stat.S_IFBLK)
@@ -84,11 +75,7 @@ class Delivery:
                 entry["device"] = status.st_rdev
         if self.has_receiver:
             wanted = self._apply_to_shards(wanted)
-        self.applied = wanted
-        failures = self._call("entry_ops", wanted)
-        self.on_applied(wanted, failures)
-        self.flush()  # gsyncd now records these operations as done, and would never repeat them.
-        return failures
+        return wanted, self._call("entry_ops", wanted)
 
     def flush(self, gfids: Iterable[str] = ()) -> None:
         """Make the changes durable on the secondary, or raise so that the batch is repeated.
@@ -154,7 +141,7 @@ class Delivery:
                 raise
             if len(items) > 1:
                 return [failure for item in items for failure in self._call(method, [item])]
-            if method == "entry_ops":  # names.py tries again.
+            if method == "entry_ops":  # batch.py tries again.
                 return [
                     (
                         items[0],

@@ -26,16 +26,6 @@ from .unlogged import has_lost_its_time
 CREATING = ("CREATE", "MKNOD", "MKDIR")
 
 
-def replay(crawler: Any, file: str, records: list[str], process: Callable[[str], None]) -> None:
-    """Process records as gsyncd does those of a full crawl, which moves no progress mark."""
-    path, name = os.path.join(crawler.tempdir, file), crawler.name
-    with open(path, "wb") as stream:
-        stream.writelines(os.fsencode(f"{line}\n") for line in dict.fromkeys(records))
-    crawler.name = "xsync"
-    process(path)
-    crawler.name = name
-
-
 def complete(brick: Brick, lines: Iterable[str], written: set[str]) -> list[str]:
     """Return the records to replay, and add the files whose contents may differ to `written`."""
     records = list(_entries_for_secondary(brick, (line.split(" ") for line in lines)))

@@ -35,6 +35,7 @@ NAMES = {
     "TarSSHEngine.syncdata_wait",
 }
 """The names that these programs replace or call, by gsyncd's module."""
+_replaced: set[str] = set()
 
 
 def find(name: str) -> Any:
@@ -55,6 +56,8 @@ def missing(modules: list[str]) -> list[str]:
 def replace(name: str, value: object) -> None:
     module, _, rest = name.partition(".")
     assert rest in NAMES[module].split(), f"{name} is not listed in NAMES"
+    assert name not in _replaced, f"{name} is replaced twice, which hides the order of the two"
+    _replaced.add(name)
     owner, _, leaf = name.rpartition(".")
     setattr(find(owner), leaf, value)
 
