@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from . import hints, names, patches, replaced, unfinished
+from . import hints, names, patches, unfinished
 from .brick_files import gfid_of
 from .contested import Contested
 from .corrections import CACHE_S, Suspect, corrections
@@ -53,14 +53,14 @@ class Batch:
 
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""
-        self._resend.run(crawler.secondary.server, partial(self._send, crawler))
+        self._resend.run(partial(self._send, crawler))
         unfinished.send(self._notes, partial(self._send, crawler))
         crawl(crawler)
         self._notes.progressed()
 
     def _process(self, _: object, crawler: Any, files: list[str], moves_mark: int = 1) -> None:
         """Send a batch of changelogs, or of the lists of a full crawl."""
-        self._send(crawler, replaced.records(self._brick, self.delivery, files))
+        self._send(crawler, [f"D {gfid}" for gfid in self._contested.replaced(files)])
         self._start(crawler)
         self._run(crawler, files, moves_mark)
         self._notes.progressed()
@@ -73,7 +73,7 @@ class Batch:
 
     def _start(self, crawler: Any) -> None:
         """First create the copies that an earlier worker has removed in order to replace them."""
-        self._unwritable.start_batch()
+        self._unwritable = Unwritable(self._notes, self.delivery)
         if records := list(corrections(self._unwritable.removed(), self._brick)):
             _replay(crawler, records, lambda file: self._run(crawler, [file], 0))
             self._notes.update(removed=())
@@ -100,9 +100,8 @@ class Batch:
         for operation, number, *_details in failures:
             logging.warning("%s failed: %s", operation, os.strerror(number))
         if self._attempt == ATTEMPTS:
-            self._give_up(
-                crawler, [f for f in failures if names.needs_correction(self._brick, f[0])]
-            )
+            left = [(each, names.failed(self._brick, each[0])) for each in failures]
+            self._give_up(crawler, [f for f, file in left if any(corrections([file], self._brick))])
             return
         self._give_up(crawler, [each for each in failures if names.has_lost_source(each[0])])
         time.sleep(CACHE_S if failures else 0)

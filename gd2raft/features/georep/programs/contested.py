@@ -1,4 +1,4 @@
-"""Verifies at the end of each batch that its renames have left the right file under each name.
+"""Finds the files that a batch's renames replace, and the names that they leave wrong.
 
 gsyncd resolves a conflict by deleting a name and replaying the whole changelog, and the workers of
 other sets do the same at other times. That can leave an old or empty file without any error. Every
@@ -12,12 +12,13 @@ import stat
 import time
 from collections.abc import Iterable, Iterator
 from typing import Any
+from urllib.parse import unquote
 
-from . import patches
+from . import hints, patches
 from .brick_files import BY_GFID, NO_PARENT, Brick, gfid_of, is_complete
 from .corrections import CACHE_S, Suspect
 from .delivery import Delivery, Entry
-from .transfers import OF_VOLUME
+from .transfers import skipping_file_errors
 
 CORRECTIONS_MAX = 3
 
@@ -30,14 +31,22 @@ class Contested:
         self._unplaced: set[tuple[str, str]] = set()
         """The gfids and former names of files that were renamed into an unrecorded directory."""
 
+    def replaced(self, changelogs: list[str]) -> list[str]:
+        """Return the files that lose one of several names because another is renamed over it.
+
+        No changelog names such a file, and the search of unlogged.py may no longer reach it. Only
+        the secondary still knows which file had the name, so call this before it gets the rename.
+        """
+        renames = (rename for changelog in changelogs for rename in _renames(changelog))
+        names = {name for gfid, name in renames if not self._brick.directory(gfid)}
+        found = set(self._delivery.files_named(sorted(names)).values()) - {""}
+        return sorted(filter(hints.is_file, found))
+
     def note(self, operations: list[Entry], failures: list[Any]) -> None:
         """Note the names of renames, or all names if a failure makes gsyncd repeat the operations."""
         for operation in operations:
-            gfid, source, target = (
-                operation["gfid"],
-                operation["entry"],
-                operation.get("entry1", ""),
-            )
+            gfid, source = operation["gfid"], operation["entry"]
+            target = operation.get("entry1", "")
             if failures or target or (gfid, os.path.basename(source)) in self._unplaced:
                 self._unplaced.discard((gfid, os.path.basename(source)))
                 self._names.update(n for n in (source, target) if n and not n.startswith(NO_PARENT))
@@ -91,10 +100,15 @@ def _on_primary(names: Iterable[str]) -> dict[str, str]:
     """Return the gfid of each name, or "" if it is free. Directories are left to names.py."""
     found = {}
     for name in names:
-        try:
+        with skipping_file_errors():
             if not (gfid := gfid_of(name)) or not stat.S_ISDIR(os.lstat(name).st_mode):
                 found[name] = gfid
-        except OSError as error:
-            if error.errno in OF_VOLUME:
-                raise
     return found
+
+
+def _renames(changelog: str) -> Iterator[tuple[str, str]]:
+    """Yield the gfid and the new name of each renamed file."""
+    with open(changelog, "rb") as file:
+        for words in (os.fsdecode(line).removesuffix("\n").split(" ") for line in file):
+            if words[2:3] == ["RENAME"] and not (BY_GFID + words[4]).startswith(NO_PARENT):
+                yield words[1], BY_GFID + unquote(words[4])

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from .brick_files import BY_GFID, ROOT, Brick, gfid_of, is_complete
-from .transfers import GONE, OF_VOLUME
+from .transfers import GONE, OF_VOLUME, skipping_file_errors
 
 CACHE_S = 1.1
 """How long the kernel of either site may remember a name that another client has changed."""
@@ -56,12 +56,9 @@ def owner_of(entry: str) -> str | None:
 
 
 def _status_in_volume(gfid: str) -> os.stat_result | None:
-    try:
+    with skipping_file_errors():
         return os.lstat(BY_GFID + gfid)
-    except OSError as error:
-        if error.errno in OF_VOLUME:
-            raise
-        return None
+    return None
 
 
 def escaped(text: str) -> str:

@@ -16,7 +16,7 @@ from . import attributes
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS, Brick, gfid_of
 from .session_files import Notes, printable
 from .shards import DIRECTORY
-from .transfers import GONE, OF_VOLUME, Transfers
+from .transfers import GONE, OF_VOLUME, Transfers, skipping_file_errors
 
 BATCH_MAX = 500
 LOOKUP_ATTEMPTS, LOOKUP_PAUSE_S = 10, 0.25
@@ -32,7 +32,7 @@ class Delivery:
         self.transfers = Transfers(notes, lambda: self.has_receiver)
         self.has_receiver = invited
         """Whether the secondary runs receiver.py, and not only GlusterFS's gsyncd."""
-        self._server: Any = None
+        self.server: Any = None
         self._can_flush = True
 
     def may_have_name(self, gfid: str, name: str) -> bool:
@@ -51,15 +51,15 @@ class Delivery:
         return True
 
     def connect(self, server: Any) -> None:
-        if self._server is None:  # gsyncd creates three crawlers.
-            self._server = server
+        if self.server is None:  # gsyncd creates three crawlers.
+            self.server = server
             self.flush()  # From now on, the secondary notices if one of its peers reboots.
         try:
             if self.has_receiver:
-                self._server.set_attributes([])
+                self.server.set_attributes([])
         except AttributeError:  # The secondary runs a release before 0.9.0.
             self.has_receiver = False
-        self._server.meta_ops = partial(self._call, "meta_ops")
+        self.server.meta_ops = partial(self._call, "meta_ops")
 
     def change_names(self, entries: list[Entry]) -> tuple[list[Entry], list[Any]]:
         """Apply operations. Return those that were tried, except on shards, and the failures."""
@@ -85,7 +85,7 @@ class Delivery:
         if not self._can_flush:
             return
         try:
-            for name, number in self._server.flush(sorted(gfids)) or ():
+            for name, number in self.server.flush(sorted(gfids)) or ():
                 if number in OF_VOLUME:
                     raise OSError(number, os.strerror(number))
                 if number not in GONE:
@@ -135,20 +135,15 @@ class Delivery:
     def _call(self, method: str, items: list[Any]) -> list[Any]:
         """Apply operations on the secondary, and skip each one that fails with an exception."""
         try:
-            return list(self._server(method, items)) if items else []
+            return list(self.server(method, items)) if items else []
         except OSError as error:
             if error.errno in OF_VOLUME:
                 raise
             if len(items) > 1:
                 return [failure for item in items for failure in self._call(method, [item])]
             if method == "entry_ops":  # batch.py tries again.
-                return [
-                    (
-                        items[0],
-                        error.errno,
-                        {"gfid_mismatch": False, "name_mismatch": False, "dst": False},
-                    )
-                ]
+                facts = {"gfid_mismatch": False, "name_mismatch": False, "dst": False}
+                return [(items[0], error.errno, facts)]
             is_written = subject(items[0]).removeprefix(BY_GFID) in self.transfers.written
             if method == "meta_ops" and error.errno == errno.EIO and is_written:
                 return []  # rsync sets the same attributes, or reports the file.
@@ -162,6 +157,11 @@ class Delivery:
         """Remove these names of a file from the secondary, although the primary has them."""
         unlink = {"op": "UNLINK", "gfid": gfid, "skip_entry": False}
         self._call("entry_ops", [unlink | {"entry": BY_GFID + entry} for entry in entries])
+
+    def purge(self, path: str) -> None:
+        """Delete a path with everything below it, whatever its gfid is."""
+        with skipping_file_errors():
+            self.server.purge(path)
 
     def skip(self, name: str, reason: str) -> None:
         self._notes.skip(self._brick.with_paths(name), reason)

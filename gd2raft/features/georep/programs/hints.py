@@ -105,8 +105,8 @@ def install(brick: Brick, written: set[str]) -> None:
             if gfid and (status := brick.status(gfid)):
                 line = creation(gfid, status, f"{brick.gfid_at(parent)}/{name}")
                 crawler.write_entry_change("E", line.split(" ")[1:])
-                crawler.counter += (
-                    crawler.counter == 0
+                crawler.counter = (
+                    crawler.counter or 1
                 )  # It discards a list that it counts as empty.
         return is_sticky(crawler, path, mode)
 

@@ -11,7 +11,7 @@ import errno
 from collections.abc import Iterable, Iterator
 
 from .brick_files import BY_GFID, NO_PARENT, Brick
-from .corrections import Suspect, corrections, owner_of
+from .corrections import Suspect, owner_of
 from .delivery import Entry
 
 REMOVING = ("UNLINK", "RMDIR")
@@ -20,10 +20,6 @@ REMOVING = ("UNLINK", "RMDIR")
 def matters(operation: Entry, error: int) -> bool:
     """Ignore a failed deletion of another file's name, or of a directory that awaits its RMDIR."""
     return operation["op"] not in REMOVING or error not in (errno.EEXIST, errno.EISDIR)
-
-
-def needs_correction(brick: Brick, operation: Entry) -> bool:
-    return any(corrections([failed(brick, operation)], brick))
 
 
 def failed(brick: Brick, operation: Entry) -> Suspect:

@@ -12,7 +12,6 @@ import json
 import os
 import stat
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from . import attributes
 from .brick_files import ROOT, Brick, gfid_of, is_complete
@@ -20,7 +19,7 @@ from .corrections import Suspect, corrections
 from .delivery import BATCH_MAX, Delivery
 from .session_files import session_file
 from .shards import last_shard, shard_path
-from .transfers import OF_VOLUME
+from .transfers import skipping_file_errors
 from .unlogged import hidden_changes
 
 
@@ -29,7 +28,7 @@ class Resend:
         self._brick, self._delivery = brick, delivery
         self._has_sent_root = False
 
-    def run(self, server: Any, send: Callable[[list[str]], None]) -> None:
+    def run(self, send: Callable[[list[str]], None]) -> None:
         if not self._has_sent_root:  # A full crawl leaves out the attributes of the root directory.
             send([f"M {ROOT} SETATTR"])
             self._has_sent_root = True
@@ -39,41 +38,38 @@ class Resend:
             except FileNotFoundError:
                 return
             if work["paths"]:
-                self._repair(server, send, work["paths"])
+                self._repair(send, work["paths"])
             found = hidden_changes(self._brick, work["since"]) if work["since"] else ()
             while records := [f"D {gfid}" for gfid in itertools.islice(found, BATCH_MAX)]:
                 send(records)
             request.unlink(missing_ok=True)
 
-    def _repair(self, server: Any, send: Callable[[list[str]], None], paths: list[str]) -> None:
+    def _repair(self, send: Callable[[list[str]], None], paths: list[str]) -> None:
         records: list[str] = []
         absent = []
         for path in paths:
-            try:
+            with skipping_file_errors():  # The next comparison reports the file again.
                 if gfid := gfid_of(path):
-                    records += self._records(server, path, gfid)
+                    records += self._records(path, gfid)
                 else:
                     absent.append(path)
-            except OSError as error:  # The next comparison reports the file again.
-                if error.errno in OF_VOLUME:
-                    raise
         send(records)
         # A directory whose rename was lost has been moved by now, and is not deleted.
         for path in absent:
             if is_complete() and not gfid_of(path):
-                _purge(server, path)
+                self._delivery.purge(path)
         self._delivery.flush()
 
-    def _records(self, server: Any, path: str, gfid: str) -> Iterator[str]:
+    def _records(self, path: str, gfid: str) -> Iterator[str]:
         if status := self._brick.status(gfid):
             if stat.S_IFMT(status.st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
-                _purge(server, path)  # A link's target and a device's numbers cannot be changed.
+                self._delivery.purge(path)  # A link's target and a device's numbers cannot change.
             parent, name = os.path.split(path)
             names = [] if gfid == ROOT else [f"{gfid_of(parent or '.')}/{name}"]
             yield from corrections([Suspect(gfid, names)], self._brick)
-        yield from self._shards(server, gfid, has_first_block=status is not None)
+        yield from self._shards(gfid, has_first_block=status is not None)
 
-    def _shards(self, server: Any, gfid: str, has_first_block: bool) -> Iterator[str]:
+    def _shards(self, gfid: str, has_first_block: bool) -> Iterator[str]:
         holes = []
         for number in range(1, last_shard(attributes.read(self._brick, gfid)) + 1):
             path = shard_path(gfid, number)
@@ -82,12 +78,4 @@ class Resend:
             elif has_first_block and not gfid_of(path):
                 holes.append(os.path.basename(path))
         if holes and self._delivery.has_receiver and is_complete():
-            server.drop_shards(holes)
-
-
-def _purge(server: Any, path: str) -> None:
-    try:
-        server.purge(path)
-    except OSError as error:
-        if error.errno in OF_VOLUME:
-            raise
+            self._delivery.server.drop_shards(holes)

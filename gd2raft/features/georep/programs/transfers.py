@@ -7,7 +7,7 @@ import errno
 import os
 import re
 import threading
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import Any
 
@@ -34,6 +34,15 @@ OTHERS_S = 10.0
 """How long a worker that must exit waits for its other transfers to report their failed writes."""
 
 
+@contextlib.contextmanager
+def skipping_file_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if error.errno in OF_VOLUME:
+            raise
+
+
 class Transfers:
     """The note `rewrite` lists the files to send whole, because a write to them has failed.
 
@@ -58,9 +67,8 @@ class Transfers:
     def finish_batch(self, sent: Collection[str]) -> None:
         self.written.clear()
         if listed := self._notes.state.rewrite:
-            self._notes.update(
-                rewrite=[g for g in listed if g not in sent and self._brick.status(g)]
-            )
+            unsent = [gfid for gfid in listed if gfid not in sent and self._brick.status(gfid)]
+            self._notes.update(rewrite=unsent)
 
     def _start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
         if (options := getattr(self._rsync, "options", None)) is not None:

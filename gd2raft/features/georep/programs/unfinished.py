@@ -8,7 +8,6 @@ first, it sends the batch without them. The daemons therefore pass the notes on 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from .session_files import UNFINISHED_NOTES, Notes, read_json, session_file
 
@@ -16,7 +15,8 @@ REMEMBERED_MAX = 20
 
 
 def send(notes: Notes, send_records: Callable[[list[str]], None]) -> None:
-    for left in (*_turn(notes).get("unfinished", ()), None):
+    turn = read_json(session_file("turn", notes.brick.path, ".json"))
+    for left in (*turn.get("unfinished", ()), None):
         left = left or vars(notes.state)  # This worker's own notes come last, as they are by then.
         gfids = [gfid for name in UNFINISHED_NOTES for gfid in left.get(name, ())]
         failure, finished = left.get("failed_ns", 0), notes.state.finished
@@ -29,9 +29,6 @@ def send(notes: Notes, send_records: Callable[[list[str]], None]) -> None:
 
 def forget_finished(notes: Notes) -> None:
     """Drop this worker's notes if another worker has dealt with them."""
-    if notes.state.failed_ns and notes.state.failed_ns in _turn(notes).get("finished", ()):
+    turn = read_json(session_file("turn", notes.brick.path, ".json"))
+    if notes.state.failed_ns and notes.state.failed_ns in turn.get("finished", ()):
         notes.update(failed_ns=0, removed=(), rewrite=())
-
-
-def _turn(notes: Notes) -> dict[str, Any]:
-    return read_json(session_file("turn", notes.brick.path, ".json"))

@@ -3,7 +3,7 @@
 The marker xlator notes the time of every change on the file and on all directories above it, so
 only the directories that have changed need to be listed. It follows only one name of a file, and
 that name may be gone before the search. Files whose names have changed are therefore examined by
-their gfid, except those that a rename has replaced (see replaced.py). As a last safeguard, a planned
+their gfid, except those that a rename has replaced (see contested.py). As a last safeguard, a planned
 failover searches the whole brick.
 
 A rebalance can move a file before its old brick is searched, and the new copy shows no trace of the

@@ -20,9 +20,10 @@ from .session_files import Notes, printable
 
 
 class Unwritable:
-    """The note `removed` lists the copies that are being replaced, in case the worker exits meanwhile.
+    """Lasts for one batch. The note `removed` lists the copies that are being replaced.
 
-    gsyncd then repeats the batch without its operations on names, and rsync skips a missing file.
+    If the worker exits meanwhile, gsyncd repeats the batch without its operations on names, and
+    rsync skips a missing file.
     """
 
     def __init__(self, notes: Notes, delivery: Delivery) -> None:
@@ -31,10 +32,6 @@ class Unwritable:
         """Each file is replaced only once in a batch. A copy that cannot be removed is reported."""
         self._new: set[str] = set()
         """The files of this batch whose copies were really removed."""
-
-    def start_batch(self) -> None:
-        self._replaced.clear()
-        self._new.clear()
 
     def remove_damaged(self) -> bool:
         """Remove the damaged copies whose contents this batch would overwrite anyway, if any.
