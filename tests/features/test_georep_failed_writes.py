@@ -49,7 +49,7 @@ def test_a_file_is_sent_whole_after_a_write_to_it_had_no_quorum(notes, failure, 
         transfers._rsync.errors = f"rsync: {failure} {NOT_CONNECTED}\n"
         return subprocess.CompletedProcess(names, 11)
 
-    transfers._transfer(rsync, None, [f".gfid/{GFID}"])
+    transfers.transfer(rsync, None, [f".gfid/{GFID}"])
     read = exit_with(notes, "rsync has failed")
     assert (GFID in read.rewrite) is is_write
     assert ("offline or have no room" in read.why_exited()) is is_write

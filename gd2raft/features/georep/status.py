@@ -31,7 +31,7 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 class Unfinished(msgspec.Struct, frozen=True):
-    """The gfids of the copies to send whole or to create again (programs/unfinished.py).
+    """The gfids of the copies to send whole or to create again (programs/unwritable.py).
 
     The time of the latest failed write identifies them. `failed_mark` was the progress mark then.
     """

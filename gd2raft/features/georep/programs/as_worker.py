@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import patches, unfinished
+from . import patches
 from .batch import Batch
 from .brick_files import Brick
 from .changelog_files import Index, index_paths, read_mark
@@ -21,6 +21,7 @@ from .mount_options import FRESH
 from .patches import POLL_S
 from .session_files import Notes, launch, option, read_json, session_file, use_private_directory
 from .unlogged import Unlogged
+from .unwritable import forget_finished
 
 TURN_S = 5.0
 
@@ -118,7 +119,7 @@ def adjust() -> None:
         logging.getLogger().addHandler(notes)
 
     def should_crawl(by_default: Callable[[object], bool], crawler: object) -> bool:
-        unfinished.forget_finished(notes)
+        forget_finished(notes)
         return role.is_active(by_default(crawler))
 
     patches.wrap("gsyncd.setup_logging", setup_with_notes)

@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from . import hints, names, patches, unfinished
+from . import hints, names, patches
 from .brick_files import gfid_of
 from .contested import Contested
 from .corrections import CACHE_S, Suspect, corrections
 from .delivery import Delivery, Entry, subject
 from .resend import Resend
 from .session_files import Notes
-from .unwritable import Unwritable
+from .unwritable import Unwritable, send_unfinished
 
 ATTEMPTS = 3
 
@@ -42,9 +42,10 @@ class Batch:
         patches.wrap("primary.GPrimaryChangelogMixin.log_failures", self._settle)
         patches.wrap("primary.RsyncEngine.syncdata_wait", self._finish)
         patches.wrap("primary.TarSSHEngine.syncdata_wait", self._finish)
+        patches.wrap("resource.SSH.rsync", self.delivery.transfers.transfer)
+        patches.wrap("syncdutils.Popen.__init__", self.delivery.transfers.start_program)
         patches.replace("primary.matching_disk_gfid", self.delivery.may_have_name)
         hints.install(self._brick, self.delivery.transfers.written)
-        self.delivery.transfers.install()
 
     def _connect(self, init: Callable[..., None], crawler: Any, primary: Any, remote: Any) -> None:
         self.delivery.connect(remote.server)
@@ -54,7 +55,7 @@ class Batch:
     def _crawl(self, crawl: Callable[[Any], None], crawler: Any) -> None:
         """Carry out repairs between two looks for new changelogs."""
         self._resend.run(partial(self._send, crawler))
-        unfinished.send(self._notes, partial(self._send, crawler))
+        send_unfinished(self._notes, partial(self._send, crawler))
         crawl(crawler)
         self._notes.progressed()
 

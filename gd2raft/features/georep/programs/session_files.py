@@ -156,9 +156,7 @@ class Notes(logging.Handler):
         if record.levelno < logging.ERROR:
             return
         text = record.getMessage()
-        if text.startswith(
-            "command returned error"
-        ):  # The whole command line would hide the cause.
+        if text.startswith("command returned error"):  # Its command line would hide the cause.
             program, code = text.partition("cmd=")[2].split(" ")[0], text.rpartition("error=")[2]
             text = f"{program} exited with code {code.rstrip('}]')}"
         error = record.exc_info[1] if record.exc_info else None

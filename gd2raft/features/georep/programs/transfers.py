@@ -11,7 +11,6 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import Any
 
-from . import patches
 from .brick_files import BY_GFID, GFID, ROOT, SHARDS
 from .session_files import Notes, printable
 from .shards import DIRECTORY
@@ -60,17 +59,13 @@ class Transfers:
         self._rsync = threading.local()
         self._state, self._running = threading.Condition(), 0
 
-    def install(self) -> None:
-        patches.wrap("resource.SSH.rsync", self._transfer)
-        patches.wrap("syncdutils.Popen.__init__", self._start_program)
-
     def finish_batch(self, sent: Collection[str]) -> None:
         self.written.clear()
         if listed := self._notes.state.rewrite:
             unsent = [gfid for gfid in listed if gfid not in sent and self._brick.status(gfid)]
             self._notes.update(rewrite=unsent)
 
-    def _start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
+    def start_program(self, start: Any, program: Any, argv: list[str], **named: object) -> None:
         if (options := getattr(self._rsync, "options", None)) is not None:
             argv = [argv[0], *options, *argv[1:]] if "--files-from=-" in argv else argv
             communicate = program.communicate
@@ -83,7 +78,7 @@ class Transfers:
         text = {"errors": "surrogateescape"} if named.get("universal_newlines") else {}
         start(program, argv, **named | text)
 
-    def _transfer(self, rsync: Any, remote: Any, files: list[str], last_try: bool = False) -> Any:
+    def transfer(self, rsync: Any, remote: Any, files: list[str], last_try: bool = False) -> Any:
         """Run rsync so that it compares contents, and does not trust a file's size and time."""
         gfids = dict.fromkeys(name.removeprefix(BY_GFID) for name in files)
         # Files without a data record get a second rsync if that is cheaper than reading them.

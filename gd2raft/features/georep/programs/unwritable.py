@@ -3,6 +3,10 @@
 When a dispersed volume runs out of space, a write can leave fragments of different sizes. Every
 later read, write and truncation of that file then fails with EIO, and self-heal cannot help. The
 copy cannot be kept, because it cannot be read and the new file needs its gfid.
+
+A worker that fails to write repeats its batch with its notes `rewrite` and `removed`. Another brick
+may become active first, so the daemons pass these notes on in the turn file (status.Unfinished).
+The active worker lists those that it has dealt with in its note `finished`.
 """
 
 from __future__ import annotations
@@ -11,12 +15,15 @@ import errno
 import logging
 import os
 import time
+from collections.abc import Callable
 from typing import NoReturn
 
 from .brick_files import BY_GFID
 from .corrections import CACHE_S, Suspect
 from .delivery import Delivery
-from .session_files import Notes, printable
+from .session_files import UNFINISHED_NOTES, Notes, printable, read_json, session_file
+
+REMEMBERED_MAX = 20
 
 
 class Unwritable:
@@ -71,6 +78,26 @@ class Unwritable:
 
     def removed(self) -> list[Suspect]:
         return [Suspect(gfid, self._brick.entries(gfid)) for gfid in self._notes.state.removed]
+
+
+def send_unfinished(notes: Notes, send_records: Callable[[list[str]], None]) -> None:
+    turn = read_json(session_file("turn", notes.brick.path, ".json"))
+    for left in (*turn.get("unfinished", ()), None):
+        left = left or vars(notes.state)  # This worker's own notes come last, as they are by then.
+        gfids = [gfid for name in UNFINISHED_NOTES for gfid in left.get(name, ())]
+        failure, finished = left.get("failed_ns", 0), notes.state.finished
+        if gfids and failure not in finished:
+            for name in UNFINISHED_NOTES:
+                notes.add_unfinished(name, left.get(name, ()))
+            send_records([f"D {gfid}" for gfid in gfids])
+            notes.update(finished=[*finished, failure][-REMEMBERED_MAX:])
+
+
+def forget_finished(notes: Notes) -> None:
+    """Drop this worker's notes if another worker has dealt with them."""
+    turn = read_json(session_file("turn", notes.brick.path, ".json"))
+    if notes.state.failed_ns and notes.state.failed_ns in turn.get("finished", ()):
+        notes.update(failed_ns=0, removed=(), rewrite=())
 
 
 def _is_readable(gfid: str) -> bool:
