@@ -90,6 +90,17 @@ def test_a_file_keeps_its_first_name_if_a_correction_has_created_its_second(site
     assert_equal(sites)
 
 
+def test_a_late_worker_does_not_bring_back_a_replaced_name_of_a_linked_file(sites: Sites) -> None:
+    sites.create(A, 0)
+    sites.link(A, B)
+    sites.create(C, 1)
+    sites.rename(C, A)
+    sites.rename(A, C)
+    for worker in reversed(sites.workers):
+        worker.crawl()
+    assert_equal(sites)
+
+
 def test_the_removal_of_another_bricks_pointer_deletes_nothing(sites: Sites) -> None:
     gfid = sites.create(A, 0)
     sites.workers[1].open.append(f"E {gfid} UNLINK {A}")

@@ -47,7 +47,10 @@ class Contested:
         for operation in operations:
             gfid, source = operation["gfid"], operation["entry"]
             target = operation.get("entry1", "")
-            if failures or target or (gfid, os.path.basename(source)) in self._unplaced:
+            # Another set's rename may have taken the new name of a file that has others.
+            now = self._brick.entries(gfid) if operation["op"] != "UNLINK" else ()
+            is_lost = now and source.removeprefix(BY_GFID) not in now
+            if failures or target or is_lost or (gfid, os.path.basename(source)) in self._unplaced:
                 self._unplaced.discard((gfid, os.path.basename(source)))
                 self._names.update(n for n in (source, target) if n and not n.startswith(NO_PARENT))
                 self._changed_at = time.monotonic()
