@@ -115,7 +115,8 @@ def _images(directory: Path, disks: int) -> list[Path]:
 
 def _boot_command(exchange: Path, images: Sequence[Path], network: int) -> list[str]:
     """Return a command whose death kills all of the kernel's processes."""
-    wire = ["nsenter", f"--target={network}", "--net"] if network else ["unshare", "--net"]
+    in_rig = ["setpriv", "--pdeathsig=KILL", "nsenter", f"--target={network}", "--net"]
+    wire = in_rig if network else ["unshare", "--net"]  # Like the rig, it dies with this process.
     isolated = [*wire, "unshare", "--pid", "--mount-proc", "--fork", "--kill-child"]
     not_as_pid_1 = ["sh", "-c", '"$@"; exit', "guest"]  # The kernel relies on default signals.
     # Linux shares the CPU equally among sessions (autogroup, sched(7)). The guest runs a whole

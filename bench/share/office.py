@@ -123,8 +123,9 @@ class Office:
         return self.move_address(self.leader())
 
     def move_address(self, server: Machine) -> Machine:
-        others = self.others(server)
-        if server not in self.holders():
+        holders = self.holders()
+        others = sorted(self.others(server), key=holders.__contains__)  # It must move only once.
+        if server not in holders:
             for other in others:
                 other.run("ctdb disable")
             until("the address has moved", lambda: self.holders() == [server])

@@ -218,7 +218,7 @@ def _mount_unit(mount: _Mount, machine: Machine) -> str:
         f"ExecStartPre=/bin/mkdir --parents --mode=0 {point}",
         "ExecStart=" + " \\\n  ".join(client),
         "# Connections from before a restart would keep using the dead mount.",
-        *(f'ExecStartPost=-/usr/bin/timeout 5 smbcontrol smbd close-share "{n}"' for n in names),
+        *(f'ExecStartPost=-/usr/bin/timeout 10 {SCRIPT} disconnect "{n}"' for n in names),
         f"ExecStopPost=-/bin/umount --quiet --lazy --no-canonicalize {point}",
         f"ExecStopPost=-/bin/rmdir {point}",
         "Restart=always",
@@ -302,6 +302,10 @@ monitor)
     [ $# = 0 ] || fail "no shared volume is available on this peer" ;;
 check-directory)
     enter "$2" ;;
+disconnect)
+    # Linux's client reconnects by itself, but not after `smbcontrol close-share`.
+    node=$(ctdb pnn 2>/dev/null) || exit 0
+    smbstatus --shares | sed -n "s/^$2  *$node:\\([0-9]*\\) .*/\\1/p" | xargs -r kill ;;
 prepare-lock)
     enter {MOUNTS}/{LOCK_VOLUME} && mkdir -p {LOCK_DIRECTORY} ;;
 fence)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import csv
 from typing import Literal
 
@@ -162,7 +163,8 @@ async def _follow(context: StepContext, arguments: Follow) -> Facts:
 
 async def _hand_over(context: StepContext, arguments: Arguments) -> Facts:
     """Apply the state, in which the command's lock has paused this peer."""
-    await context.features.instance(Server).follow()
+    with contextlib.suppress(StepFailed):  # A broken Samba must not prevent the peer's repair.
+        await context.features.instance(Server).follow()
     return {}
 
 

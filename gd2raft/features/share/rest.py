@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
+import shlex
+import stat
 from collections.abc import Iterator
 
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.extension.admission import Admission
-from gd2raft.features.share import health, records, report
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.share import checks, files, health, records, report
 from gd2raft.features.share.commands import shares, users
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
@@ -151,5 +156,23 @@ def _cautions(view: model.View, request: shares.ShareAdd) -> Iterator[str]:
         )
 
 
+async def _unwritable(context: FeatureContext, request: shares.ShareAdd) -> list[str]:
+    """Warn of an existing directory in which share users cannot write, such as a volume's root."""
+    share = shares.existing(context.view(), request.name)
+    volume = context.view().volume(share.volume)
+    if share.read_only or volume is None:
+        return []
+    async with context.mounts.shared(volume, client_pid=0, timeout_s=checks.MOUNT_S) as root:
+        found = await asyncio.to_thread(os.lstat, f"{root}{share.path}")
+    if found.st_mode & (stat.S_IWGRP if found.st_gid == records.GROUP_ID else stat.S_IWOTH):
+        return []
+    directory = shlex.quote(files.directory_of(share))
+    return [
+        f"{share.path} keeps its permissions, so share users may be unable to write in it. To let "
+        f"them, run on a serving peer: chgrp -R {records.GROUP} {directory} && "
+        f"chmod -R g+rwX {directory}"
+    ]
+
+
 REPLIES = {"share": ReplyKind(ShareInfo, _share), "share-user": ReplyKind(ShareUserInfo, _user)}
-ADMISSION = Admission(requests=(shares.ShareAdd,), cautions=_cautions)
+ADMISSION = Admission(requests=(shares.ShareAdd,), cautions=_cautions, warnings=_unwritable)

@@ -52,18 +52,20 @@ class Server:
             if current and self._installed.exists():
                 await self._uninstall()
             return
+        if records.is_paused(view, context.peer_id):
+            if current and self._installed.exists():
+                await _stop_all()
+            return
         try:
             if current:
                 await self._install(view)
         finally:
-            if not records.is_paused(view, context.peer_id) and self._installed.exists():
+            if self._installed.exists():
                 # systemd refuses this while it stops one of them, as at a shutdown.
                 units = (*_mount_units(), files.CTDB_UNIT)
                 await programs.attempt(
                     "systemctl", "start", "--no-block", "--job-mode=fail", *units
                 )
-        if current and records.is_paused(view, context.peer_id):
-            await _stop_all()
 
     async def _install(self, view: model.View) -> None:
         if not self._installed.exists():
