@@ -26,7 +26,15 @@ THREE_COMMANDS = (
 )
 
 
-_PLAIN_SMB_CONF = "[office]\npath = /mnt/plain\nread only = no\nvfs objects = glusterfs_fuse\n"
+_PLAIN_SMB_CONF = """\
+[global]
+# As on our servers. smbtorture chooses its tests of replayed locks by this.
+server multi channel support = no
+[office]
+path = /mnt/plain
+read only = no
+vfs objects = glusterfs_fuse
+"""
 
 
 def until(what: str, condition: Callable[[], object]) -> float:

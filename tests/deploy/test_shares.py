@@ -118,7 +118,7 @@ class TestUse:
         assert put(site, "Grüße 1.txt", data := os.urandom(3 << 20))
         assert site.fetch("Grüße*").with_name("Grüße 1.txt").read_bytes() == data
         for server in site.servers:
-            assert server.run(f"stat -c %U:%G:%a {MOUNT}/office/Grüße*") == "ann:gd2share:660"
+            assert server.run(f"stat -c %U:%G:%a {MOUNT}/office/Grüße*") == "ann:gd2share:770"
         assert codes(site) == set()
 
     def test_a_file_is_fetched_from_a_snapshot_as_a_previous_version(self, site: Office) -> None:

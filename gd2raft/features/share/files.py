@@ -135,8 +135,9 @@ def _smb_conf(view: model.View, shares: list[Share]) -> str:
         "disable spoolss": "yes",
         "vfs objects": "glusterfs_fuse",
         "force group": records.GROUP,
-        "create mask": "0660",
-        "force create mode": "0660",
+        # Without the execute bit, Samba refuses a client that opens a file with full access.
+        "create mask": "0770",
+        "force create mode": "0770",
         "directory mask": "0770",
         "force directory mode": "0770",
         "include": str(INCLUDED),
