@@ -386,11 +386,11 @@ class TestPeersAgree:
             print(name, output)
             return [*json.loads(output).values()]
 
-        stale("defaults")
+        stale("defaults")  # For comparison, with -rP.
         site.run("gd2 volume set two performance.write-behind off")
         assert stale("share", *UNCACHED) == [[0, 0]] * 3
         site.run("gd2 volume set two group samba")
-        stale("share-with-group", *UNCACHED)
+        assert stale("share-with-group", *UNCACHED) == [[0, 0]] * 3
         assert any(at_once for at_once, _ in stale("group"))
         site.run("gd2 -y volume stop two && gd2 -y volume delete two")
 
