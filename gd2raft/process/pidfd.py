@@ -11,7 +11,7 @@ import signal
 
 P_PIDFD = 3
 """The id type for os.waitid(), from <linux/wait.h>."""
-SEND_SIGNAL, OPEN = 424, 434
+SEND_SIGNAL, OPEN, GET_FD = 424, 434, 438
 """The system call numbers, which are the same on every architecture that Debian supports."""
 
 
@@ -26,6 +26,11 @@ def pidfd_send_signal(pidfd: int, number: int) -> None:
         signal.pidfd_send_signal(pidfd, number)
     else:
         _call(SEND_SIGNAL, pidfd, number, None, 0)
+
+
+def pidfd_getfd(pidfd: int, descriptor: int) -> int:
+    """Duplicate a descriptor of the process. Both then share their offset and their flags."""
+    return _call(GET_FD, pidfd, descriptor, 0)
 
 
 def _call(number: int, *arguments: int | None) -> int:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit.georep import glusterfind_changes
 from kit.waiting import until
 
 from bench.georep.sites import GD2RAFT, Done, Site, sites
@@ -14,7 +15,6 @@ from bench.georep.sites import GD2RAFT, Done, Site, sites
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 WORKDIR = "/var/lib/glusterd"
-PRE_S, TIMED_OUT = 45, 124
 
 
 @pytest.fixture(scope="module")
@@ -49,18 +49,6 @@ def test_helpers_run_on_every_peer_and_other_programs_do_not(site: Site) -> None
     assert site.gluster(remote, "system::", "execute", "gsec_create", check=False).returncode == 1
 
 
-def stop_readers(site: Site) -> None:
-    """Stop the readers of a `glusterfind pre` that hangs, as the manual advises.
-
-    libgfchangelog marks a history as unfinished after it has started the thread that marks it as
-    finished. If that thread is faster, the reader waits forever.
-    """
-    for host in site.hosts:
-        for pid, arguments in host.processes().items():
-            if "glusterfind/changelog.py" in " ".join(arguments):
-                host.run(["kill", "-KILL", str(pid)], check=False)
-
-
 def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
     site.volume("v", replicated=False)
     mount = site.mount("v")
@@ -76,17 +64,9 @@ def test_glusterfind_lists_the_changes_on_all_peers(site: Site) -> None:
     (mount / "before").unlink()
     assert all(any(host.path("/var/bricks/v").glob("file*")) for host in site.hosts)
 
-    def listed() -> set[str]:
-        pre = ("glusterfind", "pre", "--regenerate-outfile", "backup", "v", "/run/changes")
-        if (done := site.run("timeout", str(PRE_S), *pre, check=False)).returncode == TIMED_OUT:
-            stop_readers(site)
-            return set()
-        assert done.returncode == 0, done
-        return set(map(str.strip, site.hosts[0].path("/run/changes").read_text().splitlines()))
-
     wanted = {"DELETE before", *(f"NEW {name}" for name in names)}
     until(
-        lambda: listed() == wanted,
+        lambda: glusterfind_changes(site, "backup", "v") == wanted,
         "the changelogs have rolled over, and every change is listed",
         200,
     )

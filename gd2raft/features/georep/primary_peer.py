@@ -94,10 +94,10 @@ class PrimaryPeer:
         self._checks.clear()
 
 
-def remove_old_changelogs(local: list[Monitor], now: float) -> list[Path]:
+def remove_old_changelogs(local: list[Monitor], now: float) -> list[Path | str]:
     """Remove the changelogs that every session has sent and no session wants to keep."""
     limits: dict[str, float] = {}
-    removed = []
+    removed: list[Path | str] = []
     for monitor in local:
         days = settings.number(monitor.session, settings.KEEP_DAYS)
         before = now - days * DAY_S if days else 0.0

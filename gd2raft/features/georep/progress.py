@@ -19,6 +19,8 @@ from urllib.parse import quote_plus
 
 import msgspec
 
+from gd2raft.core.volumes.schedules import DAY_S
+from gd2raft.features.georep import index_expiry
 from gd2raft.features.georep.programs.changelog_files import CHANGELOGS, Index, index_paths
 
 PATHS_MAX = 3
@@ -119,12 +121,18 @@ def unsent(brick: str, sent_until: int) -> Iterator[tuple[int, Path]]:
             yield from ((n, day / f"CHANGELOG.{n}") for n in times if n - 1 > sent_until)
 
 
-def remove_changelogs(brick: str, before: float) -> list[Path]:
-    """Remove the changelogs of all days that ended before this time, and return those days."""
+def remove_changelogs(brick: str, before: float) -> list[str]:
+    """Remove the changelogs and index entries of all days that ended before this time.
+
+    Return what was removed.
+    """
     old = [day for day in _days(brick) if day.parts[-3:] < _day_of(before)]
     for day in old:
         shutil.rmtree(day, ignore_errors=True)
-    return [day for day in old if not os.path.lexists(day)]
+    days = [str(day) for day in old if not os.path.lexists(day)]
+    if len(days) < len(old):
+        return days
+    return days + index_expiry.expire(brick, int(before // DAY_S * DAY_S))
 
 
 def remove_archives(directory: Path, before: float) -> list[Path]:

@@ -13,6 +13,7 @@ from bench.georep.sites import Site
 from bench.rig.sides import wait_for
 
 WAIT_S = 150.0
+PRE_S, TIMED_OUT = 45, 124
 
 
 def until(what: str, condition: Callable[[], object]) -> None:
@@ -32,3 +33,25 @@ def gsyncd_pids(site: Site, kind: str, at: int = 0) -> list[int]:
 def assert_read_only(mount: Path) -> None:
     with pytest.raises(OSError, match="Read-only"):
         (mount / "refused").write_text("x")
+
+
+def stop_readers(site: Site) -> None:
+    """Stop the readers of a `glusterfind pre` that hangs, as the manual advises.
+
+    libgfchangelog marks a history as unfinished after it has started the thread that marks it as
+    finished. If that thread is faster, the reader waits forever.
+    """
+    for host in site.hosts:
+        for pid, arguments in host.processes().items():
+            if "glusterfind/changelog.py" in " ".join(arguments):
+                host.run(["kill", "-KILL", str(pid)], check=False)
+
+
+def glusterfind_changes(site: Site, name: str, volume: str) -> set[str]:
+    """Return the lines that `glusterfind pre` lists, or none if it hangs."""
+    pre = ("glusterfind", "pre", "--regenerate-outfile", name, volume, "/run/changes")
+    if (done := site.run("timeout", str(PRE_S), *pre, check=False)).returncode == TIMED_OUT:
+        stop_readers(site)
+        return set()
+    assert done.returncode == 0, done
+    return set(map(str.strip, site.hosts[0].path("/run/changes").read_text().splitlines()))

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import struct
 import time
+import weakref
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -62,17 +64,19 @@ class Index:
     """A brick's list of its rollovers, which are sorted paths that all have the same length.
 
     The brick starts a new index whenever changelogs are enabled. An empty changelog is lowercase.
+    While this object exists, the daemon does not shorten the file (index_expiry.py).
     """
 
     def __init__(self, path: Path) -> None:
         self.path, self.created = path, int(path.suffix[1:])
-        with path.open("rb") as file:
-            self._width = file.read(INDEX_ENTRY_BYTES_MAX).find(b"\0") + 1
-            self._count = os.fstat(file.fileno()).st_size // self._width if self._width else 0
+        self.descriptor = os.open(path, os.O_RDONLY)
+        weakref.finalize(self, os.close, self.descriptor)
+        fcntl.flock(self.descriptor, fcntl.LOCK_SH)
+        self.width = os.pread(self.descriptor, INDEX_ENTRY_BYTES_MAX, 0).find(b"\0") + 1
+        self._count = os.fstat(self.descriptor).st_size // self.width if self.width else 0
 
     def _name(self, number: int) -> str:
-        with self.path.open("rb", buffering=0) as file:
-            entry = os.pread(file.fileno(), self._width - 1, number * self._width)
+        entry = os.pread(self.descriptor, self.width - 1, number * self.width)
         return os.fsdecode(entry.rpartition(b"/")[2])
 
     def _time(self, number: int) -> int:
@@ -82,7 +86,7 @@ class Index:
                 return int(text)
         return 0
 
-    def _count_before(self, moment: int) -> int:
+    def count_before(self, moment: int) -> int:
         low, high = 0, self._count  # In Python 3.9, bisect does not accept a key.
         while low < high:
             middle = (low + high) // 2
@@ -96,10 +100,10 @@ class Index:
         return self._time(self._count - 1)
 
     def latest_before(self, moment: int) -> int:
-        return self._time(self._count_before(moment) - 1)
+        return self._time(self.count_before(moment) - 1)
 
     def names_at(self, moment: int) -> list[str]:
-        numbers = range(self._count_before(moment), self._count_before(moment + 1))
+        numbers = range(self.count_before(moment), self.count_before(moment + 1))
         return list(map(self._name, numbers))
 
 
