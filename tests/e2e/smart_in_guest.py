@@ -5,6 +5,7 @@ It uses the real programs and no pytest, because every import is slow there.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import socket
 import subprocess
@@ -50,9 +51,12 @@ def gd2(words: str) -> str:
     return sh(f"{GD2} --mode=script --timeout 120 {words}")
 
 
-def is_listening() -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", 24007)) == 0
+def is_ready() -> bool:
+    """The daemon accepts connections long before it has loaded everything that answers them."""
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", 24007), 60) as probe:
+        probe.sendall(b"GET /ping HTTP/1.0\r\n\r\n")
+        return b" 200 " in probe.recv(100)
+    return False
 
 
 def failing_disks() -> dict[str, Any]:
@@ -69,10 +73,11 @@ def main() -> None:
     with LOG.open("wb") as log:
         daemon = subprocess.Popen([GD2RAFT, "--logfile", "-"], stdout=log, stderr=log)
     deadline = time.monotonic() + WAIT_S
-    while not is_listening():
+    while not is_ready():
         assert daemon.poll() is None and time.monotonic() < deadline, "the daemon does not answer"
         time.sleep(2)
     bricks = " ".join(f"guest:/tmp/{each}/brick" for each in ("lvm", "raid", "ata", "virtual"))
+    deadline = time.monotonic() + WAIT_S
     gd2(f"volume create data replica 4 {bricks} force")
 
     while str(found := failing_disks()).count("of volume data") < 2:
