@@ -95,6 +95,8 @@ def test_sessions_and_glusterfind_continue_across_the_expiry_of_the_index(mkfs: 
         # The session stops with unsent changes, and the brick restarts with many old entries.
         primary.gd2("georep", "stop", "v")
         (here / "b").rename(here / "d")
+        listed = len(times(index))  # GlusterFS never lists the changelog that is open at a stop.
+        until("the rename is in the index", lambda: len(times(index)) > listed + 1)
         primary.gd2("volume", "stop", "v", "force")
         recent = index.read_bytes()[WIDTH:]
         index.write_bytes(entries(old, 200_000) + entries(begins - 29 * DAY_S, 1000) + recent)
