@@ -113,5 +113,4 @@ def test_sessions_and_glusterfind_continue_across_the_expiry_of_the_index(mkfs: 
         assert_listed(primary, "RENAME a d", "NEW c")
         query = ("glusterfind", "query", "v", "/run/old", "--since-time")
         refused = primary.run("timeout", str(PRE_S), *query, str(old + DAY_S), check=False)
-        print(refused)
-        assert refused.returncode, refused
+        assert "Error during Changelog Crawl" in refused.stdout + refused.stderr  # It exits with 0.
