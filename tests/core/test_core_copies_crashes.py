@@ -9,6 +9,7 @@ import pytest
 from copies_kit import (
     ARBITER,
     DATA,
+    DIRECTORY,
     FILE,
     LINK_FILE,
     PAIR,
@@ -167,3 +168,10 @@ def test_the_source_of_a_move_that_was_cut_off_at_its_end_is_set_aside(crashed_c
 )
 def test_the_source_of_a_move_stays_unless_the_target_has_all_of_it(target: Copy) -> None:
     assert moved([FLAGGED] * 3, [target] * 3, visible="same").is_open
+
+
+def test_the_automatic_repair_corrects_the_counts_of_quota_on_any_brick() -> None:
+    directory = in_set(REPLICA, [Copy(mode=DIRECTORY)] * 3)
+    actions = judge(evidence(directory, miscounted={2: "1 file too many"})).actions
+    assert [(action.remedy, action.bad) for action in actions] == [("recount", (2,))]
+    assert plan.Wish(crashed=frozenset()).permits(actions)

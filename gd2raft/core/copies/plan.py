@@ -32,8 +32,8 @@ NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
     """The request. `whole` says whether the check has seen the whole volume.
 
-    An automatic repair changes only the bricks in `crashed`, apart from removing what a migration
-    has left. It needs a proof unless those bricks are `outvoted` by others that kept running.
+    An automatic repair changes files only on the bricks in `crashed`, and merely tidies the rest.
+    It needs a proof unless those bricks are `outvoted` by others that kept running.
     """
 
     paths: tuple[str, ...] = ()
@@ -48,7 +48,7 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
             return not self.proven_only or all(action.is_proven for action in actions)
         direct = [action for action in actions if action.remedy != "spread"]
         return bool(direct) and all(
-            _clears_a_move(action)
+            _tidies(action)
             or (action.is_proven and self.crashed.issuperset(action.bad))
             or (_follows_others(action) and self.outvoted.issuperset(action.bad))
             for action in direct
@@ -62,9 +62,10 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
         return site.path in self.paths or readable(site.place) in self.paths
 
 
-def _clears_a_move(action: Verdict) -> bool:
+def _tidies(action: Verdict) -> bool:
+    """Return whether an action only corrects quota's counts, or removes what a migration left."""
     surplus = action.remedy == "remove" and action.kind in ("link-file", "duplicate")
-    return surplus and action.is_proven
+    return (surplus or action.remedy == "recount") and action.is_proven
 
 
 def _follows_others(action: Verdict) -> bool:

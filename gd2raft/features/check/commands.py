@@ -108,7 +108,7 @@ def _as_automatic(view: View, volume: model.Volume, run: Run) -> Run:
     return replace(
         run,
         cause=due.cause,
-        then_repair=due.cause != "outage" and not heal_blockers.disabling_option(volume),
+        then_repair=not heal_blockers.disabling_option(volume),
         rate=schedule.rate if schedule else run.rate,
     )
 
