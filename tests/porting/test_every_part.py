@@ -53,6 +53,8 @@ def test_every_part_of_a_feature_works(
         pool.made("born", peers=(0,), started=False, metadata={"label": "new"})
         assert label_of(pool[0], "born") == b"new"
         a_brick_that_is_labelled_as_damaged_is_no_good_copy(pool)
+        pool[0].must("POST", "/v1/volumes/born/label", {"label": "pinned"})
+        assert "volume born is pinned" in str(pool[0].get(f"/v1/peers/{pool[0].id}/ok-to-stop"))
 
 
 def the_command_replies_in_its_own_shape(pool: Pool) -> None:

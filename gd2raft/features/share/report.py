@@ -19,7 +19,7 @@ from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.tasks import loop_time
 
-TOOL_S, WAIT_S, AGAIN_S, CHECKS_AT_ONCE = 4.0, 80.0, 1.0, 16
+TOOL_S, WAIT_S, AGAIN_S, CHECKS_AT_ONCE = 4.0, 55.0, 1.0, 16
 State = Literal["serving", "unhealthy", "banned", "stopped", "maintenance", "unknown"]
 
 

@@ -47,7 +47,7 @@ HAND_OVER = StepKind(
 FOLLOW = StepKind(
     "share.follow",
     Follow,
-    timeout_s=100.0,
+    timeout_s=60.0,
     missed="this peer has yet to apply the change to its shares, and keeps trying. "
     "See `gd2 share status`",
 )

@@ -11,6 +11,7 @@ FEATURE = Feature(
     follow_ups={"volume-create": command.label_from_metadata},
     health=[records.UNLABELLED],
     damage=[records.MARKED_AS_DAMAGED],
+    duties=[records.find_pinned],
     pool_file=[operating.SECTION],
     admission=[api.WARN_OF_DUPLICATES],
     routes=api.ROUTES,

@@ -1,11 +1,12 @@
-"""The stored labels, and the health check and the source of damage that read them."""
+"""The stored labels, and the health check and the sources of damage and duties that read them."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 
 from gd2raft.core import model
 from gd2raft.core.findings import About, Code, Finding, Severity, brick_name
 from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.monitoring.feature_checks import HealthCheck
+from gd2raft.core.pool.duties import Duty
 from gd2raft.core.volumes.known_damage import Damage, DamageSource
 
 
@@ -61,3 +62,11 @@ def find_damaged(view: model.View, volume: model.Volume) -> Iterator[Damage]:
 
 
 MARKED_AS_DAMAGED = DamageSource(find_damaged)
+
+
+def find_pinned(view: model.View, stopping: Set[str], staying: Set[str]) -> Iterator[Duty]:
+    """Keep all peers of a volume with the label `pinned` in service."""
+    for label in all_labels(view):
+        volume = view.volume(label.volume)
+        if volume and label.text == "pinned" and not stopping.isdisjoint(volume.peer_ids()):
+            yield Duty(f"volume {volume.name} is pinned", "change its label", volume.name)
