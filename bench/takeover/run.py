@@ -18,7 +18,7 @@ from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 from bench.takeover.cluster import BASE_PORT, BRICKS, MAX_PORT, READY_S, Cluster, alias
 from bench.takeover.kills import at_point
-from bench.volfiles.compare import file_differences
+from bench.volfiles.compare import IN_QUOTAD, file_differences
 from gd2raft.process import installed
 from gd2raft.takeover import quotad_filter
 
@@ -169,7 +169,9 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
         if "option lazy-open " not in theirs:  # gd2raft turns it off on purpose.
             ours = ours.replace("    option lazy-open off\n", "")
-        yield from (f"{name} {key}: {text}" for text in file_differences(theirs, ours))
+        for text in file_differences(theirs, ours):
+            if not IN_QUOTAD.match(f"{key.rpartition('/')[2]}.vol: {text}"):
+                yield f"{name} {key}: {text}"
 
 
 def change(cluster: Cluster, volume: str) -> Iterator[str]:

@@ -106,7 +106,11 @@ def upgrade_removal_and_purge(machine: SystemdMachine) -> None:
     assert "/usr/lib/gd2raft/bin/gd2raft stop-processes" in machine.done(
         "systemctl cat gd2raft-shutdown"
     )
-    created = machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
+    created = machine.done(
+        "gd2 -y volume create r replica 2 peer1:/bricks/r1 peer1:/bricks/r2 force"
+    )
+    machine.done("gd2 -y volume delete r")
+    machine.done("gd2 volume create v peer1:/bricks/v && gd2 volume start v")
     (page,) = re.findall(r"/\S+\.md", created)
     machine.done(f"cmp {page} {ROOT}/docs/operate/guarantees.md")
     line = "localhost:/v /srv/v glusterfs _netdev,x-systemd.requires=glusterd.service 0 0"

@@ -58,7 +58,9 @@ def test_a_name_that_a_power_cut_took_from_one_of_two_bricks_is_reported(
     assert json.loads(note.read_text())["boot"] == "", "a clean stop must cause no check"
 
     crash(peer)
-    (peer.brick_directory("v") / "dir/changed").unlink()
+    lost = peer.brick_directory("v") / "dir/changed"
+    (peer.brick_directory("v") / handle_of(gfid_of(os.fsencode(lost)))).unlink()
+    lost.unlink()
     peer.start().ready()
 
     until(lambda: "VOLUME_DAMAGED" in findings(other), "the check has found the missing name")
