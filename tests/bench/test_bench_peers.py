@@ -409,12 +409,13 @@ def test_a_small_pool_goes_through_the_experiments_and_nothing_is_left_behind(
     assert (found["name"], found["peers"]) == ("peers", size)
     assert all(found[name] > 0 for name in figures)
     assert found["load"]["create"]["hosts_cpu_ms"] > 0 and "unplanned_elections" in found
-    assert found["messages_per_create"] <= 8, "only the peers of the bricks are asked to run steps"
+    assert found["messages_per_create"] <= 12, "only the peers of the bricks are asked"
     on_leader = [
         found[f"messages_per_{what}_on_leader"] for what in ("create", "start", "set", "delete")
     ]
     # The option changes the clients' graph, so the hosts are first asked for open files.
-    assert on_leader == [8, 12, 8, 8], (
+    # After a create, they are asked for the mount options of the bricks.
+    assert on_leader == [12, 12, 8, 8], (
         "as among three peers: the leader talks to the two other hosts"
     )
     for name in ("messages_per_join", "bytes_per_join", "messages_per_delete", "bytes_per_delete"):
