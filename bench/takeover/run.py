@@ -169,9 +169,9 @@ def over(cluster: Cluster, volumes: Sequence[str]) -> Iterator[str]:
         ours = getspec(peer, key).replace(f"{peer.directory}/state/vols/", MARKS)
         if "option lazy-open " not in theirs:  # gd2raft turns it off on purpose.
             ours = ours.replace("    option lazy-open off\n", "")
-        for text in file_differences(theirs, ours):
-            if not IN_QUOTAD.match(f"{key.rpartition('/')[2]}.vol: {text}"):
-                yield f"{name} {key}: {text}"
+        for difference in file_differences(theirs, ours):
+            if not IN_QUOTAD.match(f"{key.rpartition('/')[2]}.vol: {difference}"):
+                yield f"{name} {key}: {difference}"
 
 
 def change(cluster: Cluster, volume: str) -> Iterator[str]:
