@@ -7,13 +7,12 @@ and the log files rise and fall many times in a quarter.
 from __future__ import annotations
 
 import statistics
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from bench.rig.sides import NotDone
 
 GROWTH_MAX = 1.1
-HEALERS = tuple(f"peer{number} self-heal memory MiB" for number in (1, 2, 3))
 
 
 class Sample(NamedTuple):
@@ -43,15 +42,3 @@ def trends(samples: Sequence[Sample], duration_s: float) -> dict[str, Trend]:
     if not (names := sorted({name for sample in samples for name in sample.values})):
         raise NotDone("the run has no samples")
     return {name: Trend(mean(name, 2), mean(name, 4)) for name in names}
-
-
-def judged(by_machine: Mapping[str, Trend]) -> dict[str, Trend]:
-    """Return the series that decide `growth`: all, but with the HEALERS added up.
-
-    A self-heal daemon that heals takes memory in steps of 2 MiB, which is a tenth of its size.
-    """
-    series = {name: trend for name, trend in by_machine.items() if name not in HEALERS}
-    if parts := [by_machine[name] for name in HEALERS if name in by_machine]:
-        total = Trend(sum(part.second for part in parts), sum(part.last for part in parts))
-        series["self-heal memory MiB of the three peers"] = total
-    return series

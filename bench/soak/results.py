@@ -8,7 +8,7 @@ import msgspec
 
 from bench.common import report
 from bench.rig.sides import NotDone
-from bench.soak.growth import GROWTH_MAX, Trend, judged
+from bench.soak.growth import GROWTH_MAX, Trend
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -44,12 +44,11 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def steepest(self) -> str:
-        series = judged(self.trends)
-        return max(series, key=lambda name: series[name].ratio)
+        return max(self.trends, key=lambda name: self.trends[name].ratio)
 
     @property
     def growth(self) -> float:
-        return judged(self.trends)[self.steepest].ratio
+        return self.trends[self.steepest].ratio
 
     @property
     def passed(self) -> bool:

@@ -9,7 +9,7 @@ import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from gd2raft.process import disk_errors, log_errors, procfs, programs
 from gd2raft.process.command_line import (
     GLUSTER_RUN,
     NO_LOG,
+    SELF_HEAL,
     SOCKET_PATH_BYTES_MAX,
     CommandLine,
     Launch,
@@ -37,6 +38,11 @@ KEEPS_PID_FILE = "gluster/quotad"
 _SYSTEM_PATH = "/usr/sbin:/usr/local/sbin"
 # Signals to reset in the child. Python ignores the first two.
 _SIGNALS = (signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
+_SMALL_HEAP = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20)}
+"""Makes glibc return the 2 MiB stack of each task of the self-heal daemon when the task ends.
+
+By default, glibc soon takes such blocks from the heaps of the threads, and keeps them for ever.
+"""
 
 
 class Spawned(msgspec.Struct, frozen=True):
@@ -73,7 +79,7 @@ def spawn(
     port = ports.choose(launch.bind_address, preferred_port, taken) if launch.sign_in_name else 0
     words = [program, *launch.command_line(port, logs=log_errors.can_log(launch.log_file))]
     offset = log_errors.size_of(launch.log_file)
-    pid = _execute(words)
+    pid = _execute(words, variables=_SMALL_HEAP if SELF_HEAL in words else None)
     line = parse_command_line(words)
     assert line is not None
     # This is our child, so its pid cannot be reused before we have the pidfd.
@@ -122,11 +128,14 @@ def forget_files(line: CommandLine) -> None:
         Path(line.socket).unlink(missing_ok=True)
 
 
-def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
+def _execute(
+    words: list[str], files: Sequence[Any] = (), variables: Mapping[str, str] | None = None
+) -> int:
     """Start a program without the daemon's files, and in its own session.
 
     Signals for the daemon's process group therefore do not reach it.
     """
+    environment = {**(variables or {}), **os.environ}
     files = files or [
         (os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)
     ]
@@ -135,7 +144,7 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
             return os.posix_spawn(
                 words[0],
                 words,
-                os.environ,
+                environment,
                 file_actions=files,
                 setsid=True,
                 setsigmask=(),
@@ -145,7 +154,7 @@ def _execute(words: list[str], files: Sequence[Any] = ()) -> int:
         except NotImplementedError:
             words = [find_program("setsid"), *words]
             return os.posix_spawn(
-                words[0], words, os.environ, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
+                words[0], words, environment, file_actions=files, setsigmask=(), setsigdef=_SIGNALS
             )
     except ValueError as error:
         raise Refusal(

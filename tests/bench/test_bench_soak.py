@@ -13,7 +13,7 @@ from bench.integrity.tree import read_tree
 from bench.integrity.volume_types import TYPES
 from bench.rig.sides import NotDone
 from bench.soak import run
-from bench.soak.growth import HEALERS, Sample, Trend, judged, trends
+from bench.soak.growth import Sample, Trend, trends
 from bench.soak.journal import Journal
 from bench.soak.results import Result
 
@@ -55,11 +55,6 @@ def test_growth_compares_the_last_quarter_with_the_second(
 def test_a_process_that_is_down_does_not_count_as_zero() -> None:
     samples = [Sample(at, {} if 110 < at < 150 else {"memory": 5}) for at in range(400)]
     assert trends(samples, 400) == {"memory": Trend(5, 5)}
-
-
-def test_only_the_memory_of_the_primarys_self_heal_daemons_is_added_up() -> None:
-    healers = dict(zip(HEALERS, (Trend(20, 26), Trend(15, 15), Trend(15, 16)), strict=True))
-    assert list(judged(FLAT.trends | healers).values()) == [*FLAT.trends.values(), Trend(50, 57)]
 
 
 def test_a_series_that_ends_early_is_not_dropped() -> None:
