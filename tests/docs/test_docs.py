@@ -114,8 +114,8 @@ def test_every_link_to_a_heading_resolves() -> None:
 
 
 @pytest.mark.fast
-def test_the_guarantees_name_every_operation_of_the_integrity_benchmark() -> None:
-    page = (DOCS / "operate" / "guarantees.md").read_text()
+def test_the_evidence_for_the_guarantees_names_every_row_of_the_integrity_benchmark() -> None:
+    page = (DOCS / "benchmarks.md").read_text()
     assert [name for name in OPERATIONS if f"`{name}`" not in page] == []
 
 
