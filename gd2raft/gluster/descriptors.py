@@ -15,6 +15,8 @@ from pathlib import Path
 
 from gd2raft import mount_table
 from gd2raft.brick.tree import Tree
+from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.open_files import unnamed
 from gd2raft.process import procfs
 
 PATH_BYTES_MAX = 150
@@ -53,14 +55,22 @@ def _can_be_cached_twice(pid: int, number: str) -> bool:
 
 
 def paths_of(brick: str, links: Mapping[str, str]) -> dict[str, str]:
-    """Map GFIDs to paths in the volume. Shards are left out, as no program opens them."""
+    """Map GFIDs to paths in the volume. Shards are left out, as no program opens them.
+
+    A file that was moved away has only its descriptor. If the brick has exited since the
+    descriptors were read, a file has only its handle.
+    """
     with contextlib.closing(Tree(brick)) as tree:
-        paths = {gfid: _path_of(tree, file) or f"<gfid:{gfid}>" for gfid, file in links.items()}
+        paths = {
+            gfid: _path_of(tree, file)
+            or _path_of(tree, f"{brick}/{handle_of(gfid)}")
+            or unnamed(gfid)
+            for gfid, file in links.items()
+        }
     return {gfid: path for gfid, path in paths.items() if not path.startswith("/.shard/")}
 
 
 def _path_of(tree: Tree, file: str) -> str:
-    """Read the name from the descriptor, because a file that was moved away has no handle."""
     with contextlib.suppress(OSError):
         for key in (key for key in os.listxattr(file) if key.startswith("trusted.gfid2path.")):
             parent, _, name = os.getxattr(file, key).decode("latin-1").partition("/")

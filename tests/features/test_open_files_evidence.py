@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import os
+from pathlib import Path
+
 import pytest
 
-from gd2raft.core.volumes.open_files import OpenFile, OpenFiles
+from gd2raft.core.volumes.brick_layout import handle_of
+from gd2raft.core.volumes.open_files import OpenFile, OpenFiles, merged, unnamed
 from gd2raft.features.open_files.evidence import CLOSED_S, UNSEEN_S, Evidence
+from gd2raft.gluster import descriptors
 from gd2raft.gluster.evidence.open_files import BrickUse, Survey
 
 pytestmark = pytest.mark.fast
@@ -57,3 +62,17 @@ def test_after_a_restart_of_the_brick_an_idle_mount_gets_time_to_reopen_the_file
     assert not closed_within(CLOSED_S, after(*looks), NOWHERE)
     assert closed_within(UNSEEN_S, after(*looks), NOWHERE)
     assert closed_within(CLOSED_S, after(*looks), Survey(OpenFiles(), complete=True))
+
+
+def test_a_known_path_outlasts_a_report_that_lacks_it() -> None:
+    known, unknown = (OpenFiles(files={"g": OpenFile(path)}) for path in ("/db", unnamed("g")))
+    assert merged([known, unknown]) == merged([unknown, known]) == known
+
+
+@pytest.mark.root
+def test_a_file_is_named_although_its_brick_has_exited(tmp_path: Path) -> None:
+    gfid, root = "ca3f9100-0000-4000-8000-000000000000", "00000000-0000-0000-0000-000000000001"
+    (handle := tmp_path / handle_of(gfid)).parent.mkdir(parents=True)
+    handle.touch()
+    os.setxattr(handle, "trusted.gfid2path.0", f"{root}/db".encode())
+    assert descriptors.paths_of(str(tmp_path), {gfid: descriptors.link(0, "3")}) == {gfid: "/db"}

@@ -66,6 +66,11 @@ class OpenFiles(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         )
 
 
+def unnamed(gfid: str) -> str:
+    """Return what stands for the path of a file whose name is unknown."""
+    return f"<gfid:{gfid}>"
+
+
 def merged(parts: Iterable[OpenFiles]) -> OpenFiles:
     files: dict[str, OpenFile] = {}
     mounts: set[str] = set()
@@ -73,8 +78,10 @@ def merged(parts: Iterable[OpenFiles]) -> OpenFiles:
         mounts.update(part.mounts)
         for gfid, file in part.files.items():
             if gfid in files or len(files) < FILES_MAX:
-                programs = sorted({*file.programs, *files.get(gfid, file).programs})
-                files[gfid] = replace(file, programs=tuple(programs[:NAMED_MAX]))
+                known = files.get(gfid, file)
+                programs = sorted({*file.programs, *known.programs})
+                path = known.path if file.path == unnamed(gfid) else file.path
+                files[gfid] = OpenFile(path, tuple(programs[:NAMED_MAX]))
     return OpenFiles(files=files, mounts=tuple(sorted(mounts)))
 
 

@@ -13,7 +13,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.addresses import canonical
 from gd2raft.core.volumes.availability import usable
-from gd2raft.core.volumes.open_files import FILES_MAX, OpenFile, OpenFiles, merged
+from gd2raft.core.volumes.open_files import FILES_MAX, OpenFile, OpenFiles, merged, unnamed
 from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import descriptors
@@ -110,14 +110,21 @@ async def named(context: FeatureContext, volume: model.Volume, uses: list[BrickU
     """Name the files of the bricks that have a FUSE client, and the programs that use them."""
     paths: dict[str, str] = {}
     programs: dict[str, set[str]] = {}
+    waiting = {
+        use.path: use.links(itertools.islice(use.descriptors, FILES_MAX))
+        for use in uses
+        if use.connections and use.descriptors
+    }
     with contextlib.suppress(TimeoutError, OSError):
         async with asyncio.timeout(BRICK_S):
-            for use in (use for use in uses if use.connections and use.descriptors):
-                links = use.links(itertools.islice(use.descriptors, FILES_MAX))
-                paths |= await asyncio.to_thread(descriptors.paths_of, use.path, links)
+            for brick, links in list(waiting.items()):
+                paths |= await asyncio.to_thread(descriptors.paths_of, brick, links)
+                del waiting[brick]
             if paths:
                 wanted = set(paths.values())
                 programs = await asyncio.to_thread(descriptors.programs_using, volume.name, wanted)
+    # A file is at risk even if a slow disk has not yielded its name.
+    paths = {gfid: unnamed(gfid) for links in waiting.values() for gfid in links} | paths
     host = context.view().host(context.peer_id)
     files = {
         gfid: OpenFile(
