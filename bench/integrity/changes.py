@@ -216,6 +216,13 @@ class Changes:
                 remove = os.rmdir if stat.S_ISDIR(entry.mode) else os.unlink
                 yield self._on_names("prune", after, remove, path)
 
+    def separate_symlinks(self) -> Steps:
+        """Give each name of a hard-linked symbolic link a link of its own, as `ln -sfn` does."""
+        for path, entry in list(self.tree.items()):
+            if stat.S_ISLNK(entry.mode) and entry.inode in self.linked:
+                yield self._symlink(new := f"{path}.new", entry.content.decode())
+                yield self._rename(new, path)
+
     def set_mode(self, path: str) -> Steps:
         if ACL not in dict(self.tree[path].attributes):
             yield self._chmod(path, self._random.choice((0o600, 0o640, 0o755, 0o444)))

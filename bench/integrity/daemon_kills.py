@@ -101,7 +101,7 @@ def _move_files(cell: Cell, orders: Orders, job: str, body: object = None) -> No
 
 def _remove_bricks(cell: Cell, orders: Orders, job: str, leaving: list[str]) -> None:
     """If files remain, follow the manual and move them again, now without the workload."""
-    for _ in range(COMMIT_ATTEMPTS):
+    for attempt in range(COMMIT_ATTEMPTS):
         _move_files(cell, orders, job, {"bricks": leaving})
         try:
             orders.give(f"{job}/commit", {"bricks": leaving}, final=FILES_LEFT)
@@ -109,6 +109,8 @@ def _remove_bricks(cell: Cell, orders: Orders, job: str, leaving: list[str]) -> 
             refusal = str(error)
             orders.give(f"{job}/stop")
             cell.workload.pause()
+            if attempt:  # Even without the workload, a file has not moved.
+                cell.workload.separate_symlinks()
         else:
             cell.workload.run()
             return

@@ -41,7 +41,8 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = 1) -> None:
     command = ("volume", "remove-brick", cell.volume, *leaving)
     cell.workload.run()
     for attempts_left in reversed(range(COMMIT_ATTEMPTS)):
-        _move_files(cell, *command, busy=COMMIT_ATTEMPTS - attempts_left <= busy_attempts)
+        busy = COMMIT_ATTEMPTS - attempts_left <= busy_attempts
+        _move_files(cell, *command, busy=busy)
         try:
             cell.change_bricks(*command, "commit")
             break
@@ -49,6 +50,8 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = 1) -> None:
             cell.pool.gd2(*command, "stop")
             if not attempts_left:
                 raise
+            if not busy:
+                cell.workload.separate_symlinks()
     cell.workload.work(10)
 
 

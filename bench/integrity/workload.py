@@ -97,6 +97,11 @@ class Workload:
         """Keep the tree from growing in a long run. The workload must be paused."""
         self._mixed.perform(self._mixed.changes.prune())
 
+    def separate_symlinks(self) -> None:
+        """Follow the manual for links that GlusterFS cannot move. The workload must be paused."""
+        if not self._mixed.perform(self._mixed.changes.separate_symlinks()):
+            raise Stuck(f"a symbolic link cannot be replaced: {self.totals().errors[-1:]}")
+
     def pause(self) -> None:
         """Finish the current changes, and close all files."""
         _pause(self._all)
