@@ -250,17 +250,23 @@ def test_a_deletion_subtracts_the_corrected_size_and_not_the_cached_one(
 
 @contextlib.contextmanager
 def clients(top: Path, *, deleting: bool) -> Iterator[None]:
-    stop = threading.Event()
+    """Write files, and delete each one some rounds later.
+
+    A brick miscounts by itself if a file is deleted before the brick has finished counting it.
+    """
+    stop, lag = threading.Event(), 20
 
     def work(directory: Path, name: str) -> None:
         for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
             write(directory / f"{name}-growing", 3000, number * 3000)
-            write(file := directory / f"{name}-{number}", 20_000)
+            write(directory / f"{name}-{number + lag}", 20_000)
             if deleting:
-                file.unlink()
+                (directory / f"{name}-{number}").unlink()
 
+    places = [(top, "one"), (top, "two"), (top / "below", "three"), (top.parent, "four")]
+    for number, (directory, name) in itertools.product(range(lag), places):
+        write(directory / f"{name}-{number}", 20_000)
     with ThreadPoolExecutor() as threads:
-        places = [(top, "one"), (top, "two"), (top / "below", "three"), (top.parent, "four")]
         running = [threads.submit(work, *place) for place in places]
         try:
             yield
