@@ -57,6 +57,14 @@ def test_a_file_that_went_with_a_connection_must_stay_closed_on_all_bricks() -> 
     assert not closed_within(UNSEEN_S, after(*looks), NOWHERE._replace(complete=False))
 
 
+def test_a_close_counts_even_before_the_file_is_in_the_stored_list() -> None:
+    evidence = Evidence()
+    evidence.begin([brick("7")], ["db"], 0.0)
+    evidence.see([brick()], ["a file of another peer"], 0.1)
+    evidence.see([brick()], ["a file of another peer", "db"], 0.2)
+    assert closed_within(CLOSED_S, evidence, NOWHERE)
+
+
 def test_after_a_restart_of_the_brick_an_idle_mount_gets_time_to_reopen_the_file() -> None:
     looks = (brick("7"), brick(pid=2))
     assert not closed_within(CLOSED_S, after(*looks), NOWHERE)

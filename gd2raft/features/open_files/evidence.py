@@ -35,12 +35,22 @@ class Evidence:
     def __init__(self) -> None:
         self._bricks: dict[str, _Brick] = {}
         self._vanished: set[str] = set()  # A brick that kept running no longer has them.
+        self._unlisted: set[str] = (
+            set()
+        )  # Found here at the switch, and not yet in the stored list.
         self._absent_since: dict[str, float] = {}
         self.closed: set[str] = set()
         self.is_settled = False
 
-    def see(self, uses: Iterable[BrickUse], files: Collection[str], now: float) -> None:
+    def begin(self, uses: Iterable[BrickUse], found: Collection[str], now: float) -> None:
+        """Take in the look at a switch. Another peer may store its files before this one does."""
+        self.see(uses, found, now)
+        self._unlisted = set(found)
+
+    def see(self, uses: Iterable[BrickUse], listed: Collection[str], now: float) -> None:
         """Take in a look at this peer's bricks."""
+        self._unlisted.difference_update(listed)
+        files = self._unlisted.union(listed)
         self._bricks = {use.path: self._follow(use, files, now) for use in uses}
         self._vanished = self._vanished.intersection(files) - self.held()
         self.is_settled = all(now - b.connected_since >= SETTLE_S for b in self._bricks.values())

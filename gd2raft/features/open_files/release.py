@@ -38,7 +38,7 @@ class Release:
     def begin(self, volume: str, uses: list[open_files.BrickUse], found: OpenFiles) -> None:
         """Start from the look that was taken at a switch. Earlier closes no longer prove anything."""
         self._evidence[volume] = self._begun[volume] = evidence = Evidence()
-        evidence.see(uses, found.files, loop_time())
+        evidence.begin(uses, found.files, loop_time())
         self._due.set()
 
     async def reconcile(self) -> float | None:
