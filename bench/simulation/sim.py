@@ -106,7 +106,7 @@ def main(words: list[str]) -> int:
     report.show(rows)
     if found:
         print()
-        report.show(_planted_rows(found, short=True))
+        report.show(_planted_rows(found))
     if options.write_docs:
         _write_docs(options, rows, found)
     if options.json:
@@ -203,17 +203,11 @@ def _rows(lives: list[Life], took: float) -> list[list[str]]:
     return [heading, [str(len(lives)), str(failed), *map(str, sums), f"{took:.0f}"]]
 
 
-def _planted_rows(
-    found: list[tuple[str, int | None, str]], *, short: bool = False
-) -> list[list[str]]:
-    rows = (
-        [["planted bug", "seeds until found"]]
-        if short
-        else [["planted bug", "what it does", "seeds until found"]]
-    )
+def _planted_rows(found: list[tuple[str, int | None, str]]) -> list[list[str]]:
+    rows = [["planted bug", "seeds until found"]]
     for bug, count, _ in found:
         shown = f"not in {PLANTED_SEEDS_MAX}" if count is None else str(count)
-        rows.append([bug, shown] if short else [bug, PLANTED[bug], shown])
+        rows.append([bug, shown])
     return rows
 
 
@@ -244,10 +238,14 @@ def _write_docs(
         report.markdown(rows),
     ]
     if found:
+        missed = [f"{bug} ({PLANTED[bug]})" for bug, count, _ in found if count is None]
+        verdict = (
+            f"Not found in {PLANTED_SEEDS_MAX} seeds: {', '.join(missed)}."
+            if missed
+            else f"All were found, within {max(count or 0 for _, count, _ in found)} seeds at most."
+        )
         lines += [
             "",
-            f"To check the simulator, each of these bugs is planted and searched for from seed 0, in at most {PLANTED_SEEDS_MAX} seeds:",
-            "",
-            report.markdown(_planted_rows(found)),
+            f"To check the simulator, the {len(found)} bugs of `tests/store/planted.py` are planted and searched for from seed 0. {verdict}",
         ]
     report.replace_section(report.PAGE, "sim", "\n".join(lines))

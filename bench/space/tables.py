@@ -110,8 +110,6 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
         f"**{verdict(outcome)}.**",
         "After each of four rounds and after the last deletion, the idle pool's records are compared with the image files and their sizes, the mounts and the files "
         "behind them, the kernel's loop devices, the bricks of all volumes, and the acknowledged commands. At the end every device must have its original free space.",
-        f"{full(outcome)}. A request that was refused for lack of space was repeated after a deletion. A failed request was either undone or later found to be complete.",
-        f"Requests were repeated {outcome.repeated.total()} times because a daemon had just died.",
         f"Repeat: `./dev bench space {repeat} --write-docs`.",
     ]
     body = "\n".join(
@@ -119,8 +117,6 @@ def write_docs(outcome: Outcome, repeat: str) -> None:
             "## Space for volumes under kill -9",
             "",
             *(f"- {line}" for line in lines),
-            "",
-            report.markdown(rows(outcome)),
         ]
     )
     report.replace_section(report.PAGE, "space", body)
