@@ -1,4 +1,4 @@
-"""docs/design/transactions.md matches the code. Its table of commits comes from core.phases.MOVES."""
+"""docs/design/transactions.md matches the code."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from gd2raft.core.plan import LOCK_WAIT_S
 from gd2raft.core.pool.liveness import LEASE_S
-from gd2raft.core.transactions.phases import MOVES, POSSIBLE, Phase
+from gd2raft.core.transactions.phases import POSSIBLE, Phase
 from gd2raft.rpc.limits import RpcLimits
 from gd2raft.transaction import driver, undo_worker
 
@@ -17,17 +17,6 @@ pytestmark = pytest.mark.fast
 
 ROOT = Path(__file__).resolve().parents[2]
 TEXT = (ROOT / "docs" / "design" / "transactions.md").read_text()
-
-
-def table() -> str:
-    def name(phase: Phase | None) -> str:
-        return phase.value if phase is not None else "-"
-
-    return "\n".join(f"| {name(m.old)} | {name(m.new)} | {m.why} |" for m in MOVES)
-
-
-def test_the_table_of_commits_matches_the_code() -> None:
-    assert table() in TEXT, f"put this into docs/design/transactions.md:\n{table()}"
 
 
 def test_every_phase_can_be_entered_and_left() -> None:

@@ -91,7 +91,7 @@ MOVES = (
     ),
     Move(Phase.COMPLETING, None, "the `after` steps have finished, so release the locks"),
 )
-"""Every possible transition. A test compares this table with docs/design/transactions.md."""
+"""Every possible transition."""
 
 POSSIBLE = frozenset((m.old, m.new) for m in MOVES)
 
