@@ -121,7 +121,7 @@ def test_the_evidence_for_the_guarantees_names_every_row_of_the_integrity_benchm
 
 @pytest.mark.fast
 def test_the_manual_stays_short() -> None:
-    """Move corner cases to docs/reference/details before you raise a limit."""
+    """Cut what another page, the reference or a docstring says before you raise a limit."""
 
     def words(*pages: Path) -> int:
         return sum(len(page.read_text().split()) for page in pages)
