@@ -28,8 +28,7 @@ THREE_COMMANDS = (
 
 _PLAIN_SMB_CONF = """\
 [global]
-# As on our servers. smbtorture chooses its tests of replayed locks by this.
-server multi channel support = no
+{settings}
 [office]
 path = /mnt/plain
 read only = no
@@ -96,14 +95,14 @@ class Office:
         self.client.run(f"{mount} && cp -r /mnt/data/office/{name} /exchange && umount /mnt/data")
         return self.client.exchange / name
 
-    def plain_samba(self, mount_options: Sequence[str] = UNCACHED) -> Machine:
+    def plain_samba(self, mount_options: Sequence[str] = UNCACHED, settings: str = "") -> Machine:
         """Serve the directory /plain of the volume as `office`, from one Samba without CTDB."""
         if not self.spare.is_on:
             self.spare.power_on()
             self.spare.await_boot()
             twice = shlex.join((PASSWORD, PASSWORD))
             self.spare.run(f"useradd {USER} && printf '%s\\n' {twice} | smbpasswd -s -a {USER}")
-        (self.spare.exchange / "smb.conf").write_text(_PLAIN_SMB_CONF)
+        (self.spare.exchange / "smb.conf").write_text(_PLAIN_SMB_CONF.format(settings=settings))
         self.spare.run(
             "set -e; systemctl stop smbd nmbd; cp /exchange/smb.conf /etc/samba; umount -q /mnt || :;"
             f"glusterfs -s peer1 --volfile-id=/data --acl {shlex.join(mount_options)} /mnt &>/dev/null;"

@@ -29,6 +29,8 @@ pytestmark = [pytest.mark.real, pytest.mark.long, pytest.mark.timeout(1200)]
 MOUNT = "/run/gluster/shares/data"
 LOCK_MOUNT = "share-mount-gluster_shared_storage"
 SUITES = ("smb2.sharemode", "smb2.lock")
+DEADLOCK_TESTS = ("--option=clustering=yes", "--option=torture:open_brlock_deadlock_timemout=2")
+"""smbtorture skips two tests without these options. The misspelling is Samba's."""
 NFS_PAGE = Path(__file__).resolve().parents[2] / "docs/reference/details/nfs.md"
 Load = tuple[KernelClient, Contenders]
 
@@ -98,7 +100,8 @@ class TestDebian12:
     """This comes first, so that its pool is gone before the other one starts."""
 
     @pytest.fixture(scope="class")
-    def pool(self) -> Iterator[Office]:
+    @classmethod
+    def pool(cls) -> Iterator[Office]:
         yield from pool_of(12)
 
     def test_its_samba_serves_previous_versions_and_fails_over(self, site: Office) -> None:
@@ -338,7 +341,7 @@ class TestFailures:
 
 def tortured(site: Office, at: str) -> dict[str, str]:
     """Return the result of each of Samba's tests of share modes and byte-range locks."""
-    words = ["smbtorture", f"//{at}/office", f"--user={USER}%{PASSWORD}", *SUITES]
+    words = ["smbtorture", f"//{at}/office", f"--user={USER}%{PASSWORD}", *DEADLOCK_TESTS, *SUITES]
     output = site.client.attempt(f"cd /tmp && {shlex.join(words)}", timeout_s=900).stdout
     print(output)
     return {
@@ -353,9 +356,16 @@ def connected_peers(site: Office) -> set[str]:
 
 class TestPeersAgree:
     def test_smbtorture_passes_through_two_peers_as_on_one_plain_samba(self, site: Office) -> None:
-        plain = tortured(site, site.plain_samba().address)
+        """Our servers turn multichannel off, and smbtorture chooses two of its tests by that setting.
+
+        The plain Samba therefore runs both ways, to show that the setting alone causes the difference.
+        Without multichannel, `replay_broken_windows` asks for a resilient handle, which Samba refuses.
+        """
+        default = tortured(site, site.plain_samba().address)
+        one_channel = site.plain_samba(settings="server multi channel support = no")
+        plain = tortured(site, one_channel.address)
         site.spare.cut_power()
-        # Each new connection goes to the other peer, so the two clients of a test meet through CTDB.
+        # Each new connection goes to the other peer, so a test with two connections uses two peers.
         first, second = (server.address for server in site.servers[:2])
         turns = f"dnat to numgen inc mod 2 map {{ 0 : {first}, 1 : {second} }}"
         chain = f"type nat hook output priority -100; ip daddr {FLOATING} {turns};"
@@ -367,8 +377,12 @@ class TestPeersAgree:
             ours = tortured(site, FLOATING)
         finally:
             site.client.run("nft delete table ip turns")
-        print(plain, ours, sep="\n")
-        assert ours == plain and [*ours.values()].count("success") >= 20
+        assert ours == plain and [*ours.values()].count("success") >= 26
+        assert {*default.values()} == {"success", "skip"}
+        assert ours == default | {
+            "replay_smb3_specification_multi": "skip",
+            "replay_broken_windows": "failure",
+        }
 
     def test_the_mounts_of_shares_agree_at_once_and_those_with_group_samba_do_not(
         self, site: Office
