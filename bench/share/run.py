@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import argparse
 import statistics
+import sys
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,9 +22,11 @@ from bench.share import machines
 from bench.share.load import Contenders, KernelClient
 from bench.share.machines import Machine
 from bench.share.office import FLOATING, Office, office
+from gd2raft.features.share.files import UNCACHED
 
 LARGE_MIB, SMALL_FILES = 128, 50
 OURS, PLAIN, CACHING = "share", "plain Samba", "plain Samba on a mount with caches"
+MOUNT_OPTIONS: dict[str, tuple[str, ...]] = {PLAIN: UNCACHED, CACHING: ()}
 
 
 def _maintenance(site: Office, server: Machine, client: KernelClient) -> None:
@@ -119,9 +123,11 @@ def main(words: list[str]) -> int:
         "Three Debian 13 containers with systemd serve a replica 3 volume on btrfs in memory. The "
         "server that fails has the address and the cluster lock. A loss of power keeps the page cache.",
         "A pause is the longest gap between two files that Linux 6.1's CIFS client has synced, "
-        f"until the server is back. Rounds of each failure: {options.rounds}.",
+        "until the server is back. Four other clients compete for one exclusive file. "
+        f"Rounds of each failure: {options.rounds}.",
         f"smbclient puts and gets a file of {LARGE_MIB} MiB, and {SMALL_FILES} files of 4 KiB. The "
-        f"sides take {options.turns} turns. The plain Samba has no CTDB, and mounts the same volume.",
+        f"sides take {options.turns} turns. The plain Samba has no CTDB. It runs on a machine "
+        "without a brick, and mounts the same volume with the same options.",
     ]
     return proved(
         "share",
@@ -131,7 +137,11 @@ def main(words: list[str]) -> int:
         cannot=machines.why_not(),
         show=lambda outcome: report.show(outcome.table()),
         write_docs=lambda outcome: report.write_section(
-            "share", "SMB shares", facts, report.markdown(outcome.table())
+            "share",
+            "SMB shares",
+            facts,
+            report.markdown(outcome.table()),
+            repeat=f"share --rounds {options.rounds} --turns {options.turns}",
         ),
         as_json=Outcome.as_json,
     )
@@ -154,6 +164,7 @@ def _fail_servers(site: Office, rounds: int, outcome: Outcome) -> None:
             server = site.busiest()
             pause_s = client.longest_pause_s(lambda: EVENTS[name](site, server, client))  # noqa: B023
             outcome.pauses_s.setdefault(name, []).append(pause_s)
+            print(f"{name}: {pause_s:.1f} s", file=sys.stderr, flush=True)
             contenders.await_appends()
     outcome.acknowledged = len(client.written()) + len(contenders.appends())
     outcome.lost = len(client.lost()) + len(contenders.lost())
@@ -166,11 +177,10 @@ def _compare_speed(site: Office, turns: int, outcome: Outcome) -> None:
         f" && head -c {4 * SMALL_FILES}K large | split -b 4K - small"
     )
     names = sorted(path.name for path in site.client.exchange.glob("small*"))
+    sides = deque((OURS, PLAIN, CACHING))
     for _ in range(turns):
-        for side in (OURS, PLAIN, CACHING):
-            if side != OURS:
-                site.plain_samba() if side == PLAIN else site.plain_samba(mount_options=())
-            at = FLOATING if side == OURS else site.spare.address
+        for side in sides:
+            at = FLOATING if side == OURS else site.plain_samba(MOUNT_OPTIONS[side]).address
             site.opens(at)  # The first connection to a Samba is slower.
             outcome.mib_per_s.setdefault(side, []).append(
                 2 * LARGE_MIB / _copy_s(site, at, ["large"])
@@ -178,6 +188,7 @@ def _compare_speed(site: Office, turns: int, outcome: Outcome) -> None:
             outcome.files_per_s.setdefault(side, []).append(
                 2 * len(names) / _copy_s(site, at, names)
             )
+        sides.rotate()  # The bricks may still be busy with the previous side's files.
 
 
 def _copy_s(site: Office, at: str, names: list[str]) -> float:
