@@ -21,6 +21,7 @@ from gd2raft.commands.disk_copies import RESTORE_BRICK
 from gd2raft.core import model
 from gd2raft.core.kv import Versioned
 from gd2raft.core.transactions.phases import Leftover
+from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.gluster import multiplexing
 from gd2raft.gluster.attacher import can_attach
@@ -220,11 +221,7 @@ class DesiredProcesses:
             return _Part(item, volume, (), None)
         mine = [b for b in volume.with_joining().bricks() if b.peer_id == self._membership.peer_id]
         description = Describer(view, self._membership.peer_id, self._workdir).describe(volume)
-        heal = (
-            self._heal_spec(description, volume.rekeys, sum(b.epoch for b in volume.bricks()))
-            if gd2volgen.needs_shd(description)
-            else None
-        )
+        heal = self._heal_spec(volume, description) if gd2volgen.needs_shd(description) else None
         return _Part(
             item,
             volume,
@@ -287,7 +284,7 @@ class DesiredProcesses:
         sharing = multiplexing.sharing_of(volume, volfile, bricks_max)
         return msgspec.structs.replace(spec, sharing=sharing)
 
-    def _heal_spec(self, volume: Description, rekeys: int, epochs: int) -> ServiceSpec:
+    def _heal_spec(self, stored: model.Volume, volume: Description) -> ServiceSpec:
         """Return the spec of the volume's part of the self-heal daemon, which all volumes share.
 
         Replacing a brick changes only the address in an xlator's options, and a running self-heal
@@ -296,14 +293,17 @@ class DesiredProcesses:
         which raises `epochs`, because the daemon creates its own directory on a brick only once.
         """
         node = f"*replicate*.node-uuid={self._membership.peer_id}"
-        places = repr(
-            [(s.type, [(b.index, b.host, b.path) for b in s.bricks]) for s in volume.subvols]
-        )
+        numbers = healed_on(stored, self._membership.peer_id)
+        sets = [volume.subvols[number] for number in numbers]
+        places = repr([(s.type, [(b.index, b.host, b.path) for b in s.bricks]) for s in sets])
+        if len(sets) < len(volume.subvols):
+            places += f"sets {numbers}"  # They are in the xlators' names.
         spoken = "on" if truth(volume.options.get("client.ssl", "")) else "off"
-        if tls := [b.index for _, b in volume.bricks if (b.tls or spoken) == "on"]:
+        if tls := [b.index for s in sets for b in s.bricks if (b.tls or spoken) == "on"]:
             places += repr(tls)
-        if rekeys:
-            places += f"rekeys {rekeys}"
+        if stored.rekeys:
+            places += f"rekeys {stored.rekeys}"
+        epochs = sum(b.epoch for number in numbers for b in stored.subvols[number].bricks)
         # Only replicas need it, and detaching a dispersed volume that is healing can hang the daemon.
         if epochs and volume.subvols[0].type == model.SubvolumeType.REPLICATE.value:
             places += f"epochs {epochs}"

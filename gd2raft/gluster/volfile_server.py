@@ -25,6 +25,7 @@ from gd2raft.core.addresses import is_loopback, port_of
 from gd2raft.core.security import peer_access, removed_acls
 from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes import jobs, open_files
+from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.gluster import caller_version, multiplexing
@@ -221,7 +222,8 @@ class VolfileServer:
         volume = self._membership.view().volume(name)
         if volume is None or not self._processes.may_load(f"shd/{name}"):
             return None
-        spec = gd2volgen.shd_volfile(self._describer().describe(volume))
+        sets = healed_on(volume, self._membership.peer_id)
+        spec = gd2volgen.shd_volfile(self._describer().describe(volume), sets)
         # Without the pid file, the self-heal daemon stays idle.
         pidfile = self._processes.pid_file_of(f"shd/{name}")
         self._processes.volfile_served(f"shd/{name}")

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from gd2raft.brick import heal_index, interrupted_writes
 from gd2raft.core import model
+from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.queries.built_in import Crawls, EntryCount, HealLaunched, HealWanted, Nothing
@@ -50,11 +51,12 @@ async def statistics(
     context: FeatureContext, volume: model.Volume, arguments: Nothing
 ) -> dict[str, Crawls]:
     """Return {"crawls": [...]} for each local brick: the self-heal daemon's latest crawls."""
-    reply = await ask_daemon(context, volume, HealOp.STATISTICS, range(len(volume.subvols)))
+    sets = healed_on(volume, context.peer_id)
+    reply = await ask_daemon(context, volume, HealOp.STATISTICS, sets)
     return {
-        brick.id: {"crawls": crawls_of(reply.output, f"{number}-{child}")}
-        for number, subvol in enumerate(volume.subvols)
-        for child, brick in enumerate(subvol.bricks)
+        brick.id: {"crawls": crawls_of(reply.output, f"{place}-{child}")}
+        for place, number in enumerate(sets)
+        for child, brick in enumerate(volume.subvols[number].bricks)
         if brick.peer_id == context.peer_id
     }
 
@@ -91,7 +93,8 @@ async def launch(
     context: FeatureContext, volume: model.Volume, arguments: HealWanted
 ) -> HealLaunched:
     """Start a heal of the subvolumes that are assigned to this peer."""
-    numbers = arguments["sets"].get(context.peer_id, [])
+    known = healed_on(volume, context.peer_id)
+    numbers = [number for number in arguments["sets"].get(context.peer_id, []) if number in known]
     if not numbers:
         return {}
     op = HealOp.FULL if arguments["type"] == "full" else HealOp.INDEX
