@@ -9,6 +9,7 @@ import contextlib
 import os
 import socket
 import struct
+import time
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
@@ -85,3 +86,50 @@ def pss_mib(pids: Iterable[int]) -> list[float]:
                 int(next(line.split()[1] for line in lines if line.startswith("Pss:"))) / 1024
             )
     return found
+
+
+def whole_cpu_s(pid: int) -> float:
+    """Return a process's CPU time with that of its ended threads and children, or 0 if it is gone."""
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()
+        own_s = time.clock_gettime(~pid << 3 | 2)  # See clock_getcpuclockid(3).
+    except OSError:
+        return 0.0
+    return own_s + (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+
+
+def threads(pid: int) -> int:
+    return _status(f"/proc/{pid}", "Threads")
+
+
+def anonymous_mib(pid: int) -> float:
+    """Return a process's anonymous memory, which does not shrink with more processes as PSS does."""
+    return _status(f"/proc/{pid}", "RssAnon") / 1024
+
+
+def wakeups(pid: int) -> int:
+    tasks = Path(f"/proc/{pid}/task").glob("*")
+    return sum(_status(str(task), "voluntary_ctxt_switches") for task in tasks)
+
+
+def _status(directory: str, name: str) -> int:
+    with contextlib.suppress(OSError, IndexError):
+        return int(Path(directory, "status").read_text().partition(f"\n{name}:")[2].split()[0])
+    return 0
+
+
+def sockets(pid: int) -> set[int]:
+    """Return the inodes of a process's sockets."""
+    found = set()
+    for descriptor in Path(f"/proc/{pid}/fd").glob("*"):
+        with contextlib.suppress(OSError):
+            if (target := os.readlink(descriptor)).startswith("socket:["):
+                found.add(int(target[8:-1]))
+    return found
+
+
+def established_inodes() -> set[int]:
+    """Return the inodes of the open TCP connections."""
+    tables = (Path("/proc/self/net", name) for name in ("tcp", "tcp6"))
+    lines = (line for t in tables if t.exists() for line in t.read_text().splitlines()[1:])
+    return {int(row[9]) for row in map(str.split, lines) if row[3] == ESTABLISHED}

@@ -272,10 +272,10 @@ class Crowd:
         A nice value would only give a share, which is small among a thousand runnable processes.
         """
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(FIRST))
-        self._schedule(numbers, os.SCHED_RR, priority)
+        self.schedule(numbers, os.SCHED_RR, priority)
 
     def go_normally(self, numbers: Iterable[int]) -> None:
-        self._schedule(numbers, os.SCHED_OTHER, 0)
+        self.schedule(numbers, os.SCHED_OTHER, 0)
 
     @contextlib.contextmanager
     def one_after_the_other(self, numbers: Iterable[int]) -> Iterator[None]:
@@ -287,13 +287,13 @@ class Crowd:
         wanted = set(numbers)
         others = set(self._alive(self.pids.keys() - wanted))
         chosen = [number for number in wanted if self.pids.get(number) not in others]
-        self._schedule(chosen, os.SCHED_FIFO, 1)
+        self.schedule(chosen, os.SCHED_FIFO, 1)
         try:
             yield
         finally:
-            self._schedule(chosen, os.SCHED_OTHER, 0)
+            self.schedule(chosen, os.SCHED_OTHER, 0)
 
-    def _schedule(self, numbers: Iterable[int], policy: int, priority: int) -> None:
+    def schedule(self, numbers: Iterable[int], policy: int, priority: int) -> None:
         for number in numbers:
             with contextlib.suppress(OSError, KeyError):  # It may have exited.
                 for task in Path(f"/proc/{self.pids[number]}/task").iterdir():

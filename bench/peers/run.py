@@ -22,7 +22,7 @@ from typing import Any
 from bench.common import arguments, report
 from bench.common.ending import ended_by_signals
 from bench.crowd import crowd, traces
-from bench.peers import against, rivals, sizes
+from bench.peers import against, rivals, sizes, wide, wide_sizes
 from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
 from bench.peers.peers_report import keep, result_path, write_docs
 from bench.peers.rivals import Rivals
@@ -35,7 +35,8 @@ def refusal(options: argparse.Namespace) -> str | None:
     """Return why this cannot be measured here."""
     if options.glusterd:
         return rivals.why_not(options.peers)
-    return crowd.why_not(options.peers, options.per_process)
+    no_room = wide.why_not(options.peers) if options.wide else None
+    return crowd.why_not(options.peers, options.per_process) or no_room
 
 
 def measured(options: argparse.Namespace) -> dict[str, Any] | None:
@@ -52,7 +53,7 @@ def measured(options: argparse.Namespace) -> dict[str, Any] | None:
             experiments = (
                 Rivals(options, Path(directory))
                 if options.glusterd
-                else ours(stack, options, Path(directory))
+                else (wide.wide if options.wide else ours)(stack, options, Path(directory))
             )
             try:
                 experiments.run()
@@ -125,6 +126,17 @@ def main(words: list[str]) -> int:
         help="the opponent: real glusterds, each in its own network namespace (needs root)",
     )
     parser.add_argument(
+        "--wide",
+        action="store_true",
+        help="give every peer a brick of one replica 3 volume; sizes are multiples of 3",
+    )
+    parser.add_argument(
+        "--rest-seconds",
+        type=arguments.count,
+        default=60,
+        help="with --wide: how long the idle pool is measured (default: %(default)s)",
+    )
+    parser.add_argument(
         "--per-process",
         type=arguments.count,
         default=1,
@@ -175,6 +187,11 @@ def main(words: list[str]) -> int:
     wanted, options.peers = options.peers, options.peers[-1]
     if len(wanted) > 1 and (options.against or options.glusterd):
         parser.error("--against and --glusterd take a single size")
+    others = options.against, options.glusterd, options.only, options.skip, options.per_process > 1
+    if options.wide and (any(others) or any(size % wide.REPLICAS for size in wanted)):
+        parser.error("--wide takes multiples of 3 peers, and no option that selects another run")
+    if options.wide and options.write_docs and len(wanted) < 2:
+        parser.error("--wide --write-docs needs two sizes, such as 30,300")
     if wanted[0] < 3:
         parser.error("--peers: 3 or more")
     only, skip = ({*(words or "").split(",")} - {""} for words in (options.only, options.skip))
@@ -192,6 +209,8 @@ def main(words: list[str]) -> int:
     with ended_by_signals():
         if options.against:
             return against.compare(options)
+        if len(wanted) > 1 and options.wide:
+            return wide_sizes.compare(wanted, options)
         if len(wanted) > 1:
             return sizes.compare(wanted, options)
         found = measured(options)

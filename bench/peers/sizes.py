@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+from collections.abc import Mapping
 from typing import Any
 
 from bench.common import report
@@ -21,6 +22,7 @@ GOALS = {
     "delete": 1.5,
     "cluster_status": 3.0,
 }
+TIMES = {name: f"{name}_ms" for name in GOALS}
 
 
 def compare(sizes: list[int], options: argparse.Namespace) -> int:
@@ -41,7 +43,7 @@ def compare(sizes: list[int], options: argparse.Namespace) -> int:
     return int("failed" in found)
 
 
-def combined(runs: list[dict[str, Any]]) -> dict[str, Any]:
+def combined(runs: list[dict[str, Any]], keys: Mapping[str, str] = TIMES) -> dict[str, Any]:
     """Return the results of the largest pool, with its ratios to the smallest."""
     small, large = runs[0], runs[-1]
     return {
@@ -51,8 +53,8 @@ def combined(runs: list[dict[str, Any]]) -> dict[str, Any]:
         "unplanned_elections": sum(run.get("unplanned_elections", 0) for run in runs),
         "large_over_small": {
             name: large[key] / small[key]
-            for name in GOALS
-            if (key := f"{name}_ms") in small and key in large
+            for name, key in keys.items()
+            if small.get(key) and key in large
         },
     }
 

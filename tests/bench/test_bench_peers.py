@@ -20,7 +20,7 @@ from bench.common import arguments, kernel, report
 from bench.common.curve import fit
 from bench.crowd import crowd, traces
 from bench.crowd.board import REMEMBERED, Board
-from bench.peers import against, peers_report, rivals, run
+from bench.peers import against, peers_report, rivals, run, wide_sizes
 from bench.peers.sizes import combined
 from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone, wait_for
@@ -219,6 +219,9 @@ def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, sk
     [
         (["--only", "rest", "--skip", "rest"], "leaves nothing"),
         (["--only", "rest", "--write-docs"], "whole runs"),
+        (["--wide", "--peers", "6,10"], "multiples of 3"),
+        (["--wide", "--glusterd"], "another run"),
+        (["--wide", "--write-docs"], "two sizes"),
         (["--skip", "storm", "--write-docs"], "whole runs"),
     ],
 )
@@ -366,6 +369,20 @@ def test_a_run_stopped_before_its_daemons_are_forked_leaves_nothing_behind(tmp_p
     assert process.returncode == 1 and "SIGINT" in err and "experiment" not in err
     assert not os.listdir(tmp_path) and not left_of(tmp_path)
     assert not Path(f"/dev/shm/gd2raft-bench-{process.pid}").exists()
+
+
+@pytest.mark.real
+@pytest.mark.timeout(900)
+@long_only
+def test_a_peer_of_a_wider_volume_needs_no_more_connections_or_threads(tmp_path: Path) -> None:
+    words = ["peers", "--wide", "--peers", "6,12", "--rest-seconds", "5", "--json"]
+    command = [sys.executable, "-m", "bench", *words, "--folder", str(tmp_path)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=850)
+    assert done.returncode == 0, done.stderr[-3000:]
+    ratios = json.loads(done.stdout.splitlines()[-1])["large_over_small"]
+    assert ratios.keys() == wide_sizes.RATIOS.keys()
+    assert ratios["connections"] < 1.3 and ratios["threads"] < 1.3
+    assert not os.listdir(tmp_path) and not left_of(tmp_path)
 
 
 def test_unknown_experiment_names_are_refused(
