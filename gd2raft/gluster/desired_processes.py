@@ -135,7 +135,7 @@ class DesiredProcesses:
             ]
             if volume.job and (rebalance := self._rebalances.spec(volume)) is not None:
                 services.append(rebalance)
-            if part.heal is not None:
+            if part.heal is not None and part.bricks:  # A brick that is leaving needs no healing.
                 services.append(part.heal)
         if bricks and (half_restored := self._half_restored(view)):
             bricks = [spec for spec in bricks if spec.brick_path not in half_restored]
