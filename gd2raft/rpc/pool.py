@@ -1,6 +1,6 @@
 """A pool of shared connections to other peers, opened on demand and keyed by address.
 
-Only one dial per address runs at a time. After a failure, dials back off exponentially with jitter.
+Only one dial per address runs at a time, and calls to hundreds of addresses take turns. After a failure, dials back off exponentially with jitter.
 A dead peer therefore costs little, and a recovering pool is not flooded. Idle connections are
 closed, least recently used first.
 
@@ -37,6 +37,8 @@ class PoolLimits:
     """The pool's limits. `connections_max` closes only idle connections, never those in use."""
 
     connections_max: int = 64
+    dials_max: int = 32  # Further calls wait until a dial has ended, for `turn_s` each at most.
+    turn_s: float = 0.05
     idle_s: float = 60.0
     backoff_first_s: float = 0.1
     backoff_max_s: float = 5.0
@@ -86,6 +88,7 @@ class ConnectionPool:
         self._open: OrderedDict[str, Connection] = OrderedDict()  # Least recently used first.
         self._used_at: dict[str, float] = {}
         self._dials: dict[str, asyncio.Task[Connection]] = {}
+        self._turn = asyncio.Lock()
         self._failures: OrderedDict[str, _Failure] = OrderedDict()
         self._timer: asyncio.TimerHandle | None = None
         self._closed = False
@@ -125,11 +128,13 @@ class ConnectionPool:
         expect_peer_id: str | None = None,
         patience_s: float = 0.0,
     ) -> Rep:
-        """Dial if necessary and call a method, all within `timeout_s`.
+        """Dial if necessary and call a method, all within `timeout_s` from this call's turn.
 
         If the backoff after a failure ends within `patience_s`, the call waits for it. Raises the
         errors of `get` and of Connection.call.
         """
+        if not (address in self._open or address in self._dials or self._pause_left(address) > 0):
+            await self._take_turn()
         loop = asyncio.get_running_loop()
         deadline = loop.time() + timeout_s
         if 0 < (pause_s := self._pause_left(address)) <= min(patience_s, timeout_s):
@@ -234,6 +239,20 @@ class ConnectionPool:
         self._failures.clear()
         await cancel_tasks(*dials.values())
         await asyncio.gather(*(connection.close(why) for connection in opened.values()))
+
+    async def _take_turn(self) -> None:
+        """Wait while many dials are running.
+
+        A thousand handshakes at once would block this daemon for seconds, and every call would
+        miss its deadline although its peer is healthy.
+        """
+        async with self._turn:
+            if len(self._dials) >= self._limits.dials_max:
+                await asyncio.wait(
+                    self._dials.values(),
+                    timeout=self._limits.turn_s,
+                    return_when=asyncio.FIRST_COMPLETED,
+                )
 
     async def _dial_once(self, address: str, peer_id: str | None) -> Connection:
         if self._closed:

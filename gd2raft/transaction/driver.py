@@ -164,15 +164,14 @@ class Driver:
     async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
         """Run the steps in parallel. Return None if the transaction's record changes meanwhile."""
         tasks = [asyncio.create_task(self._run_one(machine, step, run)) for step in run.steps]
+        finished = asyncio.gather(*tasks, return_exceptions=True)
         key = model.TRANSACTIONS + machine.record.id
         watch = self._store.watch(key)
         moving: asyncio.Future[Any] = asyncio.ensure_future(watch.__anext__())
         try:
             while not all(task.done() for task in tasks):
                 await asyncio.wait(
-                    [moving, *(t for t in tasks if not t.done())],
-                    timeout=LOOK_EVERY_S,
-                    return_when=asyncio.FIRST_COMPLETED,
+                    [moving, finished], timeout=LOOK_EVERY_S, return_when=asyncio.FIRST_COMPLETED
                 )
                 item = self._store.get(key)
                 if item is None or item.modified != run.revision:

@@ -49,6 +49,38 @@ async def black_hole() -> AsyncIterator[str]:
             writer.close()
 
 
+def test_a_call_waits_for_its_turn_to_dial_and_that_does_not_use_up_its_deadline() -> None:
+    async def main() -> None:
+        seen: list[Connection] = []
+        limits = PoolLimits(dials_max=1, turn_s=3600)
+        async with (
+            serving(on_connection=seen.append) as server,
+            pooling(pool_limits=limits) as pool,
+        ):
+            async with black_hole() as silent:
+                first = asyncio.create_task(pool.call(silent, ECHO, Say("x"), 30))
+                second = asyncio.create_task(pool.call(server.address, ECHO, Say("y"), 1))
+                await asyncio.sleep(1.1)
+                assert not seen and not second.done()
+            with pytest.raises((DialFailed, HelloRefused)):
+                await first
+            assert (await second).text == "y"
+
+    run(main())
+
+
+def test_peers_that_never_answer_a_dial_do_not_keep_other_calls_waiting() -> None:
+    async def main() -> None:
+        limits = PoolLimits(dials_max=1)
+        async with serving() as server, black_hole() as silent, pooling(pool_limits=limits) as pool:
+            first = asyncio.create_task(pool.call(silent, ECHO, Say("x"), 30))
+            await asyncio.create_task(pool.call(server.address, ECHO, Say("y"), 30))
+            assert not first.done()
+            first.cancel()
+
+    run(main())
+
+
 def test_many_callers_share_one_dial_and_one_connection() -> None:
     async def main() -> None:
         seen: list[Connection] = []
