@@ -24,6 +24,8 @@ from gd2raft.rpc import methods
 from gd2raft.rpc.fields import cut
 
 LOOK_S = 0.5
+HANG_S = 5.0
+"""Until a disk has been silent for this long, it counts as busy, and the previous result applies."""
 TASK_FAILING = "TASK_FAILING"
 HTTPS_CERTIFICATE = "HTTPS_CERTIFICATE"
 SERVER_QUORUM_LOST = "SERVER_QUORUM_LOST"
@@ -48,6 +50,9 @@ class Machine:
         }
         self._state_dir = Path(config.localstatedir)
         self._may_have_crashed = True
+        self._on_disks: list[machine.MachineNotice] | None = None
+        self._silent_since: float | None = None
+        self._looks = tasks.Tasks()
         self._hooksdir = Path(config.hooksdir)
         self._cert_file, self._key_file = config.cert_file, config.key_file
         self._certificate_problem = ""
@@ -56,21 +61,15 @@ class Machine:
         self._quorum = quorum
         self._storage = storage
 
-    async def notices(self) -> list[methods.Notice]:
-        view, me = self._pool.view(), self._pool.peer_id
-        peer, directories = view.peer(me), self._directories
-        looking = asyncio.to_thread(
-            machine.look, view, peer, directories, self._serving(), self._hooksdir
-        )
-        try:
-            found, crash, _ = await asyncio.gather(
-                asyncio.wait_for(looking, LOOK_S), self._crash(), self._check_certificate()
-            )
-            found = [*found, *crash]
-        except TimeoutError:
+    async def notices(self, *, patient: bool = False) -> list[methods.Notice]:
+        """Return the notices. A `patient` caller waits until a silent disk counts as hung."""
+        me = self._pool.peer_id
+        peer = self._pool.view().peer(me)
+        found, _ = await asyncio.gather(self._of_disks(patient), self._check_certificate())
+        if found is None:
             text = (
                 f"a disk of peer {peer.name if peer else me} does not answer; it holds one of "
-                f"{', '.join(directories.values())}"
+                f"{', '.join(self._directories.values())}"
             )
             found = [machine.MachineNotice(machine.FOLDER_UNWRITABLE, text)]
         found = [*found, *_failing_tasks(peer.name if peer else me)]
@@ -86,12 +85,37 @@ class Machine:
             for code, what, paths in found
         ]
 
+    async def _of_disks(self, patient: bool) -> list[machine.MachineNotice] | None:
+        """Return the notices that need a disk, or None if one hangs or has never answered."""
+        if self._silent_since is None:
+            self._silent_since = tasks.loop_time()
+        hangs_at = self._silent_since + HANG_S
+        wait_s = max(LOOK_S, hangs_at - tasks.loop_time() if patient else 0.0)
+        look = self._looks.spawn(self._look())
+        await asyncio.wait([look], timeout=wait_s)
+        if look.done():
+            return look.result()
+        hangs = self._silent_since is not None and (patient or tasks.loop_time() >= hangs_at)
+        return None if hangs else self._on_disks
+
+    async def _look(self) -> list[machine.MachineNotice]:
+        view = self._pool.view()
+        peer = view.peer(self._pool.peer_id)
+        looking = asyncio.to_thread(
+            machine.look, view, peer, self._directories, self._serving(), self._hooksdir
+        )
+        try:
+            found, crash = await asyncio.gather(looking, self._crash())
+        finally:
+            self._silent_since = None
+        self._on_disks = [*found, *crash]
+        return self._on_disks
+
     async def _crash(self) -> list[machine.MachineNotice]:
         """Report a crash from the daemon's first answer until the pool's state has it."""
         if not self._may_have_crashed:
             return []
-        async with asyncio.timeout(LOOK_S):
-            note, crashed = await asyncio.to_thread(crash_note.read, self._state_dir)
+        note, crashed = await asyncio.to_thread(crash_note.read, self._state_dir)
         self._may_have_crashed = crashed or bool(note.due)
         view, me = self._pool.view(), self._pool.peer_id
         if not crash_note.unchecked(view, me, note, crashed):

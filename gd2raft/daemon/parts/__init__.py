@@ -259,7 +259,7 @@ class Parts:
             sunrpc=self.sunrpc,
             host=config.client_host,
             certificate_ends=tls_files.certificate_ends,
-            notices=self.machine.notices,
+            notices=lambda: self.machine.notices(patient=True),
             ask=self.local.queries.answer,
             ask_clients=self.network.reports,
             context=self.local.context,
