@@ -96,7 +96,10 @@ class DaemonFeatureContext:
         return self._gluster.started_volumes()
 
     def bricks(self, volume: model.Volume) -> list[model.Brick]:
-        return [brick for brick in volume.bricks() if brick.peer_id == self.peer_id]
+        me = self.peer_id
+        return [
+            brick for subvol in volume.subvols for brick in subvol.bricks if brick.peer_id == me
+        ]
 
     def volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         return self._gluster.volfiles.client_volfile(volume, trusted=trusted)

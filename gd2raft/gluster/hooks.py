@@ -220,7 +220,7 @@ class Hooks:
                 await asyncio.to_thread(
                     write_files,
                     self._state / VOLS / hook.volume,
-                    files_of(self._membership.view(), hook.volume),
+                    files_of(self._membership.view(), hook.volume, self._membership.peer_id),
                 )
         except OSError as error:
             log.warning(
@@ -264,10 +264,11 @@ def _listed(directory: str, directories: list[str]) -> list[str]:
     return entries
 
 
-def files_of(view: model.View, name: str) -> dict[str, str]:
+def files_of(view: model.View, name: str, peer_id: str) -> dict[str, str]:
     """Return the current contents of glusterd's files for the volume, if it exists."""
-    volume = view.volume(name)
-    return workdir.files(view.as_advertised(volume), view.host) if volume is not None else {}
+    if (volume := view.volume(name)) is None:
+        return {}
+    return workdir.files(view.as_advertised(volume), view.host, peer_id)
 
 
 def write_files(directory: Path, texts: Mapping[str, str]) -> None:

@@ -23,6 +23,7 @@ GLUSTER_TYPES = {
     "Dist-Replicate": "Distributed-Replicate",
     "Dist-Disperse": "Distributed-Disperse",
 }
+_DESCRIBED = "described sets"
 
 
 class Describer:
@@ -72,8 +73,19 @@ class Describer:
                 **for_volfiles(volume),
                 **own_bricks.allowing(self._view, volume, self._peer_id),
             },
-            subvols=tuple(self._subvol(s) for s in volume.subvols),
+            subvols=self._subvols(volume),
         )
+
+    def _subvols(self, volume: model.Volume) -> tuple[Subvol, ...]:
+        """Describe the sets. The latest result is kept, because each change needs it many times."""
+        get, cache = self._view.reader.get, self._view.cache
+        guards = get(model.PEERS.rstrip("/")), get(model.brick_prefix(self._peer_id)[:-1])
+        inputs = self._peer_id, guards, volume.subvols
+        known, subvols = cache.get(_DESCRIBED, (0, (None, ())))[1]
+        if None in guards or known != inputs:
+            subvols = tuple(map(self._subvol, volume.subvols))
+            cache[_DESCRIBED] = 0, (inputs, subvols)
+        return tuple(subvols)
 
     def _subvol(self, subvol: model.Subvolume) -> Subvol:
         thin = subvol.thin_arbiter

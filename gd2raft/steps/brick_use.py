@@ -25,6 +25,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.paths import overlap
 from gd2raft.steps import brick_paths
 from gd2raft.steps.step import RunningBrick, StepFailed
 
@@ -36,6 +37,7 @@ This is longer than ALONE_S, because the cause is a slow disk and not a conflict
 must stay below the step's timeout.
 """
 POLL_S = 0.02
+FEW_BRICKS = 16
 
 
 class Elsewhere(msgspec.Struct, frozen=True):
@@ -57,8 +59,7 @@ def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
     found = []
     for key, _ in view.reader.list(model.PEERS):
         peer_id = key.removeprefix(model.PEERS)
-        # A peer without this guard key has never had a brick.
-        if peer_id == me or view.reader.get(model.brick_prefix(peer_id)[:-1]) is None:
+        if peer_id == me or not _may_overlap(view, peer_id, path):
             continue
         for other, claim in view.bricks_near(peer_id, path):
             volume = view.volume(claim.volume)
@@ -74,6 +75,13 @@ def elsewhere(view: model.View, me: str, path: str) -> list[Elsewhere]:
                     )
                 )
     return found
+
+
+def _may_overlap(view: model.View, peer_id: str, path: str) -> bool:
+    """Rule out a peer with few bricks in one read, because a pool may have a thousand such peers."""
+    prefix = model.brick_prefix(peer_id)
+    few = view.reader.list(prefix, limit=FEW_BRICKS)
+    return len(few) == FEW_BRICKS or any(overlap(key[len(prefix) :], path) for key, _ in few)
 
 
 def check_unserved(path: str, running: Iterable[RunningBrick]) -> None:

@@ -15,6 +15,8 @@ from pool_kit import Pool, World
 import gd2volgen
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Result, check_limits
+from gd2raft.core.monitoring import conditions, health_checks
+from gd2raft.core.monitoring.conditions import Condition
 from gd2raft.core.plan import Ids, Refused, Step
 from gd2raft.core.transactions.phases import StepProblem
 from gd2raft.core.volumes.heal_sets import healed_on
@@ -83,6 +85,15 @@ def test_the_volume_can_be_created_inspected_changed_and_deleted(pool: Limited) 
     pool.done("volume-stop", volume="archive")
     pool.done("volume-delete", volume="archive")
     assert not pool.list(model.VOLUMES)
+
+
+def test_health_asks_only_the_sets_of_a_wide_volume_that_are_healing(pool: Limited) -> None:
+    volume = pool.volume("archive", *bricks()[:60], replica=3)
+    source = volume.subvols[7].bricks[1]
+    pending = Condition(code="HEAL_PENDING", name=source.path, volume="archive", brick=source.id)
+    pool.store(conditions.key_of(source.peer_id), conditions.Conditions(found=(pending,)))
+    asked = health_checks.healing_peers(model.View(pool.state), volume)
+    assert asked == [brick.peer_id for brick in volume.subvols[7].bricks]
 
 
 def test_the_creation_ends_if_no_peer_answers(pool: Limited) -> None:

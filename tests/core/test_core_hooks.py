@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 
 from gd2raft.core import model
@@ -83,6 +84,19 @@ def test_scripts_find_state_options_and_bricks_where_glusterd_has_them_and_no_cr
     assert {"status=1", "user.smb=disable", "type=2", "brick-1=host-p1:-bricks-1"} <= set(lines)
     assert "path=/bricks/0" in files["bricks/host-p0:-bricks-0"].splitlines()
     assert not any("secret" in text for text in files.values())
+
+
+def test_of_a_very_wide_volume_a_peer_has_only_the_files_of_its_own_bricks() -> None:
+    def files_of(count: int) -> dict[str, str]:
+        bricks = [
+            model.Brick(id=f"b{n}", peer_id=f"p{n}", path="/b", index=n) for n in range(count)
+        ]
+        subvol = model.Subvolume(type=model.SubvolumeType.DISTRIBUTE, bricks=tuple(bricks))
+        return workdir.files(msgspec.structs.replace(volume_with(), subvols=(subvol,)), str, "p7")
+
+    assert len(files_of(100)) == 101
+    assert files_of(101).keys() == {"info", "bricks/p7:-b"}
+    assert "brick-100=p100:-b" in files_of(101)["info"]
 
 
 def test_an_options_value_cannot_inject_a_line_into_the_files_that_scripts_read() -> None:

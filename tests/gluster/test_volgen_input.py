@@ -50,6 +50,28 @@ def test_bricks_and_the_thin_arbiter_have_the_current_names_of_their_peers() -> 
     assert "remote-host moved2" in client and "remote-host node2" not in client
 
 
+def test_a_kept_description_follows_the_peers_names_the_volume_and_the_describing_peer() -> None:
+    pool = pool_of("node1:/b/1", "node2:/b/2", replica=2)
+    cache: model.Cache = {}
+
+    def bricks(number: int) -> list[tuple[str, bool | None]]:
+        view = model.View(pool.view().reader, cache)
+        volume = view.volume("v")
+        assert volume is not None
+        description = Describer(view, peer_id(number), "/w").describe(volume)
+        return [(brick.host, brick.local) for _, brick in description.bricks]
+
+    assert bricks(1) == bricks(1) == [("node1", True), ("node2", False)]
+    assert bricks(2) == [("node1", False), ("node2", True)]
+    rename(pool, 2, "moved2", "node2")
+    assert bricks(2) == [("node1", False), ("moved2", True)]
+    volume = pool.view().volume("v")
+    assert volume is not None
+    subvol = msgspec.structs.replace(volume.subvols[0], bricks=volume.subvols[0].bricks[1:])
+    pool.store(model.volume_key("v"), msgspec.structs.replace(volume, subvols=(subvol,)))
+    assert bricks(2) == [("moved2", True)]
+
+
 def test_a_thin_arbiter_outside_the_pool_keeps_its_given_host() -> None:
     pool = pool_of("node1:/b/1", "node2:/b/2", "far.example.net:/ta", replica=2, thin_arbiter=1)
     assert described(pool).subvols[0].thin_arbiter.host == "far.example.net"

@@ -22,16 +22,19 @@ TYPES = {
 STATES = {model.VolumeState.CREATED: 0, model.VolumeState.STARTED: 1, model.VolumeState.STOPPED: 2}
 """The numbers that glusterd uses for these types and states."""
 _NAME_BYTES_MAX = 255
+BRICK_FILES_MAX = 100
+"""Of a volume with more bricks, a peer has only the files of its own. `info` names all of them."""
 
 
-def files(volume: model.Volume, host: Callable[[str], str]) -> dict[str, str]:
-    """Return the text of each file by its path below vols/NAME.
+def files(volume: model.Volume, host: Callable[[str], str], peer_id: str = "") -> dict[str, str]:
+    """Return the text of each file on a peer by its path below vols/NAME.
 
     `host` returns a peer's host name for bricks that have none of their own. A brick gets no file
     if its path is too long for a file name.
     """
     found = {"info": info(volume, host)}
-    for brick in volume.bricks():
+    bricks = list(volume.bricks())
+    for brick in (b for b in bricks if len(bricks) <= BRICK_FILES_MAX or b.peer_id == peer_id):
         if len((name := brick_name(brick, host)).encode()) <= _NAME_BYTES_MAX:
             found[f"bricks/{name}"] = brick_text(volume, brick, host)
     return found

@@ -7,7 +7,7 @@ from collections.abc import Set as AbstractSet
 
 from gd2raft.core import model
 from gd2raft.core.events import Event
-from gd2raft.core.findings import Finding, Severity, catalog
+from gd2raft.core.findings import ASKED_MAX, Finding, Severity, catalog
 from gd2raft.core.monitoring import conditions, feature_checks, two_servers
 from gd2raft.core.monitoring.checks import (
     bricks,
@@ -62,6 +62,16 @@ def healing_volumes(view: model.View) -> list[model.Volume]:
     found = (c for peer in of_peers(view).values() for c in peer.found)
     names = {condition.volume for condition in found if condition.code == "HEAL_PENDING"}
     return list(filter(None, map(view.volume, sorted(names))))
+
+
+def healing_peers(view: model.View, volume: model.Volume) -> list[str]:
+    """Return the peers to ask for a heal's progress. In a wide volume, only its sets are asked."""
+    if len(peers := volume.peer_ids()) <= ASKED_MAX:
+        return list(peers)
+    found = (c for peer in of_peers(view).values() for c in peer.found)
+    sources = {condition.brick for condition in found if condition.code == "HEAL_PENDING"}
+    sets = (s for s in volume.subvols if any(brick.id in sources for brick in s.bricks))
+    return list(dict.fromkeys(brick.peer_id for subvol in sets for brick in subvol.bricks))
 
 
 def replicated_volumes(view: model.View, online: AbstractSet[str]) -> list[model.Volume]:

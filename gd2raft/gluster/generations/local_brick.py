@@ -32,6 +32,7 @@ class LocalBrick:
     def __init__(self, bricks: LocalBricks, volume: model.Volume, brick: model.Brick) -> None:
         self._bricks, self._context = bricks, bricks.context
         self.volume, self.brick = volume, brick
+        self.witnesses = generations.witnesses(volume, brick)
         self.lock = asyncio.Lock()
         self.stamp: Stamp | None = None
         """The stamp of a brick that was allowed to start or was found running."""
@@ -44,10 +45,6 @@ class LocalBrick:
         self.empty = False
         self._memory: Memory | None = None
         self._has_run = False  # The stamp has a run for the current process.
-
-    @property
-    def witnesses(self) -> list[model.Brick]:
-        return generations.witnesses(self.volume, self.brick)
 
     @property
     def redundant(self) -> bool:
@@ -202,6 +199,8 @@ class LocalBricks:
             local = self.known[brick.id] = LocalBrick(self, volume, brick)
         if local.brick.epoch != brick.epoch:
             local.rollback, local.examined = None, False
+        if local.volume is not volume:
+            local.witnesses = generations.witnesses(volume, brick)
         local.volume, local.brick = volume, brick
         return local
 

@@ -31,7 +31,7 @@ def texts(view: model.View, volume: model.Volume, peer_id: str, state: Path) -> 
     Brick volfiles are limited to this peer's bricks, so the work does not grow with the pool.
     """
     describer, name = Describer(view, peer_id, str(state)), volume.name
-    files = workdir.files(view.as_advertised(volume), view.host)
+    files = workdir.files(view.as_advertised(volume), view.host, peer_id)
     files |= gd2volgen.common_volfiles(describer.describe(volume))
     for brick in volume.bricks():
         if brick.peer_id == peer_id:

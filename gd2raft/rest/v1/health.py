@@ -19,6 +19,7 @@ from gd2raft.core.monitoring.health_checks import FailingPart, Notice, PoolObser
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes import jobs
 from gd2raft.queries.built_in import HEAL_COUNT, EntryCount
+from gd2raft.queries.kind import Replies
 from gd2raft.rest.backend import PeerReports
 from gd2raft.rest.call import Call
 from gd2raft.rest.pages import paged_in_groups
@@ -224,7 +225,7 @@ async def look(
     reports, failing, heals, facts = await asyncio.gather(
         api.peer_reports(),
         failing_parts(call),
-        heal_counts(call, [*emptied, *health_checks.healing_volumes(view), *unsettled]),
+        heal_counts(call, emptied, unsettled),
         asyncio.gather(*(api.brick_facts(volume) for volume in asked)),
     )
     down = {
@@ -277,12 +278,18 @@ def volumes_to_ask_for(view: model.View) -> list[model.Volume]:
     ]
 
 
-async def heal_counts(call: Call, wanted: list[model.Volume]) -> dict[str, EntryCount]:
-    """Return what each brick's heal index lists, for the first of the `wanted` volumes."""
-    volumes = list({volume.id: volume for volume in wanted}.values())[:HEALING_ASKED_MAX]
-    found = await asyncio.gather(
-        *(HEAL_COUNT.send(call, v, {}, timeout_s=COUNT_S) for v in volumes)
-    )
+async def heal_counts(
+    call: Call, emptied: list[model.Volume], unsettled: list[model.Volume]
+) -> dict[str, EntryCount]:
+    """Return what the bricks' heal indices list, for the first of these and the healing volumes."""
+    view, whole = call.view(), {volume.id for volume in (*emptied, *unsettled)}
+    wanted = {v.id: v for v in (*emptied, *health_checks.healing_volumes(view), *unsettled)}
+
+    async def count(volume: model.Volume) -> Replies[dict[str, EntryCount]]:
+        peers = None if volume.id in whole else health_checks.healing_peers(view, volume)
+        return await HEAL_COUNT.send(call, volume, {}, peers=peers, timeout_s=COUNT_S)
+
+    found = await asyncio.gather(*map(count, list(wanted.values())[:HEALING_ASKED_MAX]))
     return {brick: count for replies in found for brick, count in replies.merged().items()}
 
 
