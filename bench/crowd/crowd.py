@@ -57,6 +57,8 @@ FDS = 65536
 SCRIPTS = Path(Config().hooksdir)
 INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 """Each daemon uses one instance to watch hook scripts, or else polls. The default limit is 128."""
+FANOTIFY = Path("/proc/sys/fs/fanotify/max_user_groups")
+"""A daemon with a brick uses two groups, or else polls. The default limit is 128."""
 
 Json = Any
 
@@ -93,7 +95,7 @@ def why_not(size: int, per_process: int = 1) -> str | None:
 
 def limits(size: int) -> dict[Path, int]:
     """Return the kernel limits that this many daemons need."""
-    return {INOTIFY: 2 * size + 128}
+    return {file: 2 * size + 128 for file in (INOTIFY, FANOTIFY) if file.exists()}
 
 
 @contextlib.contextmanager

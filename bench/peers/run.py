@@ -35,7 +35,7 @@ def refusal(options: argparse.Namespace) -> str | None:
     """Return why this cannot be measured here."""
     if options.glusterd:
         return rivals.why_not(options.peers)
-    no_room = wide.why_not(options.peers) if options.wide else None
+    no_room = wide.why_not(options.peers) if options.wide and not options.unstarted else None
     return crowd.why_not(options.peers, options.per_process) or no_room
 
 
@@ -128,7 +128,12 @@ def main(words: list[str]) -> int:
     parser.add_argument(
         "--wide",
         action="store_true",
-        help="give every peer a brick of one replica 3 volume; sizes are multiples of 3",
+        help="give every peer a brick of one replica 3 volume",
+    )
+    parser.add_argument(
+        "--unstarted",
+        action="store_true",
+        help="with --wide: only create, inspect, change and delete the volume",
     )
     parser.add_argument(
         "--rest-seconds",
@@ -188,9 +193,11 @@ def main(words: list[str]) -> int:
     if len(wanted) > 1 and (options.against or options.glusterd):
         parser.error("--against and --glusterd take a single size")
     others = options.against, options.glusterd, options.only, options.skip, options.per_process > 1
-    if options.wide and (any(others) or any(size % wide.REPLICAS for size in wanted)):
-        parser.error("--wide takes multiples of 3 peers, and no option that selects another run")
-    if options.wide and options.write_docs and len(wanted) < 2:
+    if options.wide and any(others):
+        parser.error("--wide takes no option that selects another run")
+    if options.unstarted and (not options.wide or len(wanted) > 1):
+        parser.error("--unstarted needs --wide and a single size")
+    if options.wide and options.write_docs and len(wanted) < 2 and not options.unstarted:
         parser.error("--wide --write-docs needs two sizes, such as 30,300")
     if wanted[0] < 3:
         parser.error("--peers: 3 or more")
@@ -198,7 +205,8 @@ def main(words: list[str]) -> int:
     if only and only <= skip:
         parser.error("--skip leaves nothing of --only")
     each = (argparse.Namespace(**vars(options) | {"peers": size}) for size in wanted)
-    if options.write_docs and not options.against and any(map(would_lose_results, each)):
+    replaces = options.write_docs and not (options.against or options.wide)
+    if replaces and any(map(would_lose_results, each)):
         parser.error(
             "--write-docs would replace published results with fewer "
             "experiments; use the command under their table, or make whole runs"
@@ -230,7 +238,7 @@ def main(words: list[str]) -> int:
             file=sys.stderr,
         )
     elif options.write_docs:
-        keep(found)
+        (wide_sizes.write_unstarted if options.unstarted else keep)(found)
     if options.json:
         print(json.dumps(found))
     return 1 if "failed" in found else 0

@@ -1,7 +1,8 @@
 """`bench peers --wide`: one replica 3 volume with a real brick on every peer.
 
 It measures what a median peer costs with its brick and its services, and what a command costs the
-whole pool for each brick. Neither should depend on the width of the volume.
+whole pool for each brick. Neither should depend on the width of the volume. With `--unstarted`, the
+volume is only created, inspected, changed and deleted, which a machine can do with a thousand peers.
 """
 
 from __future__ import annotations
@@ -9,29 +10,50 @@ from __future__ import annotations
 import argparse
 import contextlib
 import hashlib
+import math
 import os
+import shutil
 import signal
 import statistics
 import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bench.common import kernel
-from bench.crowd.crowd import FIRST, Crowd, Json
+from bench.crowd.crowd import FIRST, RELAYING, Crowd, Json
 from bench.peers.experiments import AFTER_FORMING_S, JOINED_AT_ONCE, Experiments
+from bench.rig.ours import CLIENT_PORT
 from bench.rig.sides import NotDone
 
 VOLUME = "/v1/volumes/wide"
 REPLICAS = 3
-FILES_PER_SET, FILE_BYTES = 10, 4096
+FILES_PER_SET, FILE_BYTES = 4, 4096
 AFTER_S = 3.0
-"""Work that follows a command for this long, such as reconnecting, counts as part of it."""
+BUSY_CORES, IDLE_CORES = 0.5, 0.001
+"""Work that follows a command, such as hook scripts, counts as part of it. It has ended when the pool
+uses less than BUSY_CORES, and IDLE_CORES for each peer, for AFTER_S."""
 COMMAND_S = 600
 GLUSTER_MIB, GLUSTER_THREADS = 35.0, 45
 """What a brick and a self-heal daemon need together."""
-STAGES = ("start", "form", "create", "use", "rest", "inspect", "reboot", "set_and_stop")
+STAGES = (
+    "start",
+    "form",
+    "create",
+    "start_volume",
+    "use",
+    "rest",
+    "inspect",
+    "reboot",
+    "set_and_stop",
+)
+UNSTARTED_STAGES = ("start", "form", "create", "change_and_delete")
+VOLUME_PAGE = ("", "/bricks", "/status", "/heal-count", "/status/clients")
+"""What the dashboard requests at once for the page of a volume."""
+OPTION, VALUE = "performance.cache-size", "48MB"
 
 
 def why_not(size: int) -> str | None:
@@ -52,12 +74,32 @@ class Wide(Experiments):
         self._stack = stack
         self._root = crowd.directory / "mount"
         self._written: list[str] = []
+        self._holders = range(self.size - self.size % REPLICAS)
+        self.found |= {"bricks": len(self._holders), "false_findings": []}
 
     def run(self) -> None:
-        for name in self.one_by_one(STAGES):
+        for name in self.one_by_one(UNSTARTED_STAGES if self.options.unstarted else STAGES):
             getattr(self, name)()
             if name != "start":
                 self.count_elections(name)
+                self._schedule()
+        events = Counter(e["name"] for e in self.crowd.ask(0, "GET", "/v1/events?limit=1000"))
+        lost = events["PEER_DISCONNECT"] - (not self.options.unstarted)
+        self.note(events=dict(events), unplanned_peer_losses=lost)
+        if self.found["false_findings"]:
+            raise NotDone(f"health finds fault with a sound pool: {self.found['false_findings']}")
+
+    def start(self) -> None:
+        if self.options.unstarted:  # A thousand copies of Debian's hook scripts would not fit.
+            for number in range(self.size):
+                shutil.rmtree(self.crowd.place(number) / "hooks", ignore_errors=True)
+        super().start()
+
+    def _schedule(self) -> None:
+        """Run the daemons before the programs that they start, and the feeding daemons first."""
+        voters, feeders = self.voters(), self.feeders()
+        for numbers, priority in (self.alive(), 1), (feeders, RELAYING), (voters | {0}, FIRST):
+            self.crowd.schedule(numbers, os.SCHED_RR | os.SCHED_RESET_ON_FORK, priority)
 
     def form(self) -> None:
         self.joined = self.size
@@ -65,22 +107,40 @@ class Wide(Experiments):
             batch = range(first, min(first + JOINED_AT_ONCE, self.size))
             newcomers = [{"addresses": [self.crowd.address(number)]} for number in batch]
             self._ask("POST", "/v1/cluster/peers", {"peers": newcomers})
+            self.feeders_first()
         self.crowd.until("everybody is online and enough vote", self.is_whole, 240, 0.5)
-        self.crowd.schedule(self.voters(), os.SCHED_RR | os.SCHED_RESET_ON_FORK, FIRST)
+        self.everybody_current(240, every=0.2)
+        time.sleep(AFTER_S)
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))  # The mount would inherit it.
 
     def create(self) -> None:
-        for number in range(self.size):  # A daemon watches its whole file system for writes.
-            disk = self._brick(number).parent
-            self._mount(disk, "mount", "-t", "tmpfs", "tmpfs", str(disk))
-        bricks = [f"{self.crowd.address(n)}:{self._brick(n)}" for n in range(self.size)]
+        for disk in (self._brick(number).parent for number in self._holders):
+            disk.mkdir()
+            if not self.options.unstarted:  # A daemon watches its whole file system for writes.
+                self._mount(disk, "mount", "-t", "tmpfs", "tmpfs", str(disk))
+        bricks = [f"{self.crowd.address(n)}:{self._brick(n)}" for n in self._holders]
         request = {"name": "wide", "replica": REPLICAS, "bricks": bricks, "force": True}
         self._cost("create", lambda: self._ask("POST", "/v1/volumes", request))
+
+    def change_and_delete(self) -> None:
+        self._set()
+        self._time_gd2("volume_info", "volume", "info", "wide", shows=f"{OPTION}: {VALUE}")
+        bricks = [brick for each in self._ask("GET", VOLUME)["subvols"] for brick in each["bricks"]]
+        if [brick["path"] for brick in bricks] != [str(self._brick(n)) for n in self._holders]:
+            raise NotDone("the volume does not have the bricks that it was created with")
+        self._cost("health", self._note_findings)
+        self._cost("delete", lambda: self._ask("DELETE", VOLUME))
+        if self._ask("GET", "/v1/volumes"):
+            raise NotDone("the deleted volume is still listed")
+
+    def start_volume(self) -> None:
         self._cost("start", lambda: self._ask("POST", f"{VOLUME}/start"))
 
     def use(self) -> None:
         began = time.monotonic()
         server, log = self.crowd.address(0), self.crowd.directory / "mount.log"
         words = (f"--volfile-server={server}", "--volfile-id=/wide", f"--log-file={log}")
+        self._root.mkdir()
         self._mount(self._root, "glusterfs", *words, str(self._root))
         self._write("before")
         self._verify(self._root, self._written)
@@ -102,6 +162,7 @@ class Wide(Experiments):
         messages = {n: self.total({n: now[n]}) - self.total({n: sent[n]}) for n in peers}
         established = kernel.established_inodes()
         self.note(
+            pool_memory_mib=sum(kernel.pss_mib(pid for pids in peers.values() for pid in pids)),
             connections=_median(_each(lambda p: len(kernel.sockets(p) & established), peers)),
             threads=_median(_each(kernel.threads, peers)),
             memory_mib=_median(_each(kernel.anonymous_mib, peers)),
@@ -113,18 +174,25 @@ class Wide(Experiments):
         )
 
     def inspect(self) -> None:
-        self._cost("health", lambda: self.note(false_findings=self._findings()))
-        if self.found["false_findings"]:
-            raise NotDone(f"health finds fault with a sound pool: {self.found['false_findings']}")
+        self._cost("health", self._note_findings)
+        bricks, peer = len(self._holders), self.crowd.address(self._victim())
+        self._time_gd2("status", "status", shows=f" {bricks}/{bricks} ")
+        self._time_gd2("volume_status", "volume", "status", "wide", shows=" Y ", times=2 * bricks)
+        self._time_gd2("ok_to_stop", "peer", "ok-to-stop", peer, shows=": yes")
+        began = time.monotonic()
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(lambda part: self._ask("GET", VOLUME + part), VOLUME_PAGE))
+        self.note(volume_page_s=time.monotonic() - began)
 
     def reboot(self) -> None:
         """Kill all processes of one peer, write without it, and wait until it is healed."""
-        victim = max({*self.alive()} - self.voters() or {*self.alive()} - {0, self.leader()})
+        victim = self._victim()
         sibling = self._brick(victim - 1 if victim % REPLICAS else victim + 1)
         revision, (_, *gluster) = self.revision(), self._processes()[victim]
         self.crowd.kill([victim])
         for pid in gluster:
             os.kill(pid, signal.SIGKILL)
+        self.crowd.until("the peer is offline", lambda: not self.is_whole(), 60, 0.5)
         self._write("meanwhile")
         while not any(sibling.glob("meanwhile*")):
             self._write(f"meanwhile{len(self._written)}")
@@ -135,36 +203,70 @@ class Wide(Experiments):
         self.note(heal_s=time.monotonic() - began)
         self._verify(self._brick(victim), (file.name for file in sibling.glob("[!.]*")))
         self._verify(self._root, self._written)
-        self.crowd.until("health is good again", lambda: not self._findings(), 120, 2.0)
+        self.crowd.until("health is good again", lambda: not self._findings(), 120, 1.0)
         self.note(reboot_commits=self.revision() - revision)
 
     def set_and_stop(self) -> None:
-        request = {"options": {"performance.cache-size": "48MB"}}
-        self._cost("set", lambda: self._ask("POST", f"{VOLUME}/options", request))
+        self._set()
         self._verify(self._root, self._written)
         _unmount(self._root)
         self._cost("stop", lambda: self._ask("POST", f"{VOLUME}/stop"))
 
+    def _set(self) -> None:
+        request = {"options": {OPTION: VALUE}}
+        self._cost("set", lambda: self._ask("POST", f"{VOLUME}/options", request))
+
+    def _victim(self) -> int:
+        holders: set[int] = set(self._holders)
+        return max(holders - self.voters() or holders - {0, self.leader()})
+
+    def _time_gd2(self, name: str, *words: str, shows: str, times: int = 1) -> None:
+        """Note the time of a `gd2` command. Output without the expected text is a false finding."""
+        command = [
+            sys.executable,
+            "-c",
+            "import gd2cli.main as m; raise SystemExit(m.main())",
+            *words,
+        ]
+        command += ["--endpoints", f"http://{self.crowd.address(0)}:{CLIENT_PORT}"]
+        command += ["--secret-file", str(self.crowd.place(0) / "state" / "auth")]
+        began = time.monotonic()
+        done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
+        self.note(**{f"{name}_s": time.monotonic() - began})
+        if done.returncode or (count := done.stdout.count(shows)) < times:
+            why = (done.stderr or done.stdout)[:500] if done.returncode else f"{count} of {times}"
+            self.found["false_findings"].append(f"gd2 {' '.join(words)}: {why}")
+
+    def _note_findings(self) -> None:
+        self.found["false_findings"] += self._findings()
+
     def _cost(self, name: str, command: Callable[[], object]) -> None:
         """Note a command's time, its commits, and the CPU time of all peers for each brick."""
         revision, began = self.revision(), time.monotonic()
-        before = {p: kernel.whole_cpu_s(p) for pids in self._processes().values() for p in pids}
+        before = self._cpu_s()
         command()
         took = time.monotonic() - began
         self.everybody_current(120, every=0.2)
-        time.sleep(AFTER_S)
-        after = {p: kernel.whole_cpu_s(p) for pids in self._processes().values() for p in pids}
-        used_s = sum(max(0.0, now - before.get(pid, 0.0)) for pid, now in after.items())
+        earlier_s, used_s = -math.inf, _used_s(self._cpu_s(), before)
+        while used_s - earlier_s > (BUSY_CORES + IDLE_CORES * self.size) * AFTER_S:
+            time.sleep(AFTER_S)
+            earlier_s, used_s = used_s, _used_s(self._cpu_s(), before)
+            if time.monotonic() - began > COMMAND_S:
+                raise NotDone(f"the pool does not come to rest after {name}")
         self.note(
             **{
                 f"{name}_s": took,
-                f"{name}_cpu_ms_per_brick": 1000 * used_s / self.size,
+                f"{name}_cpu_ms_per_brick": 1000 * used_s / len(self._holders),
                 f"{name}_commits": self.revision() - revision,
             }
         )
 
+    def _cpu_s(self) -> dict[int, float]:
+        return {p: kernel.whole_cpu_s(p) for pids in self._processes().values() for p in pids}
+
     def _ask(self, method: str, path: str, body: Json = None) -> Json:
-        return self.crowd.ask(0, method, f"{path}?timeout={COMMAND_S}", body, COMMAND_S + 5.0)
+        query = "" if method == "GET" else f"?timeout={COMMAND_S}"
+        return self.crowd.ask(0, method, path + query, body, COMMAND_S + 5.0)
 
     def _findings(self) -> list[str]:
         found = self.crowd.ask(0, "GET", "/v1/health")["findings"]
@@ -189,14 +291,13 @@ class Wide(Experiments):
         return found
 
     def _mount(self, point: Path, *command: str) -> None:
-        point.mkdir()
         self._stack.callback(_unmount, point)
         done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
         if done.returncode or not point.is_mount():
             raise NotDone(f"cannot mount {point}: {done.stderr.strip()}")
 
     def _write(self, prefix: str) -> None:
-        for number in range(FILES_PER_SET * self.size // REPLICAS):
+        for number in range(FILES_PER_SET * len(self._holders) // REPLICAS):
             name = f"{prefix}-{number}"
             (self._root / name).write_bytes(_content(name))
             self._written.append(name)
@@ -212,6 +313,10 @@ def _content(name: str) -> bytes:
 
 def _unmount(point: Path) -> None:
     subprocess.run(["umount", "-l", str(point)], capture_output=True, check=False)
+
+
+def _used_s(now: dict[int, float], before: dict[int, float]) -> float:
+    return sum(max(0.0, cpu_s - before.get(pid, 0.0)) for pid, cpu_s in now.items())
 
 
 def _each(measure: Callable[[int], float], peers: dict[int, list[int]]) -> dict[int, float]:

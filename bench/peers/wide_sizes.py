@@ -29,6 +29,12 @@ OTHERS = {
     "idle_cpu_percent": "an idle daemon, % of a core",
     "start_commits": "commits for the start",
     "reboot_commits": "commits for one reboot",
+    "start_s": "`volume start`, s",
+    "health_s": "the first health request, s",
+    "status_s": "`gd2 status`, s",
+    "volume_status_s": "`gd2 volume status`, s",
+    "ok_to_stop_s": "`gd2 peer ok-to-stop`, s",
+    "volume_page_s": "the requests of the dashboard's volume page, s",
 }
 
 
@@ -50,12 +56,36 @@ def compare(sizes: list[int], options: argparse.Namespace) -> int:
             [
                 "One replica 3 volume has a brick on a tmpfs on every peer, and one mount. A peer "
                 "is the median daemon with its brick and its self-heal daemon.",
-                f"Unplanned elections: {found['unplanned_elections']}.",
+                disturbances(found["small"], found),
             ],
             report.markdown(rows(found)),
             repeat=f"peers --wide --peers {','.join(map(str, sizes))}",
         )
     return int("failed" in found)
+
+
+def write_unstarted(found: dict[str, Any]) -> None:
+    names = ("create", "volume_info", "set", "health", "delete")
+    table = [[name.replace("_", " "), f"{found[f'{name}_s']:.3g}"] for name in names]
+    report.write_section(
+        "peers-widest",
+        f"A volume with {found['bricks']} bricks",
+        [
+            f"The pool has {found['peers']} real daemons. The replica 3 volume has one brick on a "
+            "peer, and is never started. The peers have no hook scripts.",
+            disturbances(found),
+        ],
+        report.markdown([["command", "s"], *table]),
+        repeat=f"peers --wide --unstarted --peers {found['peers']}",
+    )
+
+
+def disturbances(*runs: dict[str, Any]) -> str:
+    losses = sum(run["unplanned_peer_losses"] for run in runs)
+    return (
+        f"Unplanned elections: {runs[-1]['unplanned_elections']}. "
+        f"Times that a running peer counted as offline: {losses}."
+    )
 
 
 def rows(found: dict[str, Any]) -> list[list[str]]:

@@ -219,7 +219,7 @@ def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, sk
     [
         (["--only", "rest", "--skip", "rest"], "leaves nothing"),
         (["--only", "rest", "--write-docs"], "whole runs"),
-        (["--wide", "--peers", "6,10"], "multiples of 3"),
+        (["--unstarted"], "needs --wide"),
         (["--wide", "--glusterd"], "another run"),
         (["--wide", "--write-docs"], "two sizes"),
         (["--skip", "storm", "--write-docs"], "whole runs"),
