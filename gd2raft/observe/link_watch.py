@@ -6,12 +6,15 @@ A brick with broken links is sampled again until they are repaired. Otherwise th
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Mapping
 
 from gd2raft.observe import link_sample
-from gd2raft.tasks import wait_event
+from gd2raft.tasks import loop_time, wait_event
 
 AGAIN_S = 1.0
+SHARE_MAX, PAUSE_MAX_S = 0.05, 0.5
+"""Sampling takes this share of a core, so that it does not delay a boot with many bricks."""
 UNSURE_MAX = 3
 """A busy brick always has files that are being created, so its sample is repeated only so often."""
 
@@ -23,6 +26,7 @@ class LinkWatch:
         self.broken: dict[str, str] = {}
         self._pids: Mapping[str, int] = {}
         self._due: dict[str, int] = {}  # The number of samples that each brick may still need.
+        self._next_at = 0.0
         self._on_change = on_change
         self._wake = asyncio.Event()
 
@@ -40,6 +44,7 @@ class LinkWatch:
         while True:
             self._wake.clear()
             for path in list(self._due):
+                await asyncio.sleep(self._next_at - loop_time())
                 await self._sample(path)
             await wait_event(self._wake, AGAIN_S if self._due else None)
 
@@ -47,7 +52,8 @@ class LinkWatch:
         left = self._due.pop(path)
         if not self._pids.get(path):  # An administrator may be copying a brick that does not run.
             return
-        sample = await asyncio.to_thread(link_sample.take, path)
+        sample, cpu_s = await asyncio.to_thread(_timed_sample, path)
+        self._next_at = loop_time() + min(PAUSE_MAX_S, cpu_s / SHARE_MAX)
         if sample.example or (sample.unsure and left > 1):
             self._due.setdefault(path, UNSURE_MAX if sample.example else left - 1)
         if not sample.example and sample.unsure and left > 1:
@@ -55,3 +61,8 @@ class LinkWatch:
         if path in self._pids and bool(self.broken.get(path)) != bool(sample.example):
             self.broken[path] = sample.example and f"one of them is {sample.example}"
             self._on_change()
+
+
+def _timed_sample(path: str) -> tuple[link_sample.Sample, float]:
+    began = time.thread_time()
+    return link_sample.take(path), time.thread_time() - began
