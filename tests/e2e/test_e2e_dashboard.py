@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from kit.pool import MakePool, Pool
 from kit.waiting import until
+from searches import long_only
 
 import gd2raft
 from bench.common.browser import PHONE, WIDE, Page, open_page
@@ -59,6 +60,25 @@ def test_an_operator_follows_an_incident_in_the_dashboard(make_pool: MakePool) -
             part(page, pool)
         wrong = [line for line in page.browser.get_log("browser") if line["source"] != "network"]
         assert wrong == [], "our scripts, or what the page's policy forbids"
+
+
+@long_only
+def test_a_wide_volume_lists_its_bricks_in_pages_and_an_offline_one_first(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    bricks = [pool[0].brick(f"part-{number:02}") for number in range(32)]
+    pool[0].must("POST", "/v1/volumes", {"name": "wide", "bricks": bricks, "force": True})
+    pool[0].must("POST", "/v1/volumes/wide/start")
+    pool[0].kill_process(pool.online("wide")[bricks[-1]], signal.SIGTERM)
+    with open_page() as page:
+        page.log_in(pool[0].address, (pool[0].state / "auth").read_text().strip())
+        page.click("td a", "wide")
+        assert "part-31" in page.find("tbody tr:first-child", "offline").text
+        scene(page, "wide")
+        page.click(".pager button", "Next")
+        page.find("tbody tr:first-child", "part-29")
+        page.find(".pager", "Page 2 of 2")
 
 
 def scene(page: Page, name: str) -> None:

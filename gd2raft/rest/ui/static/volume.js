@@ -12,7 +12,7 @@ import { live } from "./live.js";
 import * as check from "./check.js";
 import * as kept from "./kept.js";
 import { may } from "./me.js";
-import { act, action as button, dialog, events, events_of, field, figure, loading, space, status, table, wrapped } from "./parts.js";
+import { act, action as button, dialog, events, events_of, field, figure, loading, pager, space, status, table, wrapped } from "./parts.js";
 import * as quota from "./quota.js";
 import * as snapshots from "./snapshots.js";
 import { mounting, options } from "./volume_options.js";
@@ -20,6 +20,8 @@ import { findings_of, shape, state_of } from "./volumes.js";
 
 // Each feature has `sources`, the routes that it needs by name, and `show`, which gets their answers.
 const FEATURES = [check, kept, snapshots, georep, quota];
+const BRICKS_SHOWN = 30;
+const EACH_BRICK_MS = 200; // Each refresh queries the peers of all bricks several times.
 let name = "";
 let now = {};
 
@@ -27,7 +29,8 @@ export const open = (wanted) => { if (name !== wanted) now = {}; name = wanted; 
 const path = (more = "") => `/v1/volumes/${part(name)}${more}`;
 
 const running = () => (now.jobs || []).filter(runs);
-export const every_ms = () => (running().length || now.check?.result === "running" || now.kept?.restore?.state === "running" ? 5000 : 15_000);
+const is_working = () => running().length || now.check?.result === "running" || now.kept?.restore?.state === "running";
+export const every_ms = () => Math.max(is_working() ? 5000 : 15_000, EACH_BRICK_MS * (now.bricks?.length ?? 0));
 
 // Show each part as soon as it arrives, so that a hung brick does not hide the others.
 export async function load(redraw) {
@@ -49,7 +52,7 @@ export async function load(redraw) {
   }));
 }
 
-export function show() {
+export function show(redraw) {
   const { volume, bricks, whole, heals, clients, history } = now;
   if (!volume) return loading();
   const mine = findings_of(volume);
@@ -64,7 +67,7 @@ export function show() {
       clients && figure("Clients", String(clients_of(clients).length), hosts_of(clients_of(clients)).slice(0, 4).join(", ") || "not mounted anywhere")),
     mine.length > 0 && h("section", { class: "card" }, h("h2", {}, "What to do"), findings(mine)),
     running().length > 0 && h("section", { class: "card" }, h("h2", {}, "Running"), job_table(running())),
-    h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [])),
+    h("section", { class: "card" }, h("h2", {}, "Bricks"), bricks === undefined ? loading() : brick_table(volume, bricks || [], heals || [], redraw)),
     started && mounting(volume),
     started && h("section", { class: "card" }, h("h2", {}, "The last hour"), busy(history)),
     FEATURES.map((feature) => feature.show(volume, now)),
@@ -84,13 +87,17 @@ const clients_of = (answers) =>
   answers.map((b) => (b.details?.client ?? []).filter((c) => !c.service)).reduce((most, each) => (each.length > most.length ? each : most), []);
 const hosts_of = (clients) => [...new Set(clients.map((c) => c.hostname.replace(/:\d+$/, "")))];
 
-function brick_table(volume, bricks, heals) {
+// A list with several pages begins with the bricks that are offline, hang or have files to heal.
+function brick_table(volume, bricks, heals, redraw) {
   const waiting = new Map(heals.map((b) => [b.info.id, b.entries]));
   const sets = new Map(volume.subvols.flatMap((s, i) => s.bricks.map((b) => [b.id, i + 1])));
   const hanging = new Set(findings_of(volume).filter((f) => f.code === "BRICK_HANGS").map((f) => f.about["peer-id"] + f.about.name.slice(f.about.name.indexOf(":/") + 1)));
   const several = volume.subvols.length > 1;
   const replaceable = may("operator", true) && volume.subvols[0].type !== "Distribute";
-  const rows = bricks.map((b) => ({
+  const trouble = (b) => (!b.online || hanging.has(b.info["peer-id"] + b.info.path) ? 2 : Number(waiting.get(b.info.id) > 0));
+  const sorted = bricks.length > BRICKS_SHOWN ? bricks.toSorted((a, b) => trouble(b) - trouble(a)) : bricks;
+  const shown = pager(sorted, now.page ?? 1, BRICKS_SHOWN, (to) => { now.page = to; redraw(); });
+  const rows = shown.rows.map((b) => ({
     key: b.info.id,
     cells: [
       [h("strong", {}, b.info.host), wrapped(`:${b.info.path}`), b.info.type === "Arbiter" && h("span", { class: "quiet" }, " arbiter")],
@@ -102,7 +109,7 @@ function brick_table(volume, bricks, heals) {
       ...(replaceable ? [h("div", { class: "actions" }, button("Replace", replace(b.info)))] : []),
     ],
   }));
-  return table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port", ...(replaceable ? [""] : [])], rows, "The peers of this volume are not responding.");
+  return [table(["Brick", "State", ...(several ? ["Set"] : []), "Space", "To heal", "Port", ...(replaceable ? [""] : [])], rows, "The peers of this volume are not responding."), shown.buttons];
 }
 
 const replace = (old) => ({
