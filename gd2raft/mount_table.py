@@ -57,7 +57,9 @@ def _lines() -> list[list[bytes]]:
 
 
 def _decoded(field: bytes) -> str:
-    return os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field))
+    if b"\\" in field:
+        field = _ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), field)
+    return os.fsdecode(field)
 
 
 def is_mounted(directory: str | Path) -> bool:

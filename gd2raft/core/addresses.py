@@ -170,7 +170,7 @@ def advertised_host(peer: Peer, chosen: str) -> str:
 
     This is the name `chosen` when the brick was created, as long as the peer still has it.
     """
-    if not chosen or canonical(chosen) in former_names(peer):
+    if chosen in ("", peer.hostname) or canonical(chosen) in former_names(peer):
         return peer.hostname
     is_there = ip_address(chosen) is None or canonical(chosen) in map(canonical, hosts_of(peer))
     return chosen if is_there else peer.hostname
