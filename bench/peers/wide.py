@@ -78,12 +78,14 @@ class Wide(Experiments):
         self.found |= {"bricks": len(self._holders), "false_findings": []}
 
     def run(self) -> None:
+        seen: dict[str, Json] = {}
         for name in self.one_by_one(UNSTARTED_STAGES if self.options.unstarted else STAGES):
             getattr(self, name)()
             if name != "start":
                 self.count_elections(name)
                 self._schedule()
-        events = Counter(e["name"] for e in self.crowd.ask(0, "GET", "/v1/events?limit=1000"))
+                seen |= {event["id"]: event for event in self._ask("GET", "/v1/events")}
+        events = Counter(event["name"] for event in seen.values() for _ in range(event["count"]))
         lost = events["PEER_DISCONNECT"] - (not self.options.unstarted)
         self.note(events=dict(events), unplanned_peer_losses=lost)
         if self.found["false_findings"]:
