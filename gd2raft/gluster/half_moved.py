@@ -3,6 +3,10 @@
 A migration flags its source with the setgid and sticky bits, so that clients also write to the
 target. If the process dies, the next one takes the bits for the file's own and copies them.
 
+A remove-brick marks a hard-linked file at its first name, and moves it at the last. If a file with
+two names still has that mark from an earlier run, it is moved at both names at once. The second
+thread then finds the emptied source, and copies its mode, which is that of a link file.
+
 Removing the bits from a file that another peer is still moving would lose writes. The flagged files
 are therefore only listed before the next run, and corrected once they have left their brick.
 """
@@ -33,14 +37,19 @@ from gd2raft.gluster.scan.attributes import LINK_TO
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 RESTORE_S = 60.0
+TWO_NAMES = 3
+"""The link count of such a file on a brick, where its handle is one more link."""
 
 log = structlog.get_logger("rebalance")
 
 
 class Flagged(msgspec.Struct, frozen=True):
+    """`mode` is the file's own, without the flags."""
+
     brick: str
     path: bytes
     gfid: str
+    mode: int = 0
 
 
 class HalfMoved:
@@ -76,10 +85,10 @@ class HalfMoved:
                 )
         except (QueryFailed, TimeoutError) as error:
             log.warning(
-                "these files may have kept the setgid and sticky bits of an interrupted migration; "
-                "remove the bits with `chmod g-s,-t` through a mount",
+                "an interrupted migration may have changed the modes of these files; "
+                "set them again with `chmod` through a mount",
                 volume=volume.name,
-                files=[file.path.decode(errors="replace") for file in files],
+                files={file.path.decode(errors="replace"): f"{file.mode:o}" for file in files},
                 cause=str(error),
             )
 
@@ -93,9 +102,19 @@ def _flagged(brick: str) -> Iterator[list[Flagged]]:
         found = []
         for file in (os.path.join(directory, name) for name in names):
             with contextlib.suppress(OSError):
-                if _has_flags(os.lstat(file).st_mode) and os.getxattr(file, LINK_TO):
-                    found.append(Flagged(brick, file.removeprefix(root), gfid_of(file)))
+                if _is_at_risk(status := os.lstat(file)) and os.getxattr(file, LINK_TO):
+                    path, mode = file.removeprefix(root), _without_flags(status.st_mode)
+                    found.append(Flagged(brick, path, gfid_of(file), mode))
         yield found
+
+
+def _is_at_risk(status: os.stat_result) -> bool:
+    is_file = stat.S_ISREG(status.st_mode) and stat.S_IMODE(status.st_mode) != stat.S_ISVTX
+    return _has_flags(status.st_mode) or (is_file and status.st_nlink == TWO_NAMES)
+
+
+def _without_flags(mode: int) -> int:
+    return stat.S_IMODE(mode) & ~(MOVING if _has_flags(mode) else 0)
 
 
 def _has_flags(mode: int) -> bool:
@@ -116,4 +135,5 @@ def _restore(root: Path, files: Sequence[Flagged]) -> None:
             if stat.S_ISREG(mode) and file.gfid.encode() in os.getxattr(
                 name, "glusterfs.gfid.string"
             ):
-                os.chmod(name, stat.S_IMODE(mode) & ~(MOVING if _has_flags(mode) else 0))
+                is_lost = stat.S_IMODE(mode) == stat.S_ISVTX and file.mode
+                os.chmod(name, file.mode if is_lost else _without_flags(mode))

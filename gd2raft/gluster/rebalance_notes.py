@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import structlog
 
-from gd2raft.core.volumes.jobs import Job, Progress, Status
+from gd2raft.core.volumes.jobs import Job, Kind, Progress, Status
 from gd2raft.durable_files import write_atomically
 from gd2raft.gluster.half_moved import Flagged
 
@@ -44,8 +44,12 @@ class Notes:
     def of(self, job: Job) -> Note:
         note = self._notes.get(job.volume)
         if note is None or note.job != job.id:
-            note = self._notes[job.volume] = self._read(job) or Note(job.id)
+            note = self._notes[job.volume] = self._read(job) or self._first(job)
         return note
+
+    def _first(self, job: Job) -> Note:
+        """A remove-brick that follows another job begins paused, so that HalfMoved searches first."""
+        return Note(job.id, paused=job.kind is Kind.REMOVE_BRICK and self._path(job).exists())
 
     def keep(self, job: Job, note: Note) -> None:
         self._notes[job.volume] = note

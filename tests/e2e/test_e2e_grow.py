@@ -152,6 +152,32 @@ def test_a_commit_is_refused_while_a_file_is_left_on_the_brick(unmounted: Pool) 
     assert len(pool.online("v")) == 2
 
 
+def test_files_with_two_names_keep_their_modes_when_a_removal_is_repeated(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0, 0], options=NO_SPINNING)
+    pool.online("v")
+    remove = ("volume", "remove-brick", "v", pool[0].brick("v-1"))
+    pool[0].gd2_done(*remove, "start", "--wait")
+    pool[0].gd2_done(*remove, "stop")
+    pool[0].gd2_done("volume", "rebalance", "v", "fix-layout", "start")
+    over(pool[0], "v")
+    mount, data = pool.mount("v").path, os.urandom(2 << 20)
+    for number in range(20):
+        (file := mount / f"f{number}").write_bytes(data)
+        file.chmod(0o640)
+        os.link(file, mount / f"f{number}-too")
+    for file in pool[0].brick_directory("v-1").glob("f*"):
+        if file.stat().st_size:  # The mark that a run leaves if it has seen only one name.
+            os.setxattr(file, "trusted.glusterfs.dht.linkto", b"v-client-0\0")
+    pool[0].gd2_done(*remove, "start", "--wait")
+    pool[0].gd2_done(*remove, "commit")
+    files = list(pool.mount("v").path.glob("f*"))
+    assert [f"{file.stat().st_mode:o}" for file in files] == ["100640"] * 40
+    assert all(file.read_bytes() == data for file in files)
+
+
 def test_with_a_brick_down_nothing_is_drained_and_a_rebalance_waits(
     unmounted: Pool,
 ) -> None:
