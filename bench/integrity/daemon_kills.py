@@ -107,10 +107,10 @@ def _remove_bricks(cell: Cell, orders: Orders, job: str, leaving: list[str]) -> 
             orders.give(f"{job}/commit", {"bricks": leaving}, final=FILES_LEFT)
         except Answered as error:
             refusal = str(error)
-            orders.give(f"{job}/stop")
             cell.workload.pause()
             if attempt:  # Even without the workload, a file has not moved.
                 cell.workload.separate_symlinks()
+            orders.give(f"{job}/stop")
         else:
             cell.workload.run()
             return

@@ -47,11 +47,11 @@ def remove_set(cell: Cell, leaving: list[str], busy_attempts: int = 1) -> None:
             cell.change_bricks(*command, "commit")
             break
         except (Refused, NotDone):  # The commit's search for remaining files is not in a dry run.
+            if not busy:
+                cell.workload.separate_symlinks()
             cell.pool.gd2(*command, "stop")
             if not attempts_left:
                 raise
-            if not busy:
-                cell.workload.separate_symlinks()
     cell.workload.work(10)
 
 
