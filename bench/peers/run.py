@@ -26,6 +26,7 @@ from bench.peers import against, rivals, sizes, wide, wide_sizes
 from bench.peers.experiments import ALWAYS, BEHIND, EXPERIMENTS, Experiments, ours
 from bench.peers.peers_report import keep, result_path, write_docs
 from bench.peers.rivals import Rivals
+from bench.peers.wide_rivals import WideRivals
 from bench.rig.sides import NotDone
 
 CELL_CHARS = 80
@@ -51,7 +52,7 @@ def measured(options: argparse.Namespace) -> dict[str, Any] | None:
             limits = rivals.limits if options.glusterd else crowd.limits
             stack.enter_context(traces.noted(Path(directory), limits(options.peers)))
             experiments = (
-                Rivals(options, Path(directory))
+                (WideRivals if options.wide else Rivals)(options, Path(directory))
                 if options.glusterd
                 else (wide.wide if options.wide else ours)(stack, options, Path(directory))
             )
@@ -192,11 +193,11 @@ def main(words: list[str]) -> int:
     wanted, options.peers = options.peers, options.peers[-1]
     if len(wanted) > 1 and (options.against or options.glusterd):
         parser.error("--against and --glusterd take a single size")
-    others = options.against, options.glusterd, options.only, options.skip, options.per_process > 1
+    others = options.against, options.only, options.skip, options.per_process > 1
     if options.wide and any(others):
         parser.error("--wide takes no option that selects another run")
-    if options.unstarted and (not options.wide or len(wanted) > 1):
-        parser.error("--unstarted needs --wide and a single size")
+    if options.unstarted and (not options.wide or options.glusterd or len(wanted) > 1):
+        parser.error("--unstarted needs --wide and a single size, and does not run glusterd")
     if options.wide and options.write_docs and len(wanted) < 2 and not options.unstarted:
         parser.error("--wide --write-docs needs two sizes, such as 30,300")
     if wanted[0] < 3:

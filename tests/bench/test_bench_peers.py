@@ -220,7 +220,7 @@ def test_a_partial_run_may_replace_only_a_run_with_no_more_experiments(peers, sk
         (["--only", "rest", "--skip", "rest"], "leaves nothing"),
         (["--only", "rest", "--write-docs"], "whole runs"),
         (["--unstarted"], "needs --wide"),
-        (["--wide", "--glusterd"], "another run"),
+        (["--wide", "--only", "rest"], "another run"),
         (["--wide", "--write-docs"], "two sizes"),
         (["--skip", "storm", "--write-docs"], "whole runs"),
     ],
