@@ -118,9 +118,13 @@ class Crowd:
     """`size` daemons, as a context manager that stops all of them by pid.
 
     None runs before start(). After the first ALONE daemons, `per_process` share each process.
+    With `ordinary_children`, the programs that a daemon starts do not inherit its priority.
     """
 
-    def __init__(self, size: int, directory: Path, per_process: int = 1) -> None:
+    def __init__(
+        self, size: int, directory: Path, per_process: int = 1, *, ordinary_children: bool = False
+    ) -> None:
+        self._flags = ["--ordinary-children"] if ordinary_children else []
         self.size = size
         self.per_process = per_process
         self.directory = directory
@@ -153,7 +157,7 @@ class Crowd:
             self._configure(number)
         self.board = Board.make(self._board_file, self.size)
         self._zygote = subprocess.Popen(
-            [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.directory / "warm")],
+            [sys.executable, "-m", "bench.crowd.zygote", str(self._board_file), self._network, str(self.directory / "warm"), *self._flags],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=(self.directory / "zygote.log").open("ab"), start_new_session=True,
         )  # fmt: skip
         threading.Thread(target=self._listen, name="zygote", daemon=True).start()

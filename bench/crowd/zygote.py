@@ -1,6 +1,6 @@
 """A process that loads the daemon and forks a real one for each line that it reads.
 
-    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY < commands
+    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY [--ordinary-children] < commands
 
 A thousand daemons then share one copy of the code. Each line lists the numbers of the daemons for
 one process. Each daemon's configuration is in the directory of that name beside DIRECTORY.
@@ -26,7 +26,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.crowd import holes, immortal, warm
+from bench.crowd import children, holes, immortal, warm
 from bench.crowd.board import Board
 
 if TYPE_CHECKING:
@@ -46,6 +46,8 @@ def main(arguments: list[str]) -> None:
     first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
     warm.live_once(directory, (first, last))
     shutil.rmtree(directory)
+    if "--ordinary-children" in arguments:
+        children.start_at_ordinary_priority()
     immortal.make_all_immortal()
     holes.settle()
     print("ready", flush=True)

@@ -169,7 +169,8 @@ def main(words: list[str]) -> int:
         dest="directory",
         type=Path,
         default=None,
-        help="where the daemons' directories go (default: the system's for temporary files)",
+        help="where the daemons' directories go (default: the system's for temporary files, "
+        "or /dev/shm with --wide)",
     )
     arguments.output(
         parser, "write bench/results/peers-N.json (glusterd-N.json), and the table and plots"
@@ -196,6 +197,8 @@ def main(words: list[str]) -> int:
     others = options.against, options.only, options.skip, options.per_process > 1
     if options.wide and any(others):
         parser.error("--wide takes no option that selects another run")
+    if options.wide:
+        options.directory = options.directory or wide.IN_MEMORY
     if options.unstarted and (not options.wide or options.glusterd or len(wanted) > 1):
         parser.error("--unstarted needs --wide and a single size, and does not run glusterd")
     if options.wide and options.write_docs and len(wanted) < 2 and not options.unstarted:

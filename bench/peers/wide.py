@@ -53,6 +53,8 @@ STAGES = (
 UNSTARTED_STAGES = ("start", "form", "create", "change_and_delete")
 VOLUME_PAGE = ("", "/bricks", "/status", "/heal-count", "/status/clients")
 """What the dashboard requests at once for the page of a volume."""
+IN_MEMORY = Path("/dev/shm")
+"""On one disk, hundreds of real-time daemons starve the kernel threads that flush a voter's log."""
 OPTION, VALUE = "performance.cache-size", "48MB"
 
 
@@ -61,7 +63,8 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    return Wide(stack.enter_context(Crowd(options.peers, directory / "p")), options, stack)
+    crowd = Crowd(options.peers, directory / "p", ordinary_children=True)
+    return Wide(stack.enter_context(crowd), options, stack)
 
 
 class Wide(Experiments):
@@ -101,7 +104,7 @@ class Wide(Experiments):
         """Run the daemons before the programs that they start, and the feeding daemons first."""
         voters, feeders = self.voters(), self.feeders()
         for numbers, priority in (self.alive(), 1), (feeders, RELAYING), (voters | {0}, FIRST):
-            self.crowd.schedule(numbers, os.SCHED_RR | os.SCHED_RESET_ON_FORK, priority)
+            self.crowd.schedule(numbers, os.SCHED_RR, priority)
 
     def form(self) -> None:
         self.joined = self.size
