@@ -1,6 +1,6 @@
 """A process that loads the daemon and forks a real one for each line that it reads.
 
-    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY [--ordinary-children] < commands
+    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY [--own-machines] < commands
 
 A thousand daemons then share one copy of the code. Each line lists the numbers of the daemons for
 one process. Each daemon's configuration is in the directory of that name beside DIRECTORY.
@@ -26,8 +26,9 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bench.crowd import children, holes, immortal, warm
+from bench.crowd import holes, immortal, warm
 from bench.crowd.board import Board
+from bench.crowd.own_machine import OwnMachines
 
 if TYPE_CHECKING:
     from gd2raft.daemon.parts import Parts
@@ -46,8 +47,7 @@ def main(arguments: list[str]) -> None:
     first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
     warm.live_once(directory, (first, last))
     shutil.rmtree(directory)
-    if "--ordinary-children" in arguments:
-        children.start_at_ordinary_priority()
+    machines = OwnMachines() if "--own-machines" in arguments else None
     immortal.make_all_immortal()
     holes.settle()
     print("ready", flush=True)
@@ -61,7 +61,7 @@ def main(arguments: list[str]) -> None:
             *lines, waiting = (waiting + data).split(b"\n")
             for line in lines:
                 places = [directory.with_name(number) for number in line.decode().split()]
-                pid = _start(places)
+                pid = _start(places, machines)
                 print(*(f"started {place.name} {pid}" for place in places), sep="\n", flush=True)
         _reap()
 
@@ -86,10 +86,10 @@ def _load() -> None:
     option_table()
 
 
-def _start(places: list[Path]) -> int:
+def _start(places: list[Path], machines: OwnMachines | None) -> int:
     from gd2raft.main import main as run
 
-    if pid := os.fork():
+    if pid := machines.fork(places[0]) if machines else os.fork():
         return pid
     try:
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)

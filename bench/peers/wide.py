@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import hashlib
 import math
 import os
 import shutil
@@ -25,13 +24,15 @@ from pathlib import Path
 
 from bench.common import kernel
 from bench.crowd.crowd import FIRST, RELAYING, Crowd, Json
+from bench.crowd.own_machine import DISK
 from bench.peers.experiments import AFTER_FORMING_S, JOINED_AT_ONCE, Experiments
 from bench.rig.ours import CLIENT_PORT
 from bench.rig.sides import NotDone
 
 VOLUME = "/v1/volumes/wide"
 REPLICAS = 3
-FILES_PER_SET, FILE_BYTES = 4, 4096
+FILES, FILE_BYTES = 60, 4096
+"""The number does not grow with the volume, because a client asks every brick about a new name."""
 AFTER_S = 3.0
 BUSY_CORES, IDLE_CORES = 0.5, 0.001
 """Work that follows a command, such as hook scripts, counts as part of it. It has ended when the pool
@@ -63,7 +64,7 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    crowd = Crowd(options.peers, directory / "p", ordinary_children=True)
+    crowd = Crowd(options.peers, directory / "p", own_machines=True)
     return Wide(stack.enter_context(crowd), options, stack)
 
 
@@ -76,7 +77,7 @@ class Wide(Experiments):
         super().__init__(crowd, options)
         self._stack = stack
         self._root = crowd.directory / "mount"
-        self._written: list[str] = []
+        self._written: dict[str, bytes] = {}
         self._holders = range(self.size - self.size % REPLICAS)
         self.found |= {"bricks": len(self._holders), "false_findings": []}
 
@@ -119,10 +120,6 @@ class Wide(Experiments):
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))  # The mount would inherit it.
 
     def create(self) -> None:
-        for disk in (self._brick(number).parent for number in self._holders):
-            disk.mkdir()
-            if not self.options.unstarted:  # A daemon watches its whole file system for writes.
-                self._mount(disk, "mount", "-t", "tmpfs", "tmpfs", str(disk))
         bricks = [f"{self.crowd.address(n)}:{self._brick(n)}" for n in self._holders]
         request = {"name": "wide", "replica": REPLICAS, "bricks": bricks, "force": True}
         self._cost("create", lambda: self._ask("POST", "/v1/volumes", request))
@@ -146,8 +143,12 @@ class Wide(Experiments):
         server, log = self.crowd.address(0), self.crowd.directory / "mount.log"
         words = (f"--volfile-server={server}", "--volfile-id=/wide", f"--log-file={log}")
         self._root.mkdir()
-        self._mount(self._root, "glusterfs", *words, str(self._root))
-        self._write("before")
+        self._stack.callback(_unmount, self._root)
+        command = ["glusterfs", *words, str(self._root)]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
+        if done.returncode or not self._root.is_mount():
+            raise NotDone(f"cannot mount the volume: {done.stderr.strip()}")
+        self._write(f"file-{number}" for number in range(FILES))
         self._verify(self._root, self._written)
         self.note(mount_and_write_s=time.monotonic() - began)
 
@@ -192,21 +193,20 @@ class Wide(Experiments):
     def reboot(self) -> None:
         """Kill all processes of one peer, write without it, and wait until it is healed."""
         victim = self._victim()
-        sibling = self._brick(victim - 1 if victim % REPLICAS else victim + 1)
+        sibling = self._files(victim - 1 if victim % REPLICAS else victim + 1)
+        names = self._names_on(victim)
         revision, (_, *gluster) = self.revision(), self._processes()[victim]
         self.crowd.kill([victim])
         for pid in gluster:
             os.kill(pid, signal.SIGKILL)
         self.crowd.until("the peer is offline", lambda: not self.is_whole(), 60, 0.5)
-        self._write("meanwhile")
-        while not any(sibling.glob("meanwhile*")):
-            self._write(f"meanwhile{len(self._written)}")
+        self._write(names)
         began = time.monotonic()
         self.crowd.start([victim])
         self.crowd.until("the peer is online", self.is_whole, 120, 0.5)
         self.crowd.until("its brick is healed", lambda: not self._pending(sibling), 300, 0.5)
         self.note(heal_s=time.monotonic() - began)
-        self._verify(self._brick(victim), (file.name for file in sibling.glob("[!.]*")))
+        self._verify(self._files(victim), names)
         self._verify(self._root, self._written)
         self.crowd.until("health is good again", lambda: not self._findings(), 120, 1.0)
         self.note(reboot_commits=self.revision() - revision)
@@ -222,7 +222,8 @@ class Wide(Experiments):
         self._cost("set", lambda: self._ask("POST", f"{VOLUME}/options", request))
 
     def _victim(self) -> int:
-        holders: set[int] = set(self._holders)
+        """Return a peer that has files, and if possible does not vote."""
+        holders = set(filter(self._names_on, self._holders))
         return max(holders - self.voters() or holders - {0, self.leader()})
 
     def _time_gd2(self, name: str, *words: str, shows: str, times: int = 1) -> None:
@@ -278,7 +279,11 @@ class Wide(Experiments):
         return [f"{each['code']}: {each['what']}" for each in found if each["severity"] != "info"]
 
     def _brick(self, number: int) -> Path:
-        return self.crowd.place(number) / "disk" / "wide"
+        return self.crowd.place(number) / DISK / "wide"
+
+    def _files(self, number: int) -> Path:
+        """Return the path at which the benchmark sees a peer's brick."""
+        return Path(f"/proc/{self.crowd.pids[number]}/root{self._brick(number)}")
 
     def _pending(self, brick: Path) -> bool:
         index = brick / ".glusterfs/indices/xattrop"
@@ -295,25 +300,17 @@ class Wide(Experiments):
                     found[int(line.partition(prefix)[2].partition(b"/")[0])].append(int(pid))
         return found
 
-    def _mount(self, point: Path, *command: str) -> None:
-        self._stack.callback(_unmount, point)
-        done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_S)
-        if done.returncode or not point.is_mount():
-            raise NotDone(f"cannot mount {point}: {done.stderr.strip()}")
-
-    def _write(self, prefix: str) -> None:
-        for number in range(FILES_PER_SET * len(self._holders) // REPLICAS):
-            name = f"{prefix}-{number}"
-            (self._root / name).write_bytes(_content(name))
-            self._written.append(name)
+    def _write(self, names: Iterable[str]) -> None:
+        for name in names:
+            self._written[name] = os.urandom(FILE_BYTES)
+            (self._root / name).write_bytes(self._written[name])
 
     def _verify(self, directory: Path, names: Iterable[str]) -> None:
-        if wrong := [name for name in names if (directory / name).read_bytes() != _content(name)]:
+        if wrong := [n for n in names if (directory / n).read_bytes() != self._written[n]]:
             raise NotDone(f"{len(wrong)} files in {directory} are wrong, such as {wrong[0]}")
 
-
-def _content(name: str) -> bytes:
-    return hashlib.shake_128(name.encode()).digest(FILE_BYTES)
+    def _names_on(self, number: int) -> list[str]:
+        return [file.name for file in self._files(number).glob("file-*")]
 
 
 def _unmount(point: Path) -> None:
