@@ -41,8 +41,11 @@ from gd2raft.tasks import cancel_tasks, loop_time, start_supervised, wait_event
 SHARE_MAX = 0.05
 """Maximum share of the daemon's time. Every change triggers a check of all local volumes."""
 LOOK_S = 2.0
-START_S = 5.0
-"""Time that a process may take to come online, unless it has failed."""
+START_S, SERVICE_START_S = 5.0, 60.0
+"""Time that a brick and a service may take to come online, unless they have failed.
+
+No client waits for a service, and on a busy peer its slow start is not worth a warning.
+"""
 REPORT_S = 5.0
 """Allowed clock skew: another peer may date a split-brain this long before its heal began."""
 
@@ -205,7 +208,7 @@ class LocalWatch:
                 why=status.last_error,
                 reason=status.reason,
             )
-            yield down, self._is_down(key, was=down.key in noted)
+            yield down, self._is_down(key, START_S, was=down.key in noted)
             plain = msgspec.structs.replace(down, why="", reason="")
             if status.online:
                 why = self._hangs.stalls[key].why
@@ -251,7 +254,7 @@ class LocalWatch:
             condition = Condition(
                 code="SERVICE_OFFLINE", name=status.key, why=status.last_error, reason=status.reason
             )
-            yield condition, self._is_down(status.key, was=condition.key in noted)
+            yield condition, self._is_down(status.key, SERVICE_START_S, was=condition.key in noted)
         for key in self._missed.keys() - seen:
             del self._missed[key]
 
@@ -262,14 +265,14 @@ class LocalWatch:
             if volume is not None and volume.state is model.VolumeState.STARTED:
                 yield from ((volume, b) for b in volume.bricks() if b.peer_id == me)
 
-    def _is_down(self, key: str, *, was: bool) -> bool:
+    def _is_down(self, key: str, start_s: float, *, was: bool) -> bool:
         status = self._processes.status(key)
         if status.online:
             self._missed.pop(key, None)
             return False
         now = loop_time()
         since = self._missed.setdefault(key, now)
-        return was or bool(status.last_error) or now - since >= START_S
+        return was or bool(status.last_error) or now - since >= start_s
 
     def _watched(
         self, volume: model.Volume, brick: model.Brick, reported: frozenset[str]
