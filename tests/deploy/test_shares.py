@@ -472,6 +472,8 @@ class TestAdministration:
 
     def test_a_peer_that_joins_later_is_checked_and_gets_the_users(self, site: Office) -> None:
         new, setup = site.client, THREE_COMMANDS[0].removeprefix("gd2 ")
+        taken = refusal(site, setup.replace(FLOATING, new.address))
+        assert "another machine's own address" in taken and site.opens()
         new.run("systemctl start gd2raft")
         site.run(f"gd2 peer probe {new.name}")
         wider = setup.replace("peer3", new.name)

@@ -168,7 +168,10 @@ COMMANDS = {
             words=(
                 Word("peers", "text", help="The peers that serve. The default is all."),
                 Word("interface", "text", help="The default is the one in the address's network."),
-                Word("force", help="Accept a cluster lock with fewer than three copies."),
+                Word(
+                    "force",
+                    help="Accept an address in use, or a cluster lock with under three copies.",
+                ),
             ),
         ),
         "Serve SMB at floating addresses, which move to another peer when one fails.\n\n"

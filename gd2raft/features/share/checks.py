@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import errno
 import ipaddress
 import os
@@ -19,6 +20,8 @@ from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing
 from gd2raft.steps.threads import in_thread
 
 SMB_PORT, CTDB_PORT, MOUNT_S = 445, 4379, 25.0
+DISCARD_PORT, NEIGHBOUR_S = 9, 1.2
+"""Linux repeats its request for a MAC address after a second."""
 PACKAGED_SMB_CONF = Path("/usr/share/samba/smb.conf")
 
 
@@ -82,6 +85,9 @@ async def _check_peer(context: StepContext, arguments: CheckPeer) -> Facts:
     address = await in_thread(_own_address, view.host(context.peer_id), others)
     await _check_port(SMB_PORT, "", programs.smbd_unit())
     await _check_port(CTDB_PORT, address, files.CTDB_UNIT)
+    ips = {text.partition("/")[0]: interface for text, interface in interfaces.items()}
+    new = () if arguments.force else ips.keys() - floating
+    await asyncio.gather(*(_check_unused(ip, ips[ip]) for ip in new))
     return {"address": address, "interfaces": interfaces}
 
 
@@ -101,15 +107,33 @@ def _interface_for(text: str, chosen: str, links: list[_Link], floating: set[str
         if each.local not in floating
     ]
     if any(address.ip == ip for _, address in own):
-        raise StepFailed(f"{ip} is this peer's own address", hint="choose an unused address")
+        raise StepFailed(f"{ip} is its own address", hint="choose an unused address")
     if chosen and chosen not in (link.ifname for link in links):
-        raise StepFailed(f"this peer has no interface {chosen}", hint="`ip link` lists them")
+        raise StepFailed(f"it has no interface {chosen}", hint="`ip link` lists them")
     if found := chosen or next((name for name, address in own if ip in address.network), ""):
         return found
     raise StepFailed(
-        f"this peer has no interface in the network of {text}",
+        f"it has no interface in the network of {text}",
         hint="choose an address of the peers' networks, or add `interface NAME`",
     )
+
+
+async def _check_unused(ip: str, interface: str) -> None:
+    """Raise StepFailed if a machine answers when the kernel looks for the address's MAC address."""
+    neighbour = ("to", ip, "dev", interface)
+    await programs.attempt("ip", "neighbour", "flush", *neighbour)
+    family = socket.AF_INET6 if ":" in ip else socket.AF_INET
+    with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, interface.encode())
+        probe.sendto(b"", socket.MSG_DONTROUTE | socket.MSG_DONTWAIT, (ip, DISCARD_PORT))
+    await asyncio.sleep(NEIGHBOUR_S)
+    found = await programs.attempt("ip", "neighbour", "show", *neighbour, "nud", "reachable") or ""
+    if owner := found.partition("lladdr")[2].split()[:1]:
+        raise StepFailed(
+            f"{ip} is another machine's own address (MAC {owner[0]})",
+            hint="choose an unused address. If a router answers for unused addresses, add `force`",
+            kind="address-in-use",
+        )
 
 
 def _own_address(own_name: str, others: list[str]) -> str:

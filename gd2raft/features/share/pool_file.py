@@ -41,7 +41,9 @@ class SmbEntry(Entry, frozen=True, kw_only=True):
         None
     )
     interface: Annotated[str | None, described("The interface for the addresses.")] = None
-    force: Annotated[bool, described("Accept a cluster lock with under three copies.")] = False
+    force: Annotated[
+        bool, described("Accept an address in use, or a cluster lock with under three copies.")
+    ] = False
     users: Annotated[dict[str, ShareUserEntry], described("The users, by name.")] = {}
     shares: Annotated[dict[str, ShareEntry], described("The shares, by name.")] = {}
     state: State = "present"

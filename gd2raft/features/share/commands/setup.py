@@ -23,7 +23,7 @@ class ShareSetup(Request, frozen=True, kw_only=True):
     """`addresses` are the floating addresses, as ADDRESS/PREFIX. `peers` defaults to all peers.
 
     `interface` defaults to each peer's interface in the network of the address. `force` accepts a
-    cluster lock with fewer than three copies.
+    cluster lock with fewer than three copies, and an address for which another machine answers.
     """
 
     addresses: list[str]
@@ -78,7 +78,9 @@ def plan_setup(view: View, request: ShareSetup, ids: Ids) -> Plan:
     old = records.setup(view)
     if not request.force:
         _check_lock_copies(view, len(new.peers))
-    check = CheckPeer(addresses=new.addresses, interface=new.interface, peers=new.peers)
+    check = CheckPeer(
+        addresses=new.addresses, interface=new.interface, peers=new.peers, force=request.force
+    )
     leaving = [peer_id for peer_id in old.peers if peer_id not in new.peers] if old else []
     nodes = (
         plan.put(view, records.NODES + peer_id, records.Node(), facts_from=index)

@@ -12,11 +12,12 @@ LOCK = "share"
 
 
 class CheckPeer(Arguments, frozen=True, kw_only=True):
-    """`peers` holds the ids of all peers that will serve."""
+    """`peers` holds the ids of all peers that will serve. `force` accepts an address in use."""
 
     addresses: tuple[str, ...]
     interface: str
     peers: tuple[str, ...]
+    force: bool = False
 
 
 class Account(Arguments, frozen=True, kw_only=True):
@@ -48,8 +49,7 @@ FOLLOW = StepKind(
     "share.follow",
     Follow,
     timeout_s=60.0,
-    missed="this peer has yet to apply the change to its shares, and keeps trying. "
-    "See `gd2 share status`",
+    missed="it will apply the change to its shares as soon as it can. See `gd2 share status`",
 )
 
 
