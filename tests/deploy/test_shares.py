@@ -86,7 +86,11 @@ def check_previous_version(site: Office) -> None:
     site.run(f"gd2 snapshot activate {name}")
     assert put(site, "letters/offer", new)
     token = "@" + name.partition("_")[2]
-    until("the version is listed", lambda: token in site.smbclient("allinfo letters/offer").stdout)
+
+    def is_listed(server: Machine) -> bool:
+        return token in site.smbclient("allinfo letters/offer", server.address).stdout
+
+    until("every server lists the version", lambda: all(map(is_listed, site.servers)))
     for server in site.servers:
         assert got(site, f"{token}/letters/offer", server.address) == old
         assert got(site, "letters/offer", server.address) == new
