@@ -64,8 +64,10 @@ def test_a_daemon_heals_and_reports_its_own_sets_and_knows_no_others(make_pool: 
         return [brick["crawls"] for brick in pool[0].get("/v1/volumes/v/heal-statistics")]
 
     until(lambda: all(crawls()), "every brick has been crawled")
-    healed = [sum(crawl["healed"] for crawl in each) for each in crawls()]
-    assert healed[4] > max(healed[:4]), healed
+    # On one machine, both daemons of a set take the brick for their own. The one that loses the
+    # race for a file counts a failure.
+    tried = [sum(crawl["healed"] + crawl["failed"] for crawl in each) for each in crawls()]
+    assert tried[4] > max(tried[:4]), tried
     pool[0].gd2_done("volume", "heal", "v", "full")
     assert connected(pool, "v") == [2] * 6
 
