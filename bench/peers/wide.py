@@ -64,7 +64,8 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    crowd = Crowd(options.peers, directory / "p", own_machines=True)
+    flags = ["--own-machines", *["--long-leases"] * options.unstarted]
+    crowd = Crowd(options.peers, directory / "p", flags=flags)
     return Wide(stack.enter_context(crowd), options, stack)
 
 
