@@ -18,6 +18,7 @@ from typing import Protocol
 import msgspec
 import structlog
 
+from gd2raft.core.pool.liveness import STALL_S
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcError
@@ -417,7 +418,10 @@ class Follower(Worker):
             if self._guide.leads() or self._guide.votes() != votes or self._misplaced(votes):
                 return
             self._renew_lease(connection)
+            due = self._next_look()
             await self._apply_next()
+            if (late_s := loop_time() - due) > STALL_S:  # This peer could not have heard anything.
+                self._heard_at = min(loop_time(), self._heard_at + late_s)
 
     def _renew_lease(self, connection: Connection) -> None:
         """Renew the lease if it is due or the set of downstream peers has changed."""

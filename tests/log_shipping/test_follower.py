@@ -271,6 +271,24 @@ def test_entries_count_as_a_heartbeat_from_the_upstream(monkeypatch: pytest.Monk
     scene(body, "v1")
 
 
+def test_a_peer_that_was_stalled_keeps_its_upstream(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(follower, "LEASE_EVERY_S", 0.1)
+    monkeypatch.setattr(follower, "LEASE_SPREAD_S", 0.0)
+    monkeypatch.setattr(follower, "SILENCE_MAX_S", 60.0)
+    stalled_s = [0.0]
+    real_time = follower.loop_time
+    monkeypatch.setattr(follower, "loop_time", lambda: real_time() + stalled_s[0])
+
+    async def body(peer: Peer) -> None:
+        line = await peer.follows("v1", 1)
+        await until(lambda: line.leases == 1 and peer.waits())
+        stalled_s[0] = 100.0
+        await until(lambda: line.leases > 1 or line.closed)
+        assert not line.closed and len(peer.lines) == 1
+
+    scene(body, "v1")
+
+
 def test_a_peer_notified_of_a_lost_upstream_does_not_wait_for_its_next_lease(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
