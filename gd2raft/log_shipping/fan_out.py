@@ -55,7 +55,8 @@ class FanOut:
         self._sent_at = {peer: at for peer, at in self._sent_at.items() if now - at < AGAIN_S}
         places = misplaced(pool.peer_id, followers, pool.known_voters(), pool.members())
         can_go = [p for p, place in places.items() if place in online and p not in self._sent_at]
-        for peer in can_go[:AT_ONCE]:
+        busy = self._feed.busy_followers
+        for peer in [p for p in can_go if p not in busy][:AT_ONCE]:
             self._sent_at[peer] = now
             self._feed.send_away(peer)
         if can_go:

@@ -150,6 +150,11 @@ class Feed(Worker):
     def followers(self) -> list[str]:
         return sorted({s.peer_id for s in self._subscribers.values()})
 
+    @property
+    def busy_followers(self) -> set[str]:
+        """Return the followers whose connection also carries a call, such as a step."""
+        return {s.peer_id for each, s in self._subscribers.items() if each.calls_in_progress}
+
     def subscribe(
         self,
         connection: Connection,

@@ -47,7 +47,7 @@ class FakeConnection:
     def __init__(self, peer_id: str) -> None:
         self.peer = SimpleNamespace(peer_id=peer_id)
         self.closed = False
-        self.pending_bytes = 0
+        self.pending_bytes = self.calls_in_progress = 0
         self.entries: list[list[int]] = []
         self.states: list[methods.PoolState] = []
         self.calls = self.runs = 0
@@ -454,8 +454,12 @@ async def test_excess_followers_are_redirected_once_and_stay_online(
         online=lambda: set(names) - {names[1]},  # the upstream of the last third is offline
     )
     limit = fan_out.FanOut(feed, pool)
+    lines[FAN_OUT].calls_in_progress = 1
     for _ in names:
         limit._shed()
+    assert names[FAN_OUT] in feed.followers, "a step on its connection would have failed"
+    lines[FAN_OUT].calls_in_progress = 0
+    limit._shed()
     assert feed.followers == names[:FAN_OUT] + names[2 * FAN_OUT :]
     feed.unsubscribe(lines[FAN_OUT])
     assert names[FAN_OUT] in feed._liveness.online(feed._now() + 2 * LOST_GRACE_S)
