@@ -118,13 +118,13 @@ class Crowd:
     """`size` daemons, as a context manager that stops all of them by pid.
 
     None runs before start(). After the first ALONE daemons, `per_process` share each process.
-    `flags` are passed to the zygote.
+    With `own_machines`, each has its own processes, mounts and disk (own_machine.py).
     """
 
     def __init__(
-        self, size: int, directory: Path, per_process: int = 1, *, flags: Iterable[str] = ()
+        self, size: int, directory: Path, per_process: int = 1, *, own_machines: bool = False
     ) -> None:
-        self._flags = list(flags)
+        self._flags = ["--own-machines"] if own_machines else []
         self.size = size
         self.per_process = per_process
         self.directory = directory

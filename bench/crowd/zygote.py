@@ -1,6 +1,6 @@
 """A process that loads the daemon and forks a real one for each line that it reads.
 
-    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY [--own-machines] [--long-leases] < commands
+    python -m bench.crowd.zygote BOARD NETWORK DIRECTORY [--own-machines] < commands
 
 A thousand daemons then share one copy of the code. Each line lists the numbers of the daemons for
 one process. Each daemon's configuration is in the directory of that name beside DIRECTORY.
@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from gd2raft.store.interface import Store
 
 PR_SET_PDEATHSIG = 1
-LONG_LEASE_S = 60.0
-"""For commits that a thousand daemons on two cores cannot all apply within the usual lease."""
 WARM_HOSTS = ("255.1", "255.2")
 """Addresses in NETWORK for the warm-up before the first fork."""
 
@@ -49,10 +47,6 @@ def main(arguments: list[str]) -> None:
     first, last = (f"{arguments[1]}.{host}" for host in WARM_HOSTS)
     warm.live_once(directory, (first, last))
     shutil.rmtree(directory)
-    if "--long-leases" in arguments:
-        from gd2raft.core.pool import liveness
-
-        liveness.LEASE_S = LONG_LEASE_S
     machines = OwnMachines() if "--own-machines" in arguments else None
     immortal.make_all_immortal()
     holes.settle()

@@ -64,8 +64,7 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    flags = ["--own-machines", *["--long-leases"] * options.unstarted]
-    crowd = Crowd(options.peers, directory / "p", flags=flags)
+    crowd = Crowd(options.peers, directory / "p", own_machines=True)
     return Wide(stack.enter_context(crowd), options, stack)
 
 

@@ -73,9 +73,6 @@ def write_unstarted(found: dict[str, Any]) -> None:
         [
             f"The pool has {found['peers']} real daemons. The replica 3 volume has one brick on a "
             "peer, and is never started. The peers have no hook scripts.",
-            "**A peer counts as offline after 60 s here, and not after the usual 5 s.** All daemons "
-            "apply the volume's commit on the same two cores, so many are silent for longer than "
-            "5 s, and the creation then fails.",
             disturbances(found),
         ],
         report.markdown([["command", "s"], *table]),
