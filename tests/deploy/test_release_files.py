@@ -29,8 +29,12 @@ import checksums  # noqa: E402
 import documents  # noqa: E402
 
 INSTALLED = set(documents.files())
-LOCKED = dict(re.findall(r"^([\w.-]+)==(\S+)", bundle.bundled_requirements(), re.M))
 DEADLINE_S = 280.0
+
+
+def locked() -> dict[str, str]:
+    """Return the bundled versions. This needs packages that the first tier does not install."""
+    return dict(re.findall(r"^([\w.-]+)==(\S+)", bundle.bundled_requirements(), re.M))
 
 
 def run(*words: str | Path, cwd: Path = ROOT, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -102,7 +106,7 @@ def test_the_signed_checksums_cover_the_packages_and_the_list_of_libraries(
     listing, listed = checksums.write(tmp_path, wheels, keyring)
     assert listed == package.name
     libraries = json.loads((tmp_path / listing).read_text())["components"]
-    assert {each["name"]: each["version"] for each in libraries} == LOCKED
+    assert {each["name"]: each["version"] for each in libraries} == locked()
     assert run(*verify, cwd=tmp_path).returncode == 0
     assert run("sha256sum", "--check", checksums.SUMS, cwd=tmp_path).returncode == 0
     package.write_text("changed")
@@ -149,11 +153,11 @@ def audit(url: str) -> subprocess.CompletedProcess[str]:
 @pytest.mark.system
 def test_the_audit_tells_clean_and_vulnerable_and_unchecked_apart(database: str) -> None:
     clean = audit(f"{database}/clean")
-    assert clean.returncode == 0 and f"affect 0 of {len(LOCKED)}" in clean.stdout, clean.stderr
-    assert Database.asked == LOCKED
+    assert clean.returncode == 0 and f"affect 0 of {len(locked())}" in clean.stdout, clean.stderr
+    assert Database.asked == locked()
     found = audit(f"{database}/vulnerable")
     assert found.returncode == 1
-    assert f"jinja2 {LOCKED['jinja2']}: TEST-1, fixed in 99.0" in found.stdout
+    assert f"jinja2 {locked()['jinja2']}: TEST-1, fixed in 99.0" in found.stdout
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         refusing = f"http://127.0.0.1:{closed.getsockname()[1]}/"
