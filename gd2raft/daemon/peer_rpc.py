@@ -13,7 +13,7 @@ import structlog
 
 from gd2raft.core.kv import Expect
 from gd2raft.daemon.monitoring.machine import Machine
-from gd2raft.log_shipping.feed import BATCH_BYTES, message_of
+from gd2raft.log_shipping.feed import fetchable, message_of
 from gd2raft.log_shipping.follower import UNKNOWN_WAIT_S
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.rpc import methods
@@ -76,7 +76,7 @@ class PeerRpc:
         store = self._pool.member.log
         if request.term and store.contradicts(position):
             return message_of([])
-        return message_of(store.entries_after(request.index, BATCH_BYTES) or [])
+        return message_of(fetchable(store, request.index))
 
     def on_forward(self, connection: Connection, request: methods.Forwarded) -> Deferred:
         later = Deferred()

@@ -1,7 +1,7 @@
 """Fetches log entries directly from the leader when a local caller is waiting for them.
 
 The feed also delivers these entries, but it can be slow. It batches entries under load, and it
-passes through other peers, which may be busy.
+passes through other peers, which may be busy. Large entries arrive only through the feed.
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import cached_property
+from itertools import takewhile
 from typing import Protocol
 
 import msgspec
@@ -52,7 +53,11 @@ up to date.
 PARTS = 20
 """Maximum number of groups of followers, which are served in turn during the batching interval."""
 HOLD_S, HELD_BYTES = 1.0, 64 * 1024
-"""How long entries wait for the end of a transaction, and how many bytes of them a step carries."""
+"""How long entries wait for the end of a transaction, and how many bytes of them a step carries.
+
+A larger entry travels only down the tree, and at once. The leader could not send it to each of a
+thousand peers in time.
+"""
 CATCH_UP_PAUSE_S = 0.02
 RUN_LEAST = 8
 """Minimum number of entries that are sent as a run.
@@ -250,7 +255,7 @@ class Feed(Worker):
         if not entries or not any(s.live for s in self._subscribers.values()):
             return
         self._gathered += entries
-        if unfinished and not awaited:
+        if unfinished and not awaited and not any(map(_is_large, entries)):
             if self._timer is None:
                 self._held = True
                 self._timer = asyncio.get_running_loop().call_later(HOLD_S, self._publish_gathered)
@@ -531,6 +536,16 @@ class Encoded:
     @cached_property
     def _one_by_one(self) -> Notice:
         return encode_notify(methods.FOLLOW_FRAMES, message_of(self._entries))
+
+
+def fetchable(source: Source, index: int) -> list[Entry]:
+    """Return the entries after `index` that a peer may fetch without waiting for its feed."""
+    entries = source.entries_after(index, BATCH_BYTES) or []
+    return list(takewhile(lambda entry: not _is_large(entry), entries))
+
+
+def _is_large(entry: Entry) -> bool:
+    return len(entry.command) > HELD_BYTES
 
 
 def message_of(entries: Sequence[Entry]) -> methods.Frames:

@@ -26,6 +26,7 @@ from gd2raft.log_shipping.feed import (
     STATE_AT_REST_S,
     Feed,
     Rate,
+    fetchable,
     state_message,
 )
 from gd2raft.log_shipping.follower import lease_message
@@ -352,13 +353,21 @@ async def test_a_long_transaction_does_not_hold_back_entries_until_its_end(
 
 
 @with_feed
-async def test_a_step_carries_only_a_few_entries(
+async def test_an_entry_that_is_too_large_for_a_step_is_sent_at_once(
     feed: Feed, source: Source, online: set[str]
 ) -> None:
-    await live(feed, "a")
+    [line] = await live(feed, "a")
     source.entries.append(Entry(b"\x01" + bytes(HELD_BYTES), 1, 1))
     feed.publish(source.entries[-1:], unfinished=True)
-    assert not feed.held_back()
+    assert line.entries == [[1]] and not feed.held_back()
+
+
+def test_a_peer_cannot_fetch_a_large_entry_past_its_feed() -> None:
+    source = Source()
+    source.add()
+    source.entries.append(Entry(b"\x01" + bytes(HELD_BYTES), 2, 1))
+    source.add()
+    assert [[e.index for e in fetchable(source, index)] for index in range(3)] == [[1], [], [3]]
 
 
 @with_feed
