@@ -41,7 +41,7 @@ from gd2raft.transaction.results import unavailable
 
 LOOK_EVERY_S = 0.5
 UNSEEN_S = 1.0
-"""The driver stops waiting for a step when its peer has been offline for this long."""
+"""The driver stops waiting for steps when all of their peers have been offline for this long."""
 PRUNED_AT_ONCE_MAX = 1000
 COMMIT_TIMEOUT_S = 10.0
 UNKNOWN_STEP_TIMEOUT_S = 60.0
@@ -162,14 +162,20 @@ class Driver:
         return commit
 
     async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
-        """Run the steps in parallel. Return None if the transaction's record changes meanwhile."""
+        """Run the steps in parallel. Return None if the transaction's record changes meanwhile.
+
+        The wait ends once only offline peers are left, so a dead or hung peer holds locks only
+        until it is noticed. Ending one step's wait earlier would gain nothing, and would fail the
+        command for a peer that is merely late with its lease.
+        """
         tasks = [asyncio.create_task(self._run_one(machine, step, run)) for step in run.steps]
+        running, seen = dict(zip(tasks, run.steps, strict=True)), time.monotonic()
         finished = asyncio.gather(*tasks, return_exceptions=True)
         key = model.TRANSACTIONS + machine.record.id
         watch = self._store.watch(key)
         moving: asyncio.Future[Any] = asyncio.ensure_future(watch.__anext__())
         try:
-            while not all(task.done() for task in tasks):
+            while running and time.monotonic() - seen < UNSEEN_S:
                 await asyncio.wait(
                     [moving, finished], timeout=LOOK_EVERY_S, return_when=asyncio.FIRST_COMPLETED
                 )
@@ -181,7 +187,12 @@ class Driver:
                     # checked.
                     moving.exception()
                     moving = asyncio.ensure_future(asyncio.sleep(LOOK_EVERY_S))
-            return tuple([await task for task in tasks])
+                if not self._membership.online().isdisjoint(s.peer_id for s in running.values()):
+                    seen = time.monotonic()
+                running = {task: step for task, step in running.items() if not task.done()}
+            return tuple(
+                _down(running[task]) if task in running else task.result() for task in tasks
+            )
         finally:
             watch.close()
             await cancel_tasks(moving, *tasks)
@@ -200,29 +211,18 @@ class Driver:
         )
         if run.undo and self._store.get(model.peer_key(step.peer_id)) is None:
             return StepOutcome()  # The peer has left the pool, so there is nothing to undo.
-        return await self._run_while_online(step, call)
-
-    async def _run_while_online(self, step: Step, call: StepCall) -> StepOutcome:
-        """Run a step, and give up as soon as its peer is found to be offline.
-
-        A dead or hung peer therefore holds locks only until it is noticed. An optional step is not
-        sent to an offline peer. A required step is sent anyway, because a new leader may not have
-        seen the peer yet.
-        """
-        down = StepProblem(
-            peer_id=step.peer_id, step=step.kind, error="the peer is down", unreachable=True
-        )
+        # A required step is sent to an offline peer, because a new leader may not have seen it yet.
         if not step.must and step.peer_id not in self._membership.online():
-            return StepOutcome(problem=msgspec.structs.replace(down, begun=call.undo))
-        task = asyncio.ensure_future(self._run_step(step.peer_id, call))
-        seen = time.monotonic()
-        try:
-            while time.monotonic() - seen < UNSEEN_S:
-                await asyncio.wait([task], timeout=LOOK_EVERY_S)
-                if task.done():
-                    return task.result()
-                if step.peer_id in self._membership.online():
-                    seen = time.monotonic()
-            return StepOutcome(problem=down)
-        finally:
-            task.cancel()
+            return _down(step, begun=run.undo)
+        return await self._run_step(step.peer_id, call)
+
+
+def _down(step: Step, *, begun: bool = True) -> StepOutcome:
+    problem = StepProblem(
+        peer_id=step.peer_id,
+        step=step.kind,
+        error="the peer is down",
+        unreachable=True,
+        begun=begun,
+    )
+    return StepOutcome(problem=problem)

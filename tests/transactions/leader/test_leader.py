@@ -564,6 +564,20 @@ async def test_a_peer_that_hangs_before_the_commit_fails_the_command_and_release
 
 
 @scenario
+async def test_a_peer_may_be_offline_for_as_long_as_the_command_waits_for_another_one(
+    pool: EnginePool,
+) -> None:
+    gate = Gate(pool, "brick.prepare")
+    caller = asyncio.create_task(pool.run("volume-create", **CREATE))
+    await until(lambda: gate.waiting == 2)
+    pool.records.online.discard(peer_id(2))
+    await asyncio.sleep(3 * driver.UNSEEN_S)
+    gate.open()
+    await caller
+    assert volume_there(pool)
+
+
+@scenario
 async def test_a_peer_that_a_new_leader_has_not_seen_yet_still_gets_its_steps(
     pool: EnginePool,
 ) -> None:
