@@ -150,6 +150,13 @@ def test_a_link_file_that_clients_bypass_does_not_mean_that_a_file_is_lost() -> 
     assert moved([EMPTIED.but(data=DATA)] * 3, [None] * 3, bypassed=True).is_open
 
 
+@pytest.mark.parametrize("bypassed", [True, False])
+def test_an_automatic_repair_finishes_the_removal_of_an_unused_link_file(bypassed: bool) -> None:
+    actions = moved([EMPTIED, None, None], [OLD] * 3, bypassed=bypassed).actions
+    assert [(action.remedy, action.bad) for action in actions] == [("remove", (0,))]
+    assert plan.Wish(crashed=frozenset({1, 4})).permits(actions) == bypassed
+
+
 @pytest.mark.parametrize("crashed_copy", [ARRIVED, ARRIVED.but(mode=LINK_FILE)])
 def test_the_source_of_a_move_that_was_cut_off_at_its_end_is_set_aside(crashed_copy: Copy) -> None:
     actions = moved([FLAGGED] * 3, [crashed_copy, ARRIVED, ARRIVED], visible="same").actions

@@ -10,7 +10,7 @@ import msgspec
 from gd2raft.core.copies import crashes, marks
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
-from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
+from gd2raft.core.copies.verdicts import CHOSEN, DISUSED, Remedy, Verdict, verdict
 
 LINKS: dict[str, tuple[str, Remedy]] = {
     "no-handle": ("its link in .glusterfs is missing or wrong", "link"),
@@ -58,6 +58,8 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         return Naming(files[0], "the marks of its directory say that the others have missed it")
     if len(files) == 1 and not around.is_shard and crashes.has_returned(found, files[0]):
         return Naming(None, crashes.UNDONE)
+    if all(file.is_disused for file in files):
+        return Naming(None, DISUSED)
     if all(file.is_disused or (around.has_file and file.is_pointer) for file in files):
         return Naming(None, "the link file holds no data")
     if len(files) == 1 and files[0].is_directory and around.has_directory:

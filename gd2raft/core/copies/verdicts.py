@@ -40,6 +40,7 @@ Loss = Literal["", "remnant", "name", "version", "file"]
 """What leaves the volume and exists nowhere else. No client can reach a remnant."""
 
 CHOSEN = "you chose it"
+DISUSED = "the link file holds no data, and no client uses it"
 
 
 class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
