@@ -216,6 +216,15 @@ def test_a_plan_does_not_cover_what_has_changed_since() -> None:
     assert not covers(chosen, judged(REPLICA, [BAD, None, None], 1).actions)
 
 
+def test_the_plan_of_a_quick_check_covers_a_choice_although_it_has_no_digests() -> None:
+    found = in_set(REPLICA, [GOOD, None, None])
+    unread = replace(found.looks[0], entry=replace(found.looks[0].entry, digest=""))
+    quick = replace(found, looks={**found.looks, 0: unread})
+    shown = judge(evidence(quick), Choice(frozenset({1}))).actions
+    assert [action.loss for action in shown] == ["file"]
+    assert covers(shown, judged(REPLICA, [GOOD, None, None], 1).actions)
+
+
 def test_the_shard_of_a_deleted_file_is_removed_even_if_it_waits_for_self_heal() -> None:
     bricks = [c.but(version=n, indexed=True) for n, c in enumerate(sound(EC21))]
     found = evidence(in_set(EC21, bricks), ownerless=True)

@@ -31,7 +31,7 @@ def covers(planned: Collection[Verdict], actions: Iterable[Verdict]) -> bool:
 
 
 def _includes(shown: Verdict, action: Verdict) -> bool:
-    if action.loss and (action.loss, action.basis) != (shown.loss, shown.basis):
+    if action.loss and not (action.loss == shown.loss and action.basis.startswith(shown.basis)):
         return False
     if shown.doubt != action.doubt and action.doubt and not shown.chosen:
         return False

@@ -36,7 +36,7 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
         return
     loss, risk, basis = _loss(found, file, proposed)
     if loss:
-        proposed = replace(proposed, loss=loss, basis=_digest(basis))
+        proposed = replace(proposed, loss=loss, basis=_digest(basis) + _read(found, proposed))
     if risk and not proposed.chosen and _repeats_a_deletion(found, proposed):
         proposed, risk = replace(proposed, proof=crashes.UNDONE), ""
     if refusal := _refusal(found, file, proposed) or ("" if proposed.chosen else risk):
@@ -181,7 +181,14 @@ def _in_place(found: SetEvidence, file: File, action: Verdict) -> Iterator[Verdi
 def _state(look: Look) -> tuple[object, ...]:
     if look.entry is None or look.entry.is_directory:
         return (look.inode,)
-    return look.inode, look.entry.size, look.modified, look.entry.digest
+    return look.inode, look.entry.size, look.modified
+
+
+def _read(found: SetEvidence, action: Verdict) -> str:
+    """Identify the contents of small copies. A repair reads them, but a quick check does not."""
+    entries = (found.looks[at].entry for at in action.bad)
+    digests = [entry.digest for entry in entries if entry and entry.digest]
+    return _digest(digests) if digests else ""
 
 
 def _digest(basis: object) -> str:

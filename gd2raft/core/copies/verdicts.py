@@ -48,7 +48,8 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
 
     doubt: What the proof lacks, whether or not that prevents the repair.
     chosen: Whether the action rests on a choice instead of a proof.
-    basis: Identifies what is given up, so that a choice never applies to anything newer.
+    basis: Identifies what is given up, so that a choice never applies to anything newer. A
+        deeper look only appends to it.
     target: See `paths`.
     """
 
