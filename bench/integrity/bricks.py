@@ -21,6 +21,8 @@ SHARDS = ".shard"
 INTERNAL = (".glusterfs", f"{SHARDS}/.remove_me", *HIDDEN)
 LINK_FILE = stat.S_IFREG | stat.S_ISVTX
 """The mode of an empty file with which the distribute layer points to another set."""
+MOVING = stat.S_ISGID | stat.S_ISVTX
+"""The bits with which a migration flags its source."""
 
 
 class Copy(NamedTuple):
@@ -85,6 +87,24 @@ def doubled_names(kind: VolumeType, bricks: Sequence[Brick]) -> set[str]:
     """Return the names that stand for different files in different sets."""
     files = {(path, copy.gfid) for b in bricks[:: kind.width] for path, copy in b.copies.items()}
     return {path for path, count in Counter(path for path, _ in files).items() if count > 1}
+
+
+def changed_after_move(kind: VolumeType, bricks: Sequence[Brick]) -> dict[str, str]:
+    """Return the files that differ from a flagged source in another set, each with its brick."""
+    firsts = bricks[:: kind.width]
+
+    def state(copy: Copy) -> Entry:
+        return copy.entry._replace(inode=0, mode=copy.entry.mode & ~MOVING, mtime_s=None)
+
+    return {
+        path: brick.name
+        for old in firsts
+        for path, source in old.copies.items()
+        if stat.S_ISREG(source.entry.mode) and source.entry.mode & MOVING == MOVING
+        for brick in firsts
+        if (target := brick.copies.get(path)) and target.entry.mode & MOVING != MOVING
+        if target.gfid == source.gfid and state(target) != state(source)
+    }
 
 
 def without_agreed_times(kind: VolumeType, bricks: Sequence[Brick]) -> list[str]:

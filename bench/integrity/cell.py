@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from bench.integrity import bricks, limits
+from bench.integrity import bricks, disks, limits
 from bench.integrity.pool import POLL_S, Finding, Pool
 from bench.integrity.tree import Tree
 from bench.integrity.volume_types import VolumeType
@@ -160,7 +160,8 @@ class Cell:
             first_seen.setdefault(frozenset(found), now)
             since = max(first_seen.values())  # A count of files can pass the same value twice.
             if now > min(began + SETTLE_S, since + STANDSTILL_S):
-                if now < began + SETTLE_S and self._set_times_again(volume, pool):
+                remedies = self._set_times_again, self._keep_moved_copies
+                if now < began + SETTLE_S and any(remedy(volume, pool) for remedy in remedies):
                     first_seen.clear()
                     continue
                 summary = "; ".join(f"{finding.code}: {finding.what}" for finding in found)
@@ -179,6 +180,17 @@ class Cell:
                 pool.client.run(["touch", "-h", "-r", file, file])
             pool.clients.unmount(mount)
         return bool(paths)
+
+    def _keep_moved_copies(self, volume: str, pool: Pool) -> bool:
+        """Follow the manual for a file that exists twice after an interrupted move."""
+        if limits.CUT_OFF_MOVE not in self.limits:
+            return False
+        targets = bricks.changed_after_move(self.kind, pool.read_bricks(volume))
+        for path, brick in targets.items():
+            self.limits_met[limits.CUT_OFF_MOVE.reason] = f"{path!r} existed twice"
+            source = brick.replace(":", f":{disks.BRICKS}", 1)
+            self.attempt("volume", "repair", volume, f"/{path}", "--source", source, "--wait")
+        return bool(targets)
 
     def judge_mount(
         self,

@@ -37,6 +37,11 @@ WRITE_HOLE = Limit(
     "a power cut of all peers can damage a dispersed file that is being written",
     lambda fault: fault.endswith(TORN),
 )
+CUT_OFF_MOVE = Limit(
+    "a file that changes after a power cut has interrupted its move can exist twice until a repair",
+    lambda fault: False,
+)
+"""It excuses no difference. Health must report the file, and all data must be right afterwards."""
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
 )
@@ -45,6 +50,7 @@ REASONS = (
     REBALANCE,
     REPEATED_APPEND.reason,
     WRITE_HOLE.reason,
+    CUT_OFF_MOVE.reason,
     SURPLUS_LINK,
 )
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import uuid
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -11,7 +13,7 @@ from unittest.mock import Mock
 import pytest
 
 from bench.common import report
-from bench.integrity import disks, limits, run
+from bench.integrity import bricks, disks, limits, run
 from bench.integrity.cell import Cell, Rendezvous, WrongBytes
 from bench.integrity.pool import pools
 from bench.integrity.results import Result, Run, write_docs
@@ -59,6 +61,36 @@ def test_one_wrong_byte_in_a_replica_a_fragment_or_a_shard_fails_the_cell(tmp_pa
                 os.pwrite(file.fileno(), bytes([byte[0] ^ 1]), 100)
             with pytest.raises(WrongBytes, match=r"'mixed/large' has \d+ wrong bytes"):
                 cell.judge()
+
+
+@pytest.mark.real
+def test_only_a_changed_file_with_a_flagged_source_gets_the_manuals_repair(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("bench.integrity.cell.STANDSTILL_S", 2.0)
+    with pools(tmp_path, [1], disks.XFS) as (pool,):
+        cell = Cell(TYPES["distribute"], [pool], Rendezvous(1), victim=0)
+        cell.set_up("1", sets=2)
+        cell.limits.append(limits.CUT_OFF_MOVE)
+        roots = [pool.hosts[0].path(pool.locate(b)[1]) for b in pool.bricks_of("distribute")]
+        name = "mixed/untouched"
+        target = next(root for root in roots if (root / name).exists())
+        other = next(root for root in roots if root != target)
+        source = other / name
+        subprocess.run(["cp", "--archive", target / name, source], check=True)
+        gfid = str(uuid.UUID(bytes=os.getxattr(source, "trusted.gfid")))
+        (handles := other / ".glusterfs" / gfid[:2] / gfid[2:4]).mkdir(parents=True, exist_ok=True)
+        os.link(source, handles / gfid)
+        link_to = f"distribute-client-{roots.index(target)}\0"
+        os.setxattr(source, "trusted.glusterfs.dht.linkto", link_to.encode())
+        for unproven in 0o701, source.stat().st_mode | bricks.MOVING:
+            source.chmod(unproven)
+            assert not bricks.changed_after_move(cell.kind, pool.read_bricks("distribute"))
+
+        source.chmod(0o701 | bricks.MOVING)
+        pool.gd2("volume", "check", "distribute", "--wait", check=False)
+        cell.judge()
+        assert list(cell.limits_met) == [limits.CUT_OFF_MOVE.reason] and not source.exists()
 
 
 @pytest.mark.fast

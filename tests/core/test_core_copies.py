@@ -23,6 +23,7 @@ from copies_kit import (
     outcome,
     sound,
 )
+from msgspec.structs import replace
 
 from gd2raft.brick import tree
 from gd2raft.core.copies import distribution, plan
