@@ -162,6 +162,28 @@ class Driver:
         return commit
 
     async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
+        """Run the steps, and send those again that never reached a peer which is online.
+
+        Such a peer was only too busy to accept the connection in time.
+        """
+        if (outcomes := await self._run_once(machine, run)) is None:
+            return None
+        online = self._membership.online()
+        unsent = [
+            number
+            for number, outcome in enumerate(outcomes)
+            if outcome.problem and not outcome.problem.begun and outcome.problem.peer_id in online
+        ]
+        if not unsent:
+            return outcomes
+        rest = msgspec.structs.replace(run, steps=tuple(run.steps[number] for number in unsent))
+        if (again := await self._run_once(machine, rest)) is None:
+            return None
+        return tuple((dict(enumerate(outcomes)) | dict(zip(unsent, again, strict=True))).values())
+
+    async def _run_once(
+        self, machine: TransactionMachine, run: Run
+    ) -> tuple[StepOutcome, ...] | None:
         """Run the steps in parallel. Return None if the transaction's record changes meanwhile.
 
         The wait ends once only offline peers are left, so a dead or hung peer holds locks only

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 from leader_kit import CREATE, DO, FOLLOW, EnginePool, Gate, Knobs, Nothing, scenario, volume_there
-from pool_kit import broken, check_invariants, peer_id
+from pool_kit import broken, check_invariants, peer_id, unreachable
 from waiting import until
 
 from gd2raft.core import model
@@ -22,10 +22,11 @@ from gd2raft.core.plan import (
     Plan,
     Refused,
     Route,
+    Step,
     Unavailable,
     View,
 )
-from gd2raft.core.transactions.phases import Remembered
+from gd2raft.core.transactions.phases import Remembered, StepProblem
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction import driver, initiator, leader
 from gd2raft.transaction.messages import StepCall
@@ -575,6 +576,25 @@ async def test_a_peer_may_be_offline_for_as_long_as_the_command_waits_for_anothe
     gate.open()
     await caller
     assert volume_there(pool)
+
+
+@scenario
+async def test_a_step_that_never_reached_an_online_peer_is_sent_once_more(pool: EnginePool) -> None:
+    missed = [peer_id(2)]
+
+    def too_busy(step: Step, undo: bool) -> StepProblem | None:
+        if step.peer_id not in missed:
+            return None
+        missed.remove(step.peer_id)
+        return msgspec.structs.replace(unreachable(step), begun=False)
+
+    pool.fails = too_busy
+    await pool.run("volume-create", **CREATE)
+    assert volume_there(pool) and not missed
+
+    missed += [peer_id(2)] * 2
+    with pytest.raises(Failed):
+        await pool.run("volume-create", name="w", bricks=["node1:/b/2", "node2:/b/2"])
 
 
 @scenario
