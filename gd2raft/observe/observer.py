@@ -103,9 +103,15 @@ class Observer:
             self._pool.on_results(changes or ())
 
 
+class _Stated(model.Record, frozen=True, kw_only=True):
+    """A volume's record without its bricks, of which there may be a thousand."""
+
+    state: model.VolumeState
+
+
 def _may_affect_processes(change: Change) -> bool:
     """Return whether the change deletes a volume, or concerns one that has ever been started."""
     return change.key.startswith(model.VOLUMES) and (
         change.value is None
-        or model.load(change.key, change.value, model.Volume).state is not model.VolumeState.CREATED
+        or model.load(change.key, change.value, _Stated).state is not model.VolumeState.CREATED
     )
