@@ -64,7 +64,7 @@ def why_not(size: int) -> str | None:
 
 
 def wide(stack: contextlib.ExitStack, options: argparse.Namespace, directory: Path) -> Wide:
-    crowd = Crowd(options.peers, directory / "p", own_machines=True)
+    crowd = Crowd(options.peers, directory / "p", own_machines=not options.unstarted)
     return Wide(stack.enter_context(crowd), options, stack)
 
 
@@ -99,6 +99,7 @@ class Wide(Experiments):
         if self.options.unstarted:  # A thousand copies of Debian's hook scripts would not fit.
             for number in range(self.size):
                 shutil.rmtree(self.crowd.place(number) / "hooks", ignore_errors=True)
+                (self.crowd.place(number) / DISK).mkdir()
         super().start()
 
     def _schedule(self) -> None:
