@@ -291,6 +291,9 @@ class DesiredProcesses:
         daemon would stay connected to the old brick. A digest of the bricks makes the supervisor
         detach the volume and attach it again instead. That is also needed when a brick was emptied,
         which raises `epochs`, because the daemon creates its own directory on a brick only once.
+
+        A dispersed volume is never detached. GlusterFS 10 and 11 then cut the heal of a directory
+        short and record it as complete, so its files are never rebuilt. They can also hang.
         """
         node = f"*replicate*.node-uuid={self._membership.peer_id}"
         numbers = healed_on(stored, self._membership.peer_id)
@@ -304,8 +307,8 @@ class DesiredProcesses:
         if stored.rekeys:
             places += f"rekeys {stored.rekeys}"
         epochs = sum(b.epoch for number in numbers for b in stored.subvols[number].bricks)
-        # Only replicas need it, and detaching a dispersed volume that is healing can hang the daemon.
-        if epochs and volume.subvols[0].type == model.SubvolumeType.REPLICATE.value:
+        is_replicated = volume.subvols[0].type == model.SubvolumeType.REPLICATE.value
+        if epochs and is_replicated:  # Only replicas need it.
             places += f"epochs {epochs}"
         digest = hashlib.sha256(places.encode()).hexdigest()[:16]
         return ServiceSpec(
@@ -316,7 +319,7 @@ class DesiredProcesses:
             log_file="glustershd.log",
             client_pid=-6,
             xlator_options=(node,),
-            sharing=Sharing(group="self-heal", generation=digest),
+            sharing=Sharing(group="self-heal", generation=digest, detachable=is_replicated),
         )
 
 

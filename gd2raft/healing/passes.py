@@ -43,9 +43,8 @@ async def hurry(
 async def start_here(context: FeatureContext, volume: model.Volume, number: int) -> bool:
     """Start a pass on this peer, and return whether its self-heal daemon has answered.
 
-    A daemon that hangs is killed, so that it is restarted. It can deadlock if it drops the graph of
-    a dispersed volume that it is healing (observed with 10.3). It then heals no volume, and keeps
-    its locks.
+    A daemon that hangs is killed, so that it is restarted. Otherwise it would heal no volume, and
+    keep its locks.
     """
     if known_damage.doubts_fragments(context.view(), volume):
         return False

@@ -67,7 +67,15 @@ class Member:
         self.exit_code: int | None = None
         self.detached = False
         """Whether the member ended while the process kept running."""
+        self.displaced = False
+        """Whether the process was stopped for the sake of another member."""
+        self.detachable = bool(self.line.brick_name)
+        """A service counts as detachable only once its launch has said so."""
         self.fit = self.leaving = False
+
+    def follow(self, launch: Launch | None) -> None:
+        if launch is not None and launch.sharing is not None:
+            self.detachable = launch.sharing.detachable
 
     @property
     def note(self) -> Note:
@@ -156,6 +164,8 @@ class SharedProcess:
     def keeps(self, member: Member, launch: Launch | None) -> bool:
         """Return whether the member can stay although `launch` is now wanted for it."""
         member.fit = launch is not None and self._keeps(member, launch)
+        if member.fit:
+            member.follow(launch)
         return member.fit
 
     def _keeps(self, member: Member, launch: Launch) -> bool:
@@ -237,6 +247,7 @@ class SharedProcess:
     def add(self, key: str, note: Note) -> Member:
         self.notes.members[key] = note
         member = self.members[key] = Member(self, key)
+        member.follow(self._wanted.get(key))
         self._write_pid_file(note)
         self._save()
         return member
@@ -244,12 +255,14 @@ class SharedProcess:
     # Detaching
 
     async def remove(self, member: Member) -> None:
-        """Detach the member, or stop the process if no other member is staying."""
+        """Detach the member. Stop the process instead if it must, or if no other member stays."""
         member.leaving = True
         async with self._requesting:
             if member.ended:
                 return
-            if not self._staying():
+            if not (member.detachable and self._staying()):
+                for other in self._staying():
+                    other.displaced = True
                 self._close()
                 await self._resources.stop(member.key, self.handle, ask_first=False)
                 return

@@ -26,6 +26,8 @@ class Sharing(msgspec.Struct, frozen=True, kw_only=True):
     """
     generation: str = ""
     """A member is detached and attached again when this value changes."""
+    detachable: bool = True
+    """If False, the member leaves only with the process, and the other members move to a new one."""
     members_max: int = 0
     """The most members of one process, or 0 for any number. With 1, nothing new is shared."""
 

@@ -465,6 +465,8 @@ class Supervisor:
             self.finished = True
         elif self._isolated:
             self._restarts += 1
+        elif isinstance(handle, Member) and handle.displaced:
+            pass  # It starts again at once.
         elif self._was_stopped(handle):
             self._stay_down(handle)
         elif not self._stopping:

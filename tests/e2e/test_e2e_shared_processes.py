@@ -82,6 +82,26 @@ def test_one_self_heal_daemon_serves_all_volumes(make_pool: MakePool) -> None:
     until(lambda: not healers(peer), "the self-heal daemon exits with its last volume")
 
 
+def test_a_dispersed_volume_leaves_the_self_heal_daemon_only_with_the_process(
+    make_pool: MakePool,
+) -> None:
+    """A detach would make GlusterFS record an unfinished heal of a directory as complete."""
+    peer = make_pool(1).start().form()[0]
+    replicate(peer, "a")
+    bricks = [peer.brick(f"d-{number}") for number in range(3)]
+    peer.gd2_done("volume", "create", "d", "disperse", "3", *bricks, "force")
+    peer.gd2_done("volume", "start", "d")
+    for command in ("replace-brick", "d", bricks[0], peer.brick("d-new"), "commit"), ("stop", "d"):
+        until(lambda: len(healer_connections(peer, "d")) == 3, "d has a healer")
+        pid = is_healed_by(peer, "a")
+        peer.gd2_done("volume", *command, "force")
+        until(lambda pid=pid: pid not in healers(peer), "the self-heal daemon has exited")
+    is_healed_by(peer, "a")
+    logs = [log.read_text() for log in peer.directory.rglob("glustershd.log")]
+    assert logs and not any("detaching child" in log for log in logs)
+    assert not any("process failed" in log.read_text() for log in peer.directory.rglob("*.log"))
+
+
 def test_an_upgrade_replaces_the_self_heal_daemons_of_each_volume(
     make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
