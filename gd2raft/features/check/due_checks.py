@@ -26,12 +26,16 @@ listed problems. A new check would invalidate the plan that the administrator is
 
 
 def disturbed(view: model.View) -> Iterator[tuple[str, Cause]]:
-    """Yield the volumes whose files are moving, or are being changed without one of the bricks."""
+    """Yield the volumes whose files are moving, or are being changed without one of the bricks.
+
+    Any heal of a dispersed volume counts too. A client that drops its graph while it heals a
+    directory records that directory as complete.
+    """
     for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
         if (volume := view.volume(job.volume)) and jobs.under_way(view, volume):
             yield volume.name, "rebalance"
     for volume in health_checks.healing_volumes(view):
-        if conditions.lost_bricks(view, volume.bricks()):
+        if volume.kind == "disperse" or conditions.lost_bricks(view, volume.bricks()):
             yield volume.name, "outage"
 
 
