@@ -24,7 +24,7 @@ from gd2raft.core.plan import (
 )
 from gd2raft.core.transactions import command_events
 from gd2raft.core.transactions.endings import describe
-from gd2raft.core.transactions.phases import RESULTS_KEPT, StepOutcome, StepProblem
+from gd2raft.core.transactions.phases import BEHIND, RESULTS_KEPT, StepOutcome, StepProblem
 from gd2raft.core.transactions.transaction import (
     Finish,
     Instruction,
@@ -162,9 +162,9 @@ class Driver:
         return commit
 
     async def _run(self, machine: TransactionMachine, run: Run) -> tuple[StepOutcome, ...] | None:
-        """Run the steps, and send those again that never reached a peer which is online.
+        """Run the steps, and send those again that never began on a peer which is online.
 
-        Such a peer was only too busy to accept the connection in time.
+        Such a peer was only too busy to accept the connection, or to apply the commit in time.
         """
         if (outcomes := await self._run_once(machine, run)) is None:
             return None
@@ -172,7 +172,8 @@ class Driver:
         unsent = [
             number
             for number, outcome in enumerate(outcomes)
-            if outcome.problem and not outcome.problem.begun and outcome.problem.peer_id in online
+            if (problem := outcome.problem) and problem.peer_id in online
+            if not problem.begun or problem.kind == BEHIND
         ]
         if not unsent:
             return outcomes

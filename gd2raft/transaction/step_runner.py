@@ -12,7 +12,7 @@ import structlog
 
 from gd2raft.core import model
 from gd2raft.core.plan import StepKind
-from gd2raft.core.transactions.phases import StepOutcome, StepProblem, fence
+from gd2raft.core.transactions.phases import BEHIND, StepOutcome, StepProblem, fence
 from gd2raft.membership import Membership
 from gd2raft.tasks import cancel_tasks
 from gd2raft.transaction.messages import StepCall
@@ -122,6 +122,7 @@ class StepRunner:
                 f"this peer's state is too old for the command: it has revision {store.revision} "
                 f"of the configuration, but {call.revision} is needed{why}; try again, and run "
                 "`gd2 health` if the problem persists",
+                kind="" if why else BEHIND,
             )
         if (refusal := self._fenced_off(call)) is not None:
             return self._problem(call, refusal)
@@ -169,9 +170,9 @@ class StepRunner:
             undo=call.undo,
         )
 
-    def _not_now(self, call: StepCall, error: str) -> StepOutcome:
+    def _not_now(self, call: StepCall, error: str, kind: str = "") -> StepOutcome:
         """Decline a step. A declined undo is left to this peer, as if the peer were offline."""
-        return self._problem(call, error, unreachable=call.undo)
+        return self._problem(call, error, unreachable=call.undo, kind=kind)
 
     def _problem(self, call: StepCall, error: str, **more: Any) -> StepOutcome:
         """Return a failed outcome. `more` holds additional fields of the StepProblem."""

@@ -213,6 +213,10 @@ def touched(steps: Iterable[tuple[str, Mapping[str, Any]]]) -> tuple[str, ...]:
     )
 
 
+BEHIND = "state-behind"
+"""The `kind` of a step that did not begin, because its transaction had not reached the peer."""
+
+
 class StepProblem(msgspec.Struct, frozen=True, kw_only=True):
     """The failure of one step.
 

@@ -26,7 +26,7 @@ from gd2raft.core.plan import (
     Unavailable,
     View,
 )
-from gd2raft.core.transactions.phases import Remembered, StepProblem
+from gd2raft.core.transactions.phases import BEHIND, Remembered, StepProblem
 from gd2raft.store.interface import StoreError
 from gd2raft.transaction import driver, initiator, leader
 from gd2raft.transaction.messages import StepCall
@@ -578,15 +578,18 @@ async def test_a_peer_may_be_offline_for_as_long_as_the_command_waits_for_anothe
     assert volume_there(pool)
 
 
+@pytest.mark.parametrize("cause", [{"begun": False}, {"kind": BEHIND, "unreachable": False}])
 @scenario
-async def test_a_step_that_never_reached_an_online_peer_is_sent_once_more(pool: EnginePool) -> None:
+async def test_a_step_that_never_began_on_an_online_peer_is_sent_once_more(
+    pool: EnginePool, cause: Any
+) -> None:
     missed = [peer_id(2)]
 
     def too_busy(step: Step, undo: bool) -> StepProblem | None:
         if step.peer_id not in missed:
             return None
         missed.remove(step.peer_id)
-        return msgspec.structs.replace(unreachable(step), begun=False)
+        return msgspec.structs.replace(unreachable(step), **cause)
 
     pool.fails = too_busy
     await pool.run("volume-create", **CREATE)
