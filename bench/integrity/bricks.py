@@ -37,14 +37,16 @@ class Brick(NamedTuple):
     name: str
     copies: dict[str, Copy]
     errors: dict[str, str]
+    link_files: set[str]
 
 
 def read_brick(name: str, root: str) -> Brick:
     tree, errors = read_tree(root, INTERNAL)
-    copies = {}
+    copies, link_files = {}, set()
     for path, entry in tree.items():
         read = functools.partial(_attribute, f"{root}/{path}")
         if entry.mode == LINK_FILE and read("trusted.glusterfs.dht.linkto"):
+            link_files.add(path)
             continue
         gfid = read("trusted.gfid")
         size = read("trusted.ec.size") or read("trusted.glusterfs.shard.file-size")[:8]
@@ -54,7 +56,7 @@ def read_brick(name: str, root: str) -> Brick:
             int.from_bytes(size, "big") if size else None,
             read("trusted.glusterfs.mdata"),
         )
-    return Brick(name, copies, errors)
+    return Brick(name, copies, errors, link_files)
 
 
 def _attribute(path: str, name: str) -> bytes:
@@ -87,6 +89,11 @@ def doubled_names(kind: VolumeType, bricks: Sequence[Brick]) -> set[str]:
     """Return the names that stand for different files in different sets."""
     files = {(path, copy.gfid) for b in bricks[:: kind.width] for path, copy in b.copies.items()}
     return {path for path, count in Counter(path for path, _ in files).items() if count > 1}
+
+
+def bare_links(bricks: Sequence[Brick]) -> set[str]:
+    """Return the paths at which every brick has only a link file."""
+    return set.intersection(*(brick.link_files for brick in bricks))
 
 
 def changed_after_move(kind: VolumeType, bricks: Sequence[Brick]) -> dict[str, str]:

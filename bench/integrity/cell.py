@@ -249,6 +249,7 @@ class Cell:
         self.limits += [
             limits.rebalance(self.workload.renamed_while_moving),
             limits.REPEATED_APPEND,
+            limits.left_link_file(lambda: bricks.bare_links(self.pool.read_bricks(self.volume))),
         ]
         self.workload.set_moving(True)
         try:

@@ -217,11 +217,12 @@ class Changes:
                 yield self._on_names("prune", after, remove, path)
 
     def separate_symlinks(self) -> Steps:
-        """Give each name of a hard-linked symbolic link a link of its own, as `ln -sfn` does."""
+        """Give each name of a hard-linked symbolic link a link of its own, as the manual says."""
         for path, entry in list(self.tree.items()):
             if stat.S_ISLNK(entry.mode) and entry.inode in self.linked:
-                yield self._symlink(new := f"{path}.new", entry.content.decode())
-                yield self._rename(new, path)
+                after = {other: each for other, each in self.tree.items() if other != path}
+                yield self._on_names("delete", after, os.unlink, path)
+                yield self._symlink(path, entry.content.decode())
 
     def set_mode(self, path: str) -> Steps:
         if ACL not in dict(self.tree[path].attributes):

@@ -25,6 +25,7 @@ DISPERSED_TIME = Limit(
 EARLIER, TWICE, TORN = " (an earlier state)", " (a record twice)", " (only in interrupted stripes)"
 """The workload adds such a label to a difference whose bytes pass the test in `excuses`."""
 DOUBLED = "stands for two files"
+_SURPLUS_NAME = re.compile(r"(.*) (?:should not exist|is on 0 sets of bricks instead of one)")
 
 REBALANCE = (
     "a rebalance can undo a change to a file's name, size or attributes as it moves the file"
@@ -42,6 +43,7 @@ CUT_OFF_MOVE = Limit(
     lambda fault: False,
 )
 """It excuses no difference. Health must report the file, and all data must be right afterwards."""
+LEFT_LINK_FILE = "a file that is deleted during a shrink can leave an empty link file in its place"
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
 )
@@ -51,6 +53,7 @@ REASONS = (
     REPEATED_APPEND.reason,
     WRITE_HOLE.reason,
     CUT_OFF_MOVE.reason,
+    LEFT_LINK_FILE,
     SURPLUS_LINK,
 )
 
@@ -73,6 +76,16 @@ def rebalance(renamed_paths: Callable[[], Collection[str]]) -> Limit:
         lambda fault: (
             fault.endswith(EARLIER)
             or any(fault == f"{path!r} {DOUBLED}" for path in renamed_paths())
+        ),
+    )
+
+
+def left_link_file(bare_links: Callable[[], Collection[str]]) -> Limit:
+    """Clients see link files once a volume has shrunk to one set."""
+    return Limit(
+        LEFT_LINK_FILE,
+        lambda fault: (
+            (found := _SURPLUS_NAME.fullmatch(fault)) and found[1] in map(repr, bare_links())
         ),
     )
 
