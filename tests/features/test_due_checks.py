@@ -6,9 +6,12 @@ from typing import Any
 
 import pytest
 from msgspec.structs import replace
+from pool_kit import Pool
 
+from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.features.check.due_checks import DECIDE_S, after, start_time
+from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time
 from gd2raft.features.check.records import Due, Run
 
 pytestmark = pytest.mark.fast
@@ -24,6 +27,17 @@ def test_a_large_volume_is_read_again_after_a_crash_but_not_after_the_next_reboo
     interrupted = replace(RUN, due="earlier", stopping="a brick is offline")
     assert start_time(OUTAGE, interrupted, NOW) == NOW + 24 * HOUR
     assert start_time(CRASH, interrupted, NOW) == NOW
+
+
+@pytest.mark.parametrize(("shape", "due"), [({"replica": 3}, []), ({"disperse": 3}, ["outage"])])
+def test_a_heal_with_all_bricks_online_needs_a_check_only_if_it_is_dispersed(
+    shape: dict[str, int], due: list[str]
+) -> None:
+    pool = Pool(3)
+    brick = next(iter(pool.volume("v", *(f"node{n}:/b/1" for n in (1, 2, 3)), **shape).bricks()))
+    pending = conditions.Condition(code="HEAL_PENDING", name=brick.path, volume="v", brick=brick.id)
+    pool.store(conditions.key_of(brick.peer_id), conditions.Conditions(found=(pending,)))
+    assert [cause for _, cause in disturbed(model.View(pool.state))] == due
 
 
 def test_an_administrator_has_time_to_read_a_plan() -> None:
