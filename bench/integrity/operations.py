@@ -51,7 +51,7 @@ def steady(cell: Cell) -> None:
 
 
 def _with_second_site(
-    name: str, run: Callable[[Cell], None], has_outage: bool = False
+    name: str, run: Callable[[Cell], None], has_outage: bool = False, cells_per_pool: int = 4
 ) -> Operation:
     return Operation(
         name,
@@ -59,7 +59,7 @@ def _with_second_site(
         has_outage=has_outage,
         pool_sizes=(PEERS, 1),
         prepare=second_site.start_sshd,
-        cells_per_pool=4,
+        cells_per_pool=cells_per_pool,
     )
 
 
@@ -96,7 +96,7 @@ OPERATIONS = {
         Operation("takeover", managers.takeover, daemon=GLUSTERD),
         _outage("multiplex", managers.multiplex, prepare=managers.enable_multiplexing),
         _with_second_site("georep", second_site.georep),
-        _with_second_site("georep-reshape", second_site.reshape),
+        _with_second_site("georep-reshape", second_site.reshape, cells_per_pool=2),
         _with_second_site("georep-outages", second_site.outages, has_outage=True),
         Operation(
             "georep-power-cut",

@@ -62,9 +62,7 @@ def power_cut_in_rebalance(cell: Cell) -> None:
 
 def life_of_a_database(cell: Cell) -> None:
     """Replace a brick, grow the volume, and then cut the power of one peer."""
-    # A brick's idle threads spin while requests of the least priority are queued. With hundreds of
-    # files to heal and move, that starves a machine that all peers share.
-    cell.pool.gluster("volume", "set", cell.volume, "performance.enable-least-priority", "off")
+    cell.pool.stop_spinning(cell.volume)
     cell.pool.gluster("volume", "set", cell.volume, "group", "db-workload")  # As the manual says.
     cell.remount()
     reshaping.exchange_brick(cell)

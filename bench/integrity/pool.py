@@ -184,6 +184,13 @@ class Pool(Site):
             self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")
         self.gluster("volume", "start", kind.name)
 
+    def stop_spinning(self, volume: str) -> None:
+        """Turn off the queue of the least priority, which heals, moves and geo-replication use.
+
+        A brick's idle threads spin while it has requests. That starves a machine that peers share.
+        """
+        self.gluster("volume", "set", volume, "performance.enable-least-priority", "off")
+
     def bricks_of(self, volume: str) -> list[str]:
         info = ET.fromstring(self.gluster("--xml", "volume", "info", volume).stdout)
         return [brick.findtext("name", "") for brick in info.iter("brick")]

@@ -46,6 +46,7 @@ class Run(NamedTuple):
     against: str = ""
     incomplete: str = ""
     """Operations, with commas, whose failures are shown but counted apart."""
+    glusterfs: str = ""
 
     @classmethod
     def load(cls, path: Path) -> Run:
@@ -53,9 +54,7 @@ class Run(NamedTuple):
         try:
             saved = json.loads(path.read_text().splitlines()[-1])
             results = [Result(**result) for result in saved["results"]]
-            return cls(
-                saved["seed"], results, saved["seconds"], saved["against"], saved["incomplete"]
-            )
+            return cls(**{name: saved[name] for name in cls._fields} | {"results": results})
         except (OSError, ValueError, LookupError, TypeError) as error:
             raise NotDone(f"{path} does not end with the line of --json: {error}") from None
 
@@ -80,7 +79,7 @@ class Run(NamedTuple):
     def totals(self) -> str:
         apart = " Not counted are {failed_incomplete} failed cells of {incomplete}."
         return (
-            "Seed {seed}: {cells} cells in {seconds} s, of which {failed} failed, {refused} were "
+            "GlusterFS {glusterfs}, seed {seed}: {cells} cells in {seconds} s, of which {failed} failed, {refused} were "
             "refused and {limits} met a limit of GlusterFS." + (apart if self.incomplete else "")
         ).format(**self.summary())
 

@@ -22,7 +22,7 @@ from bench.integrity.operations import OPERATIONS
 from bench.integrity.results import FAILED, REFUSED, Result, Run
 from bench.integrity.volume_types import TYPES
 from bench.peers.against import environment_of
-from bench.rig import namespaces
+from bench.rig import namespaces, theirs
 from bench.rig.sides import NotDone
 
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
@@ -150,6 +150,7 @@ def _run(options: argparse.Namespace) -> Run:
         round(time.monotonic() - began),
         options.against or "",
         options.incomplete,
+        theirs.version(),
     )
 
 

@@ -136,6 +136,8 @@ def connect(cell: Cell) -> None:
     """Create a session while the workload runs, and wait for its first copy."""
     second = cell.pools[1]
     second.create(cell.kind, cell.kind.sets)
+    for pool in cell.pools:
+        pool.stop_spinning(cell.volume)
     cell.workload.run()
     invitation = cell.attempt("--json", "georep", "invite", cell.volume, pool=second)
     cell.attempt("georep", "create", cell.volume, json.loads(invitation)["token"])
