@@ -10,8 +10,9 @@ from pool_kit import Pool
 
 from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
+from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time
+from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time, urgent_cause
 from gd2raft.features.check.records import Due, Run
 
 pytestmark = pytest.mark.fast
@@ -25,8 +26,8 @@ RUN = Run(volume="v", id="r", peer_id="p", layout="", progress=PROGRESS, cause="
 
 def test_a_large_volume_is_read_again_after_a_crash_but_not_after_the_next_reboot() -> None:
     interrupted = replace(RUN, due="earlier", stopping="a brick is offline")
-    assert start_time(OUTAGE, interrupted, NOW) == NOW + 24 * HOUR
-    assert start_time(CRASH, interrupted, NOW) == NOW
+    assert start_time(OUTAGE, interrupted, NOW, urgent=False) == NOW + 24 * HOUR
+    assert start_time(CRASH, interrupted, NOW, urgent=True) == NOW
 
 
 @pytest.mark.parametrize(("shape", "due"), [({"replica": 3}, []), ({"disperse": 3}, ["outage"])])
@@ -40,9 +41,26 @@ def test_a_heal_with_all_bricks_online_needs_a_check_only_if_it_is_dispersed(
     assert [cause for _, cause in disturbed(model.View(pool.state))] == due
 
 
+@pytest.mark.parametrize(("failures", "cause"), [(0, ""), (1, "2 failed moves")])
+def test_the_check_after_a_rebalance_is_urgent_if_a_move_has_failed(
+    failures: int, cause: str
+) -> None:
+    pool = Pool(2)
+    pool.volume("v", "node1:/b/1", "node2:/b/1")
+    pool.do("volume-start", volume="v")
+    pool.do("rebalance-start", volume="v")
+    volume, due = pool.view().volume("v"), replace(OUTAGE, cause="rebalance")
+    for peer in volume.peer_ids():
+        assert not urgent_cause(pool.view(), volume, due)
+        ended = jobs.Progress(status=jobs.Status.COMPLETED, failures=failures)
+        pool.store(jobs.result_key(volume.job, peer), ended)
+    assert urgent_cause(pool.view(), volume, due) == cause
+    assert not urgent_cause(pool.view(), volume, OUTAGE)
+
+
 def test_an_administrator_has_time_to_read_a_plan() -> None:
     own = replace(RUN, cause="", progress=replace(PROGRESS, counts={"missing": 1}))
-    assert start_time(CRASH, own, NOW) == NOW + DECIDE_S
+    assert start_time(CRASH, own, NOW, urgent=True) == NOW + DECIDE_S
 
 
 @pytest.mark.parametrize("flaw", [{"due": "earlier"}, {"stopping": "why"}, {"absent": ("b",)}])

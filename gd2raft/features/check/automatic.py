@@ -64,7 +64,9 @@ class Starter:
         if not volume or due_checks.reason_to_wait(view, volume, due) or (run and run.is_running):
             del self._quiet_since[due.id]
             return LOOK_S
-        if (left_s := due_checks.start_time(due, run, self._quiet_since[due.id]) - time.time()) > 0:
+        urgent = bool(due_checks.urgent_cause(view, volume, due))
+        start = due_checks.start_time(due, run, self._quiet_since[due.id], urgent=urgent)
+        if (left_s := start - time.time()) > 0:
             return left_s
         with contextlib.suppress(CommandError):  # The state has changed meanwhile.
             check = commands.VolumeCheck(volume=due.volume, automatic=True)

@@ -10,11 +10,12 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, health_checks
 from gd2raft.core.volumes import jobs
+from gd2raft.core.wording import counted, listed
 from gd2raft.features.check.records import Cause, Due, Run, due_of
 
 ROUNDS_MAX = 3
 QUIET_S = 60.0
-"""How long a volume must be undisturbed before a check that no crash has caused."""
+"""How long a volume must be undisturbed before a check that is not urgent."""
 REST_FACTOR, REST_S_MAX = 50, 86400.0
 """Such a check also waits this many times as long as the last automatic one took. A rolling update
 therefore does not read a large volume after each reboot.
@@ -69,15 +70,29 @@ def reason_to_stop(view: model.View, volume: model.Volume, run: Run) -> str:
     return obstacle(view, volume) or ("a brick or a peer failed meanwhile" if outdated else "")
 
 
-def start_time(due: Due, last: Run | None, quiet_since: float) -> float:
+def urgent_cause(view: model.View, volume: model.Volume, due: Due) -> str:
+    """Return the event that may have left names wrong for clients until the check, or "".
+
+    A move that fails because a rename has replaced the file leaves a link file in its place.
+    """
+    if due.crashed:
+        return f"the crash of {listed(sorted(map(view.host, due.crashed)), 3)}"
+    job = jobs.of_volume(view, volume) if due.cause == "rebalance" else None
+    if job is None or jobs.under_way(view, volume):
+        return ""
+    failures = sum(progress.failures for progress in jobs.results(view, job).values())
+    return counted(failures, "failed move") if failures else ""
+
+
+def start_time(due: Due, last: Run | None, quiet_since: float, *, urgent: bool) -> float:
     """Return the earliest start in epoch seconds. `last` is the volume's run, which has ended."""
-    earliest = 0.0 if due.crashed else quiet_since + QUIET_S
+    earliest = 0.0 if urgent else quiet_since + QUIET_S
     if last is None:
         return earliest
     progress = last.progress
     if not last.cause:
         pause_s = DECIDE_S if progress.counts else READ_S
-    elif due.crashed:
+    elif urgent:
         pause_s = RETRY_S if last.due == due.id and (last.stopping or last.absent) else 0.0
     else:
         pause_s = min(REST_S_MAX, max(QUIET_S, REST_FACTOR * (progress.ended - progress.started)))

@@ -37,8 +37,8 @@ MISSED = Code(
 PENDING = Code(
     CHECK_PENDING,
     Severity.WARNING,
-    "A peer has crashed or lost power, and the automatic check of its bricks has not finished. Until "
-    "then, deleted or replaced files can reappear. See [automatic checks](../operate/check.md#automatic-checks).",
+    "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
+    "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
     "Bring all bricks online, and wait for the check before you start applications. "
     "`gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
@@ -110,9 +110,10 @@ def _never_checked(view: model.View) -> Iterator[Finding]:
 def _pending(view: model.View) -> Iterator[Finding]:
     for due in records.all_due(view):
         name, volume = due.volume, view.volume(due.volume)
-        if due.crashed and volume and volume.state is model.VolumeState.STARTED:
-            peers = listed(sorted(map(view.host, due.crashed)), 3)
-            what = f"the check of volume {name} after the crash of {peers} has not finished"
+        if not volume or volume.state is not model.VolumeState.STARTED:
+            continue
+        if cause := due_checks.urgent_cause(view, volume, due):
+            what = f"the check of volume {name} after {cause} has not finished"
             if reason := due_checks.reason_to_wait(view, volume, due):
                 what += f": {reason}"
             yield Finding(PENDING.name, what, About.VOLUME, name, "", name, due.since)
