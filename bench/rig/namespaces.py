@@ -36,6 +36,7 @@ from typing import IO
 
 from bench import debian
 from bench.common import kernel
+from gd2raft.process.pidfd import pidfd_open
 
 NETWORK = "10.77"  # of every rig; a host is 10.77.<i // 250>.<i % 250 + 1>
 PREFIX_BITS = 16
@@ -279,7 +280,7 @@ class Host(_Space):
             process = self.popen(command, stdout=out, stderr=err)
             try:
                 # wait() with a timeout polls, which would add up to 50 ms to a command's time
-                with open(os.pidfd_open(process.pid), "rb", buffering=0) as ended:
+                with open(pidfd_open(process.pid), "rb", buffering=0) as ended:
                     waiting = select.poll()
                     waiting.register(ended, select.POLLIN)
                     waiting.poll(timeout_s * 1000)
