@@ -6,6 +6,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 
 from bench.integrity import bricks, disks, limits
 from bench.integrity.pool import POLL_S, Finding, Pool
@@ -75,7 +76,7 @@ class Cell:
         self.victim, self.partner = victim, 1 - victim
         self.together = rendezvous.together
         self.limits = list[limits.Limit]()
-        self._had_outage = False
+        self._had_outage = self._had_moves = False
         self.limits_met: dict[str, str] = {}
         """An example of a difference, by the reason of the limit that explains it."""
 
@@ -95,8 +96,12 @@ class Cell:
             self.limits.append(limits.surplus_link(self.workload.linked_paths))
 
     def require_no_errors(self) -> None:
-        if not self._had_outage and (errors := self.workload.totals().errors):
+        if self._had_outage or not (errors := self.workload.totals().errors):
+            return
+        log = Path(f"{self.mount}.log").read_text(errors="replace") if self._had_moves else ""
+        if not limits.are_failed_locks(errors, log):
             raise NotDone(f"{len(errors)} calls failed without an outage, such as {errors[0]}")
+        self.limits_met[limits.FAILED_LOCK] = errors[0]
 
     def attempt(self, *arguments: str, pool: Pool | None = None) -> str:
         """Run a `gd2` command that may be refused, and return its output.
@@ -251,6 +256,7 @@ class Cell:
             limits.REPEATED_APPEND,
             limits.left_link_file(lambda: bricks.bare_links(self.pool.read_bricks(self.volume))),
         ]
+        self._had_moves = True
         self.workload.set_moving(True)
         try:
             yield

@@ -7,10 +7,11 @@ unreadable file is never among them.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Sequence
 
 from bench.integrity.model import Change, wrong_bytes
-from bench.integrity.tree import Entry, Tree
+from bench.integrity.tree import ACL, Entry, Tree
 
 
 def undone(found: Tree, wanted: Tree, changes: Sequence[Change]) -> set[str]:
@@ -38,9 +39,20 @@ def _is_version(got: Entry, versions: Sequence[Entry]) -> bool:
         got.content in contents | {old.content for old in versions}
         and got.mode in {old.mode for old in versions}
         and got.owner in {old.owner for old in versions}
-        and got.attributes in {old.attributes for old in versions}
+        and got.attributes in {_with_mode(old, got.mode) for old in versions}
         and any(old.mtime_s in (None, got.mtime_s) for old in versions)
     )
+
+
+def _with_mode(entry: Entry, mode: int) -> tuple[tuple[str, bytes], ...]:
+    """Return the attributes after a chmod, which rewrites the ACL's owner, mask and others."""
+    bits = {0x01: mode >> 6 & 7, 0x10: mode >> 3 & 7, 0x20: mode & 7}
+
+    def rewritten(acl: bytes) -> bytes:
+        rows = struct.iter_unpack("<HHI", acl[4:])
+        return acl[:4] + b"".join(struct.pack("<HHI", t, bits.get(t, p), i) for t, p, i in rows)
+
+    return tuple((n, rewritten(value) if n == ACL else value) for n, value in entry.attributes)
 
 
 def repeated(found: Tree, wanted: Tree, appends: Sequence[Change]) -> set[str]:

@@ -25,6 +25,8 @@ DISPERSED_TIME = Limit(
 EARLIER, TWICE, TORN = " (an earlier state)", " (a record twice)", " (only in interrupted stripes)"
 """The workload adds such a label to a difference whose bytes pass the test in `excuses`."""
 DOUBLED = "stands for two files"
+_UNSYNCED_SIZE = re.compile(r"'git/file' has the recorded size \d+ instead of \d+$")
+"""git never syncs its work tree, so a fragment can have lost the bytes that its size counts."""
 _SURPLUS_NAME = re.compile(r"(.*) (?:should not exist|is on 0 sets of bricks instead of one)")
 
 REBALANCE = (
@@ -36,13 +38,14 @@ REPEATED_APPEND = Limit(
 )
 WRITE_HOLE = Limit(
     "a power cut of all peers can damage a dispersed file that is being written",
-    lambda fault: fault.endswith(TORN),
+    lambda fault: fault.endswith(TORN) or _UNSYNCED_SIZE.search(fault),
 )
 CUT_OFF_MOVE = Limit(
     "a file that changes after a power cut has interrupted its move can exist twice until a repair",
     lambda fault: False,
 )
 """It excuses no difference. Health must report the file, and all data must be right afterwards."""
+FAILED_LOCK = "a request for a lock can fail on a file that a rebalance has moved while it was open"
 LEFT_LINK_FILE = "a file that is deleted during a shrink can leave an empty link file in its place"
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
@@ -53,6 +56,7 @@ REASONS = (
     REPEATED_APPEND.reason,
     WRITE_HOLE.reason,
     CUT_OFF_MOVE.reason,
+    FAILED_LOCK,
     LEFT_LINK_FILE,
     SURPLUS_LINK,
 )
@@ -78,6 +82,17 @@ def rebalance(renamed_paths: Callable[[], Collection[str]]) -> Limit:
             or any(fault == f"{path!r} {DOUBLED}" for path in renamed_paths())
         ),
     )
+
+
+def are_failed_locks(errors: Collection[str], mount_log: str) -> bool:
+    """Return whether all errors are SQLite's, and the mount has logged a failed lock for each.
+
+    >>> log = "[client-common.c:2916:client_pre_lk_v2] 2-v-client-2: remote_fd is -1. EBADFD"
+    >>> [are_failed_locks(["sqlite commit 7: disk I/O error"] * n, log) for n in (1, 2)]
+    [True, False]
+    """
+    logged = len(re.findall(r"client_pre_lk_v2\].*EBADFD", mount_log))
+    return len(errors) <= logged and all(re.match("sqlite .*disk I/O error", e) for e in errors)
 
 
 def left_link_file(bare_links: Callable[[], Collection[str]]) -> Limit:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import struct
+
 import pytest
 
 from bench.integrity import excuses
 from bench.integrity.changes import FILE
 from bench.integrity.model import Change
-from bench.integrity.tree import Entry
+from bench.integrity.tree import ACL, Entry
 
 pytestmark = pytest.mark.fast
 
@@ -31,6 +33,17 @@ def test_an_undone_change_is_excused_but_a_lost_or_damaged_file_is_not(change):
     for content in (b"", b"d", b"dXta", bytes(4)):
         damaged = dict.fromkeys(change.paths(), file(content))
         assert excuses.undone(damaged, change.after, [change]) == set()
+
+
+def test_an_undone_mode_changes_only_the_mask_of_a_new_acl():
+    def with_acl(mode, user, mask):
+        rows = ((1, 6, 0), (2, 6, user), (16, mask, 0), (32, mode & 7, 0))
+        acl = bytes(4) + b"".join(struct.pack("<HHI", *row) for row in rows)
+        return {"f": file(b"data", mode=FILE & ~0o777 | mode)._replace(attributes=((ACL, acl),))}
+
+    change = Change({"f": DATA}, with_acl(0o660, user=7, mask=6))
+    assert excuses.undone(with_acl(0o644, user=7, mask=4), change.after, [change]) == {"f"}
+    assert excuses.undone(with_acl(0o644, user=8, mask=4), change.after, [change]) == set()
 
 
 def test_a_later_write_can_lie_on_an_undone_truncation():

@@ -28,8 +28,8 @@ class Git(Application):
         with (self.directory / "file").open("w") as file:
             file.write(f"{number}\n" * (1 + number))
         self._git(self.directory, "add", "file")  # `commit --all` never syncs the index.
-        self._git(self.directory, "commit", "--quiet", f"--message={number}")
-        self._interrupted = False
+        said = self._git(self.directory, "commit", "--quiet", f"--message={number}", warnings=True)
+        self._interrupted = "unable to unlink" in said  # The commit itself has succeeded then.
 
     def close(self) -> None:
         """git has no file open between two commits."""
@@ -43,6 +43,7 @@ class Git(Application):
     def leftovers(self) -> list[str]:
         return [] if self._interrupted else [f"{self.name}/.git/{lock}" for lock in LOCKS]
 
-    def _git(self, directory: Path, *arguments: str) -> str:
+    def _git(self, directory: Path, *arguments: str, warnings: bool = False) -> str:
         settings = [word for setting in SETTINGS for word in ("-c", setting)]
-        return self._programs.run("git", "-C", str(directory), *settings, *arguments)
+        command = ("git", "-C", str(directory), *settings, *arguments)
+        return self._programs.run(*command, warnings=warnings)

@@ -20,8 +20,8 @@ class Failed(Exception):
 
 
 class Programs:
-    def run(self, *command: str, user: str | None = None) -> str:
-        """Return the output of a command, or raise Failed."""
+    def run(self, *command: str, user: str | None = None, warnings: bool = False) -> str:
+        """Return the output or the warnings of a command, or raise Failed."""
         name = os.path.basename(command[0])
         try:
             done = subprocess.run(
@@ -37,7 +37,7 @@ class Programs:
             raise Failed(f"{name} did not finish within {TIMEOUT_S:.0f} s") from None
         if done.returncode:
             raise Failed(f"{name}: {' '.join((done.stderr + done.stdout).split())[:400]}")
-        return done.stdout
+        return done.stderr if warnings else done.stdout
 
 
 class _Process(BaseManager):
