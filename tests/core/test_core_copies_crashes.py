@@ -10,6 +10,7 @@ from copies_kit import (
     ARBITER,
     DATA,
     DIRECTORY,
+    EC42,
     FILE,
     LINK_FILE,
     PAIR,
@@ -21,6 +22,7 @@ from copies_kit import (
     in_set,
     other_file,
     outcome,
+    sound,
 )
 from msgspec.structs import replace
 
@@ -137,6 +139,17 @@ def moved(source: Sequence[Brick], target: Sequence[Brick], **more: Any) -> Judg
         )
         sets[number] = replace(found, files=tuple(files))
     return judge(evidence(*sets))
+
+
+@pytest.mark.parametrize(("crashed", "rebuilt"), [({0, 3}, True), ({0}, False), ({0, 1, 3}, False)])
+def test_fragments_that_a_crash_has_cut_short_are_rebuilt_from_the_others(
+    crashed: set[int], rebuilt: bool
+) -> None:
+    bricks = [c.but(data=b"") if at in (0, 3) else c for at, c in enumerate(sound(EC42))]
+    actions = judge(evidence(replace(in_set(EC42, bricks), crashed=frozenset(crashed)))).actions
+    wish = plan.Wish(crashed=frozenset(crashed), outvoted=frozenset(crashed))
+    assert wish.permits(actions) == rebuilt
+    assert [(action.bad, action.loss) for action in actions] == [((0, 3), "")] * rebuilt
 
 
 EMPTIED = Copy(b"", mode=LINK_FILE, placement="s1")

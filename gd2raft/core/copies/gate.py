@@ -73,8 +73,11 @@ def _refusal(found: SetEvidence, file: File | None, proposed: Verdict) -> str:
         in_pieces = any(look.shards for look in file.copies.values())
         several = proposed.remedy == "import" and len(proposed.bad) > 1 and not proposed.chosen
         return NO_SOURCE if in_pieces or several else ""
-    # With redundancy 1, no lost fragment could ever be rebuilt from verified data.
-    avoidable = len(shape.clients) > shape.fragments + 1
+    # With redundancy 1, no lost fragment could ever be rebuilt from verified data. A crash that
+    # explains the damage casts no doubt on the other bricks.
+    avoidable = len(shape.clients) > shape.fragments + 1 and not (
+        file is not None and crashes.are_cut_short(found, file, proposed.bad)
+    )
     unverified = proposed.doubt == data.UNVERIFIED and avoidable and not proposed.chosen
     return data.UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
 
