@@ -13,7 +13,7 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time, urgent_cause
-from gd2raft.features.check.records import Due, Run
+from gd2raft.features.check.records import DUE, Due, Run
 
 pytestmark = pytest.mark.fast
 
@@ -39,6 +39,8 @@ def test_a_heal_with_all_bricks_online_needs_a_check_only_if_it_is_dispersed(
     pending = conditions.Condition(code="HEAL_PENDING", name=brick.path, volume="v", brick=brick.id)
     pool.store(conditions.key_of(brick.peer_id), conditions.Conditions(found=(pending,)))
     assert [cause for _, cause in disturbed(model.View(pool.state))] == due
+    pool.store(DUE + "v", CRASH)
+    assert not list(disturbed(model.View(pool.state)))
 
 
 @pytest.mark.parametrize(("failures", "cause"), [(0, ""), (1, "2 failed moves")])

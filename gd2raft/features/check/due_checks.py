@@ -30,13 +30,14 @@ def disturbed(view: model.View) -> Iterator[tuple[str, Cause]]:
     """Yield the volumes whose files are moving, or are being changed without one of the bricks.
 
     Any heal of a dispersed volume counts too. A client that drops its graph while it heals a
-    directory records that directory as complete.
+    directory records that directory as complete. That must not restart a check which is running.
     """
     for job in model.read_all(view.reader, jobs.JOBS, jobs.Job):
         if (volume := view.volume(job.volume)) and jobs.under_way(view, volume):
             yield volume.name, "rebalance"
     for volume in health_checks.healing_volumes(view):
-        if volume.kind == "disperse" or conditions.lost_bricks(view, volume.bricks()):
+        unplanned = volume.kind == "disperse" and due_of(view, volume.name) is None
+        if unplanned or conditions.lost_bricks(view, volume.bricks()):
             yield volume.name, "outage"
 
 
