@@ -40,6 +40,14 @@ WRITE_HOLE = Limit(
     "a power cut of all peers can damage a dispersed file that is being written",
     lambda fault: fault.endswith(TORN) or _UNSYNCED_SIZE.search(fault),
 )
+IN_FLIGHT = Limit(
+    "a snapshot can catch an unacknowledged change of a temporary file half done on the bricks",
+    re.compile(
+        r"/brick: '(sqlite/.*-journal|git/.git/.*(\.lock|/tmp_obj_\w+))' "
+        r"(should not exist|is missing|has \d+ bytes instead of \d+)$"
+    ).search,
+)
+"""It excuses nothing that a mount shows."""
 CUT_OFF_MOVE = Limit(
     "a file that changes after a power cut has interrupted its move can exist twice until a repair",
     lambda fault: False,
@@ -55,6 +63,7 @@ REASONS = (
     REBALANCE,
     REPEATED_APPEND.reason,
     WRITE_HOLE.reason,
+    IN_FLIGHT.reason,
     CUT_OFF_MOVE.reason,
     FAILED_LOCK,
     LEFT_LINK_FILE,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bench.integrity import limits
 from bench.integrity.cell import Cell
 from bench.integrity.volume_types import VolumeType
 
@@ -30,7 +31,9 @@ def clone(cell: Cell) -> None:
     cell.attempt("snapshot", "clone", copy, name)
     cell.pool.gluster("volume", "start", copy)
     cell.workload.work(10)
+    cell.limits.append(limits.IN_FLIGHT)
     cell.judge("the clone", copy, recording)
+    cell.limits.remove(limits.IN_FLIGHT)
     cell.judge()
 
 
@@ -42,6 +45,7 @@ def restore(cell: Cell) -> None:
     cell.pool.gluster("volume", "stop", cell.volume)
     cell.attempt("snapshot", "restore", name)
     cell.pool.gluster("volume", "start", cell.volume)
+    cell.limits.append(limits.IN_FLIGHT)
     cell.judge("the restored volume", recording=recording)
 
 
