@@ -77,6 +77,7 @@ class Cell:
         self.together = rendezvous.together
         self.limits = list[limits.Limit]()
         self._had_outage = self._had_moves = False
+        self._outdated = ""  # The code of a finding about a mount that no longer exists.
         self.limits_met: dict[str, str] = {}
         """An example of a difference, by the reason of the limit that explains it."""
 
@@ -98,10 +99,12 @@ class Cell:
     def require_no_errors(self) -> None:
         if self._had_outage or not (errors := self.workload.totals().errors):
             return
-        log = Path(f"{self.mount}.log").read_text(errors="replace") if self._had_moves else ""
-        if not limits.are_failed_locks(errors, log):
+        logs = Path(self.mount).parent.glob(f"{self.volume}-*.log") if self._had_moves else ()
+        if not limits.are_failed_calls(
+            errors, "".join(f.read_text(errors="replace") for f in logs)
+        ):
             raise NotDone(f"{len(errors)} calls failed without an outage, such as {errors[0]}")
-        self.limits_met[limits.FAILED_LOCK] = errors[0]
+        self.limits_met[limits.FAILED_CALL] = errors[0]
 
     def attempt(self, *arguments: str, pool: Pool | None = None) -> str:
         """Run a `gd2` command that may be refused, and return its output.
@@ -134,13 +137,24 @@ class Cell:
             return
         self.workload.stop_applications()
         self.attempt(*arguments)
-        self.workload.pause()
-        wait_for(
-            "health no longer reports open files",
-            lambda: all(found.code != OPEN_FILES for found in self.pool.problems(self.volume)),
-            SETTLE_S,
-        )
+        self.close_files()
         self.workload.run()
+
+    def close_files(self) -> None:
+        """Pause the workload, and mount again if health keeps reporting open files.
+
+        The manual says so. Health reports a file whose bricks were removed for ten minutes.
+        """
+        self.workload.pause()
+        try:
+            wait_for(
+                "health no longer reports open files",
+                lambda: all(found.code != OPEN_FILES for found in self.pool.problems(self.volume)),
+                STANDSTILL_S,
+            )
+        except NotDone:
+            self.remount()
+            self._outdated = OPEN_FILES
 
     def run_with_the_others(self) -> None:
         """Run the workload once every cell of the row is ready, so that none writes as it waits."""
@@ -160,7 +174,9 @@ class Cell:
         pool, volume = pool or self.pool, volume or self.volume
         first_seen: dict[frozenset[Finding], float] = {}
         began = time.monotonic()
-        while (found := pool.problems(volume)) and until not in (f.code for f in found):
+        while found := [f for f in pool.problems(volume) if f.code != self._outdated]:
+            if until in (f.code for f in found):
+                break
             now = time.monotonic()
             first_seen.setdefault(frozenset(found), now)
             since = max(first_seen.values())  # A count of files can pass the same value twice.

@@ -15,7 +15,7 @@ from bench.common.killer import Killer
 from bench.common.orders import Answered, Orders
 from bench.georep.sites import GD2RAFT, PROGRAMS
 from bench.integrity import disks
-from bench.integrity.cell import OPEN_FILES, SETTLE_S, Cell, Refused
+from bench.integrity.cell import SETTLE_S, Cell, Refused
 from bench.integrity.pool import Pool
 from bench.integrity.reshaping import COMMIT_ATTEMPTS
 from bench.rig.namespaces import Host
@@ -70,8 +70,7 @@ def reshape(cell: Cell) -> None:
             orders.give(f"{volume}/replacebrick", {**places, **peers, "force": True})
         cell.workload.work(25)
         cell.workload.pause()
-    if any(finding.code == OPEN_FILES for finding in pool.problems(cell.volume)):
-        cell.remount()  # As the manual says. A daemon that was down cannot have seen the close.
+    cell.close_files()
     cell.judge()
 
 

@@ -53,7 +53,12 @@ CUT_OFF_MOVE = Limit(
     lambda fault: False,
 )
 """It excuses no difference. Health must report the file, and all data must be right afterwards."""
-FAILED_LOCK = "a request for a lock can fail on a file that a rebalance has moved while it was open"
+FAILED_CALL = "a lock or a rename can fail on a file that a rebalance has moved"
+_CAUSES = {
+    "sqlite .*disk I/O error": r"client_pre_lk_v2\].*EBADFD",
+    "rename .*File exists|git .*Unable to write new.index": r"fuse_rename_cbk\].*File exists",
+}
+"""The line of a mount's log that explains each error."""
 LEFT_LINK_FILE = "a file that is deleted during a shrink can leave an empty link file in its place"
 SURPLUS_LINK = (
     "self-heal can leave an old name of a hard-linked file on the replica that was offline"
@@ -65,7 +70,7 @@ REASONS = (
     WRITE_HOLE.reason,
     IN_FLIGHT.reason,
     CUT_OFF_MOVE.reason,
-    FAILED_LOCK,
+    FAILED_CALL,
     LEFT_LINK_FILE,
     SURPLUS_LINK,
 )
@@ -93,15 +98,17 @@ def rebalance(renamed_paths: Callable[[], Collection[str]]) -> Limit:
     )
 
 
-def are_failed_locks(errors: Collection[str], mount_log: str) -> bool:
-    """Return whether all errors are SQLite's, and the mount has logged a failed lock for each.
+def are_failed_calls(errors: Collection[str], mount_log: str) -> bool:
+    """Return whether the mount has logged one of the known causes for each error.
 
     >>> log = "[client-common.c:2916:client_pre_lk_v2] 2-v-client-2: remote_fd is -1. EBADFD"
-    >>> [are_failed_locks(["sqlite commit 7: disk I/O error"] * n, log) for n in (1, 2)]
+    >>> [are_failed_calls(["sqlite commit 7: disk I/O error"] * n, log) for n in (1, 2)]
     [True, False]
+    >>> are_failed_calls(["rename 'a' to 'b': File exists"], log)
+    False
     """
-    logged = len(re.findall(r"client_pre_lk_v2\].*EBADFD", mount_log))
-    return len(errors) <= logged and all(re.match("sqlite .*disk I/O error", e) for e in errors)
+    causes = [next((c for e, c in _CAUSES.items() if re.match(e, error)), "") for error in errors]
+    return all(c and causes.count(c) <= len(re.findall(c, mount_log)) for c in set(causes))
 
 
 def left_link_file(bare_links: Callable[[], Collection[str]]) -> Limit:
