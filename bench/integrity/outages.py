@@ -15,7 +15,7 @@ BACKUP_AGE_S = 3.0
 """The manual says that a backup from the last two seconds can go unnoticed."""
 CHANGES = 25
 """More than the workload has kinds of changes, so that each phase has all of them."""
-FILES_TO_MOVE, MORE_FILES_TO_MOVE = 200, {"distribute": 1200, "sharded": 600}
+FILES_TO_MOVE = 200
 """With fewer files, a fast machine finishes a rebalance before its power can be cut."""
 
 
@@ -46,12 +46,12 @@ def power_cut_all(cell: Cell) -> None:
 def power_cut_in_rebalance(cell: Cell) -> None:
     """Cut a peer's power as soon as files move. The rebalance must finish without a command."""
     command = ("volume", "rebalance", cell.volume)
-    for _ in range(MORE_FILES_TO_MOVE.get(cell.kind.name, FILES_TO_MOVE)):
+    for _ in range(FILES_TO_MOVE):
         cell.workload.add_file(20_000)
     reshaping.add_bricks(cell)
     with cell.moving_files():
         cell.pool.gluster(*command, "start")
-        reshaping.until_moving(cell, *command)
+        reshaping.until_moving(cell)
         cell.pool.cut_power([cell.victim])
         _work_while_down(cell)
         cell.pool.boot([cell.victim])

@@ -64,14 +64,18 @@ def _move_files(cell: Cell, *command: str, busy: bool = True) -> None:
         until_moved(cell, *command, busy=busy)
 
 
-def until_moving(cell: Cell, *command: str) -> None:
-    def has_begun() -> bool:
-        nodes = _progress(cell, *command)
-        if all(node.findtext("statusStr") == "completed" for node in nodes):
-            raise NotDone("the rebalance ended before it could be interrupted")
-        return any(node.findtext("lookups", "0") != "0" for node in nodes)
+def until_moving(cell: Cell) -> None:
+    """Read the rebalance's logs, because its status can lag until a short one has ended."""
 
-    wait_for("the rebalance has reached the first files", has_begun, SETTLE_S, every=0.05)
+    def has_begun() -> bool:
+        name = f"log/*/{cell.volume}-rebalance.log"
+        logs = [log.read_bytes() for host in cell.pool.hosts for log in host.directory.glob(name)]
+        moving = [log for log in logs if b"attempting to move" in log]
+        if moving and all(b"Rebalance is completed" in log for log in logs):
+            raise NotDone("the rebalance ended before it could be interrupted")
+        return bool(moving)
+
+    wait_for("the rebalance has reached the first files", has_begun, SETTLE_S, every=0.02)
 
 
 def until_moved(cell: Cell, *command: str, busy: bool = True) -> None:
