@@ -150,6 +150,8 @@ def test_fragments_that_a_crash_has_cut_short_are_rebuilt_from_the_others(
     wish = plan.Wish(crashed=frozenset(crashed), outvoted=frozenset(crashed))
     assert wish.permits(actions) == rebuilt
     assert [(action.bad, action.loss) for action in actions] == [((0, 3), "")] * rebuilt
+    behind = Site(place="/f", path="/f", actions=actions).behind(0, 6)
+    assert judge(evidence(replace(in_set(EC42, bricks), behind=behind))).actions == actions
 
 
 EMPTIED = Copy(b"", mode=LINK_FILE, placement="s1")

@@ -62,7 +62,7 @@ def longest(found: SetEvidence, file: File, copies: Collection[int]) -> int | No
 def are_cut_short(found: SetEvidence, file: File, bricks: Collection[int]) -> bool:
     """Return whether these bricks have crashed, and hold less of a file than all that kept running."""
     crashed, sizes = _suspects(found, file), {at: e.size for at, e in file.entries.items()}
-    if not (crashed.issuperset(bricks) and is_outvoted(found.shape, crashed)):
+    if not (bricks and crashed.issuperset(bricks) and is_outvoted(found.shape, crashed)):
         return False
     least = min((size for at, size in sizes.items() if at not in crashed), default=0)
     return all(sizes.get(at, least) < least for at in bricks)

@@ -195,8 +195,9 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
             file.sums[at].matches is False for at in good & file.sums.keys()
         ):
             return Ruling()
-        proof = CHOSEN if chosen & good else "no other fragments are intact"
-        return Ruling(good, proof, UNVERIFIED)
+        explained = crashes.are_cut_short(found, file, entries.keys() - good)
+        proof = crashes.BEHIND if explained else "no other fragments are intact"
+        return Ruling(good, CHOSEN if chosen & good else proof, UNVERIFIED)
     return Ruling(good, CHOSEN if chosen & good else proof)
 
 

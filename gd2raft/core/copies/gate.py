@@ -75,9 +75,7 @@ def _refusal(found: SetEvidence, file: File | None, proposed: Verdict) -> str:
         return NO_SOURCE if in_pieces or several else ""
     # With redundancy 1, no lost fragment could ever be rebuilt from verified data. A crash that
     # explains the damage casts no doubt on the other bricks.
-    avoidable = len(shape.clients) > shape.fragments + 1 and not (
-        file is not None and crashes.are_cut_short(found, file, proposed.bad)
-    )
+    avoidable = len(shape.clients) > shape.fragments + 1 and proposed.proof != crashes.BEHIND
     unverified = proposed.doubt == data.UNVERIFIED and avoidable and not proposed.chosen
     return data.UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
 
