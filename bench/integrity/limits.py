@@ -25,8 +25,10 @@ DISPERSED_TIME = Limit(
 EARLIER, TWICE, TORN = " (an earlier state)", " (a record twice)", " (only in interrupted stripes)"
 """The workload adds such a label to a difference whose bytes pass the test in `excuses`."""
 DOUBLED = "stands for two files"
-_UNSYNCED_SIZE = re.compile(r"'git/file' has the recorded size \d+ instead of \d+$")
-"""git never syncs its work tree, so a fragment can have lost the bytes that its size counts."""
+_UNSYNCED_SIZE = re.compile(
+    r"'git/(file|.git/COMMIT_EDITMSG|.git/logs/.*)' has the recorded size \d+ instead of \d+$"
+)
+"""git never syncs these files, so a fragment can have lost the bytes that its size counts."""
 _SURPLUS_NAME = re.compile(r"(.*) (?:should not exist|is on 0 sets of bricks instead of one)")
 
 REBALANCE = (
