@@ -1,8 +1,14 @@
-"""Creates the names of the open files on an empty replica before clients may connect to it.
+"""Prepares an empty replica before clients may connect to it.
 
-A client reopens its descriptors once, when it connects. If the brick lacks a file then, every write
-under a lock misses that brick, however often self-heal copies the file. For a second after such a
-write, another descriptor can read the old data from there, and SQLite then loses a commit.
+Commands mark the root of an empty replica as dirty, so that it can never become the source of a heal.
+That mark makes self-heal merge the root's names instead of copying them in one direction. If a client
+that has not reconnected yet deletes a file that has just been copied, the merge brings the file back.
+The mark is therefore removed once the other replicas are known to accuse this one.
+
+The names of the open files are created here too. A client reopens its descriptors once, when it
+connects. If the brick lacks a file then, every write under a lock misses that brick, however often
+self-heal copies the file. For a second after such a write, another descriptor can read the old data
+from there, and SQLite then loses a commit.
 """
 
 from __future__ import annotations
@@ -15,17 +21,19 @@ from pathlib import Path
 
 import structlog
 
-from gd2raft.brick import marks
+from gd2raft.brick import marks, pending_marks
 from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DIRTY
+from gd2raft.core.volumes import heal_blockers
+from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.evidence import open_files
+from gd2raft.gluster.evidence import brick_listing, open_files
 from gd2raft.process.mount import MountFailed
 
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
-DISK_S, PREPARE_S = 1.0, 20.0
+DISK_S, MARKS_S, PREPARE_S = 1.0, 5.0, 20.0
 
 log = structlog.get_logger("healing")
 
@@ -52,10 +60,16 @@ class NewReplicas:
         volume = context.view().volume(claim.volume) if claim else None
         if volume is None or volume.kind != "replicate" or not await _is_unfilled(path):
             return
+        brick = next((b for b in context.bricks(volume) if b.path == path), None)
+        if brick is None:
+            return
+        # Without self-heal, the other replicas and their marks could be replaced before a heal.
+        if not heal_blockers.disabling_option(volume) and await self._is_accused(volume, brick):
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(asyncio.to_thread(_stop_merging, path), DISK_S)
         try:
             async with asyncio.timeout(PREPARE_S):
-                files = (await open_files.survey(context, volume)).open.files.values()
-                for brick in (b for b in context.bricks(volume) if files and b.path == path):
+                if files := (await open_files.survey(context, volume)).open.files.values():
                     await self._create(volume, brick, [file.path for file in files])
         except (MountFailed, TimeoutError) as error:
             log.warning(
@@ -64,6 +78,24 @@ class NewReplicas:
                 brick=path,
                 cause=str(error) or "it took too long to create them there",
             )
+
+    async def _is_accused(self, volume: model.Volume, own: model.Brick) -> bool:
+        """Return whether the root of every replica that could be a source accuses this brick."""
+        others = [b for s in volume.subvols if own in s.bricks for b in s.bricks if b != own]
+        found = await asyncio.gather(*(self._root_marks(brick) for brick in others))
+        accusers = [each for each in found if each and volume.pending_name(own) in each]
+        return bool(accusers) and all(
+            each in accusers or (each is not None and volume.pending_name(brick) in accusers[0])
+            for brick, each in zip(others, found, strict=True)
+        )
+
+    async def _root_marks(self, brick: model.Brick) -> tuple[str, ...] | None:
+        wanted, peer = brick_listing.Wanted(brick=brick.path, paths=["/"]), brick.peer_id
+        replies = await brick_listing.LIST.send(
+            self._context, None, wanted, peers=[peer], timeout_s=MARKS_S
+        )
+        root = replies.values[peer].entries.get("/") if replies.values else None
+        return root.marks if root else None
 
     async def _create(self, volume: model.Volume, brick: model.Brick, paths: list[str]) -> None:
         port = self._context.processes.port_of(brick.path)
@@ -82,6 +114,13 @@ async def _is_unfilled(path: str) -> bool:
     with contextlib.suppress(OSError, TimeoutError):
         return DIRTY in await asyncio.wait_for(asyncio.to_thread(marks.read, path), DISK_S)
     return False
+
+
+def _stop_merging(path: str) -> None:
+    """Remove the mark, unless the brick has files. A crash can have left the same mark then."""
+    with contextlib.suppress(OSError):
+        if all(map(is_internal, os.listdir(path))):
+            pending_marks.unmark_empty(path)
 
 
 def _look_up(root: Path, paths: Collection[str]) -> None:

@@ -96,6 +96,31 @@ def test_writes_under_a_lock_reach_a_new_brick_through_a_descriptor_from_before(
     assert "reopen failed" not in mount.log.read_text()
 
 
+@pytest.mark.parametrize("how", ["replace", "reset"])
+def test_files_stay_deleted_although_the_mount_reaches_the_new_brick_after_self_heal(
+    make_pool: MakePool, how: str
+) -> None:
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0, 0, 0], replica=3, options=NO_SPINNING)
+    brick, peer, mount = max(pool.online("v")), pool[0], pool.mount("v")
+    directory, names = Path(brick.partition(":")[2]), {f"file{number}" for number in range(300)}
+    for name in names:
+        (mount.path / name).touch()
+    if how == "replace":
+        peer.gd2_done("volume", "replace-brick", "v", brick, f"{brick}-new", "commit", "force")
+        directory = Path(f"{directory}-new")
+    else:
+        peer.gd2_done("volume", "reset-brick", "v", brick, "start")
+        shutil.rmtree(directory)
+        peer.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+    until(lambda: len(list(directory.glob("file*"))) >= 10, "self-heal has begun", every=0.01)
+    for copy in list(directory.glob("file*"))[:10]:
+        (mount.path / copy.name).unlink()
+        names.remove(copy.name)
+    await_all_bricks(pool, mount)
+    assert set(os.listdir(pool.mount("v").path)) == names
+
+
 def test_a_brick_leaves_a_failed_device_for_another_one_on_its_peer(make_pool: MakePool) -> None:
     pool = equip(make_pool(4).start().form(), "3GiB")
     pool[0].gd2_done("volume", "create", "v", "--size", "1GiB", "--replica", "3")
