@@ -11,6 +11,7 @@ their old programs, as they do when a real system is upgraded.
 
 from __future__ import annotations
 
+import argparse
 import contextlib
 import fcntl
 import hashlib
@@ -73,18 +74,33 @@ def running() -> int:
         return 0
 
 
-def switch(release: int) -> list[str]:
+def switch(release: int, packages: Sequence[str] = ()) -> list[str]:
     """The command that turns the mount namespace in which it runs into that release.
 
     Never run it in the machine's own namespace: see `command` and `Host.install_debian`.
     """
     python = [] if release in CLIENTS_ONLY else [str(environment(release)), sys.prefix]
-    return ["sh", "-c", _SWITCH, "sh", str(root(release)), *python]
+    system = root_with(release, packages) if packages else root(release)
+    return ["sh", "-c", _SWITCH, "sh", str(system), *python]
 
 
-def command(release: int, words: Sequence[str | os.PathLike[str]]) -> list[str]:
+def command(
+    release: int, words: Sequence[str | os.PathLike[str]], packages: Sequence[str] = ()
+) -> list[str]:
     """Return a command that runs `words` in that release, in a new mount namespace, by exec."""
-    return _after(switch(release), words)
+    return _after(switch(release, packages), words)
+
+
+def add_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--debian", type=int, choices=(12, 13), help="use that release's GlusterFS (10.3 or 11.1)"
+    )
+
+
+def restart_in(release: int | None, words: Sequence[str], packages: Sequence[str] = ()) -> None:
+    """Replace this process with `bench WORDS` in the release, unless it already runs there."""
+    if release and release != running():
+        os.execvp("unshare", command(release, [sys.executable, "-m", "bench", *words], packages))
 
 
 def root(release: int) -> Path:

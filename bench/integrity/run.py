@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from bench import debian
 from bench.common import arguments, report
 from bench.georep.sites import GLUSTERD
 from bench.integrity import results
@@ -28,6 +29,8 @@ from bench.rig.sides import NotDone
 CELLS = [f"{row.name}/{kind.name}" for row in OPERATIONS.values() for kind in row.types]
 JOBS = max(1, min(4, (os.cpu_count() or 2) // 2))
 """One row keeps two cores busy. With less, its daemons starve and its deadlines pass."""
+PACKAGES = ("acl", "btrfs-progs", "git", "postgresql")
+"""What the rows need on another release of Debian, apart from GlusterFS."""
 
 
 def parse(words: Sequence[str]) -> argparse.Namespace:
@@ -59,6 +62,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
         metavar="FILE",
         help="run nothing, and report the saved output of runs with --json as one table",
     )
+    debian.add_option(parser)
     arguments.output(parser)
     options = parser.parse_args(words)
     if unknown := [name for name in options.names if name not in CELLS]:
@@ -156,6 +160,7 @@ def _run(options: argparse.Namespace) -> Run:
 
 def main(words: list[str]) -> int:
     options = parse(words)
+    debian.restart_in(options.debian, ["integrity", *words], PACKAGES)
     runs = [Run.load(path) for path in options.render] if options.render else [_run(options)]
     print()
     report.show(results.table(runs))

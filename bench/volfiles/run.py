@@ -13,7 +13,6 @@ import contextlib
 import datetime
 import http.client
 import json
-import os
 import sys
 import time
 from collections import Counter
@@ -302,9 +301,7 @@ def parser() -> argparse.ArgumentParser:
         default=1,
         help="seed of the first case; the next ones count up from it [1]",
     )
-    options.add_argument(
-        "--debian", type=int, choices=(12, 13), help="with that release's GlusterFS: 10.3, 11.1"
-    )
+    debian.add_option(options)
     options.add_argument("--case", type=int, help="one case, by its seed")
     options.add_argument(
         "--no-shrink", action="store_true", help="show a case that differs as it was"
@@ -327,9 +324,7 @@ def main(words: list[str]) -> int:
         print(f"bench volfiles: can't run: {'; '.join(blocked)}", file=sys.stderr)
         return 2
     try:
-        if options.debian and options.debian != debian.running():
-            again = [sys.executable, "-m", "bench", "volfiles", *words]
-            os.execvp("unshare", debian.command(options.debian, again))
+        debian.restart_in(options.debian, ["volfiles", *words])
         return _run(options)
     except (RuntimeError, OSError, http.client.HTTPException) as error:
         print(f"bench volfiles: failed: {type(error).__name__}: {error}", file=sys.stderr)
