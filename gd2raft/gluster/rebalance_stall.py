@@ -21,8 +21,8 @@ from gd2raft.process import log_errors, procfs
 PATIENCE_S = 60.0
 IDLE_BYTES_MAX = 128 << 10
 """Status requests stay below this. A process that reads more is moving or listing files."""
-_PROGRESS = re.compile(r"^\[([^]]+)\] I .*-dht: ", re.MULTILINE)
-"""The process logs each directory and file that it works on."""
+_PROGRESS = re.compile(r"^\[([^]]+)\] I (?!.*:gf_defrag_status_get\]).*-dht: ", re.MULTILINE)
+"""The process logs each directory and file that it works on, but also each status request."""
 _SEEKS = re.compile(
     r"_seek_cbk\] \S+-client-(\d+): .*errno=6\}.* repeated (\d+) .* and \[([^]]+)\]"
 )

@@ -14,7 +14,11 @@ from gd2raft.gluster.rebalance_stall import PATIENCE_S, StallWatch
 pytestmark = pytest.mark.fast
 
 MOVING = "[{}] I [dht-rebalance.c:1533:dht_migrate_file] 0-v-dht: /f: attempting to move\n"
-STATUS = "[{}] I [dht-rebalance.c:4600:gf_defrag_status_get] 0-glusterfs: TIME: Estimated\n"
+STATUS = (
+    "[{0}] I [dht-rebalance.c:4600:gf_defrag_status_get] 0-glusterfs: TIME: Estimated\n"
+    "[{0}] I [dht-rebalance.c:4571:gf_defrag_status_get] 0-v-dht: TIME: Estimated\n"
+)
+"""GlusterFS 10.3 logs a status request in the first way, and 11.1 in the second."""
 SEEKS = (
     'The message "W [client-rpc-fops_v2.c:1901:client4_0_seek_cbk] 0-v-client-2: remote operation '
     'failed. [{{errno=6}}, {{error=No such device}}]" repeated 7075 times between [0.0] and [{}]\n'
