@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from bench.volfiles.cases import VolumeState, Words
 from bench.volfiles.volfile_sides import Outcome
+from gd2raft.core.security.secret_options import shown_options
 from gd2raft.core.volumes.option_conflicts import IO_CACHE, ORDERED, implied
 from gd2raft.core.volumes.option_values import in_seconds, truth
 from gd2volgen.tables import option_table
@@ -105,9 +106,10 @@ def seen_differences(theirs: VolumeState, ours: VolumeState) -> Iterator[str]:
         want, have = getattr(theirs, name), getattr(ours, name)
         if want != have:
             yield f"info: {name} is {have!r}, glusterd {want!r}"
-    for key in sorted(theirs.options.keys() | ours.options.keys()):
-        if theirs.options.get(key) != ours.options.get(key):
-            yield f"info: option {key} = {ours.options.get(key)!r}, glusterd {theirs.options.get(key)!r}"
+    shown = shown_options(theirs.options)  # Secrets are compared in the volfiles.
+    for key in sorted(shown.keys() | ours.options.keys()):
+        if shown.get(key) != ours.options.get(key):
+            yield f"info: option {key} = {ours.options.get(key)!r}, glusterd {shown.get(key)!r}"
 
 
 def asked_xlators(theirs: Mapping[str, str]) -> frozenset[str]:
@@ -203,6 +205,7 @@ def _set_to(words: Words, option: str) -> str | None:
 UNUSABLE = re.compile(
     r"no client c|keep it off|clients hang|as 100 bytes|takes at most|'-\d+' is out of range, allowed is (0|-1) "
     r"|keepalive-[a-z]+: |client.tcp-user-timeout: |cache-priority: |certificate-depth: |network.compression.[a-z-]+: "
+    r"|allowed is \S+ to (2147483647|4294967295)\b"  # GlusterFS reads these into 32 bits.
 )
 IMPLIED = "an option that works only with another sets that one too; glusterd leaves it to the administrator"
 
