@@ -20,7 +20,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import heal_blockers, heal_progress
 from gd2raft.core.volumes.heal_progress import Progress
 from gd2raft.feature_context import FeatureContext
-from gd2raft.healing import marking, passes, stalled_files
+from gd2raft.healing import half_created, marking, passes, stalled_files
 from gd2raft.observe.brick_disk import Disk
 from gd2raft.observe.local_watch import LocalWatch
 from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
@@ -109,6 +109,7 @@ class Healing:
                 work.progress, reading, passed=passed, sequential=dispersed
             )
             await marking.mark_unrecorded(self._context, volume, brick, survivors)
+            await half_created.remove_from_accused(self._context, volume, brick, reading.files)
             gfids = work.progress.stalled
             work.stalled = await asyncio.to_thread(stalled_files.names, brick.path, gfids)
 

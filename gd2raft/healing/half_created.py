@@ -1,0 +1,96 @@
+"""Removes the empty file that a brick leaves if it dies between creating a file and setting its gfid.
+
+Self-heal gives such a file the gfid of the other replicas. If a client has deleted the name there,
+self-heal can neither look the file up nor delete it. Every use of that name then fails, so SQLite
+cannot create its journal.
+
+Only the accusing replicas know which names have changed, so they send them to the accused ones.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import os
+import stat
+from collections.abc import Iterable, Iterator
+from typing import Annotated
+
+import msgspec
+import structlog
+
+from gd2raft.brick import heal_index, marks
+from gd2raft.brick.tree import gfid_of
+from gd2raft.core import model
+from gd2raft.core.volumes.brick_layout import NAME_INDEX, is_internal
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.diagnostics.query import Query
+
+PER_DIRECTORY_MAX, NAMES_MAX = 20, 200
+"""Self-heal takes names off the record in order, so the one that blocks it moves to the front."""
+
+log = structlog.get_logger("healing")
+
+
+class Deleted(msgspec.Struct, frozen=True, array_like=True):
+    """A name that a client has deleted from a directory while the replica `client` was offline."""
+
+    client: str
+    directory: Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
+    name: bytes
+
+
+class Deletions(msgspec.Struct, frozen=True):
+    names: list[Deleted] = []
+
+
+async def remove_from_accused(
+    context: FeatureContext, volume: model.Volume, source: model.Brick, gfids: Iterable[str]
+) -> None:
+    """Have the replicas that `source` accuses in these directories remove such files."""
+    found = itertools.islice(_deleted(source.path, gfids), NAMES_MAX)
+    if volume.kind == "replicate" and (names := await asyncio.to_thread(list, found)):
+        clients = {each.client for each in names}
+        peers = {b.peer_id for b in volume.bricks() if volume.pending_name(b) in clients}
+        await REMOVE.send(context, volume, Deletions(names), peers=sorted(peers))
+
+
+def _deleted(brick: str, gfids: Iterable[str]) -> Iterator[Deleted]:
+    for gfid in gfids:
+        with (
+            contextlib.suppress(OSError),
+            os.scandir(os.fsencode(f"{brick}/{NAME_INDEX}/{gfid}")) as record,
+        ):
+            directory = os.fsencode(heal_index.file_of(brick, gfid))
+            accused = marks.lacking_names(directory)
+            for entry in itertools.islice(record, PER_DIRECTORY_MAX):
+                if not os.path.lexists(os.path.join(directory, entry.name)):
+                    yield from (Deleted(client, gfid, entry.name) for client in accused)
+
+
+async def _remove(context: FeatureContext, volume: model.Volume, wanted: Deletions) -> Deletions:
+    removed = []
+    for brick in context.bricks(volume):
+        own = [each for each in wanted.names if each.client == volume.pending_name(brick)]
+        since = context.processes.status(brick.path).since
+        removed += await asyncio.to_thread(list, _remove_from(brick.path, own, since))
+    return Deletions(removed)
+
+
+def _remove_from(brick: str, names: list[Deleted], started_at: float) -> Iterator[Deleted]:
+    """A file that is newer than the brick's process may be about to get its gfid."""
+    for each in names:
+        if b"/" in each.name or is_internal(os.fsdecode(each.name)):
+            continue
+        with contextlib.suppress(OSError, ValueError):
+            file = os.path.join(os.fsencode(heal_index.file_of(brick, each.directory)), each.name)
+            status = os.lstat(file)
+            has_data = stat.S_ISREG(status.st_mode) and status.st_size > 0
+            if not has_data and status.st_ctime < started_at and not gfid_of(file):
+                (os.rmdir if stat.S_ISDIR(status.st_mode) else os.unlink)(file)
+                log.info("removed an empty file that blocked self-heal", file=os.fsdecode(file))
+                yield each
+
+
+REMOVE = Query("remove-half-created", _remove, arguments=Deletions, members_only=True)
