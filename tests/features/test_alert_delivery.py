@@ -40,11 +40,14 @@ def test_a_name_is_neither_a_mention_nor_a_link_in_a_chat() -> None:
     assert "gd2 health" in text and not any(each in text for each in ("@channel", "](", "<b>"))
 
 
-def test_a_refusal_gives_the_servers_reason_without_the_url() -> None:
+def test_a_refusal_gives_the_servers_reason_without_the_url(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("LC_ALL", "fi_FI.UTF-8")  # Apprise has no translation, as in the packages.
     with mail_server() as box:
         box.accepts = False
         why = asyncio.run(delivery.notify(box.url, MESSAGE))
-    assert "no room" in why and "hush" not in why
+    assert "no room" in why and "hush" not in why and "translation" not in why
 
 
 def test_a_redirect_is_no_heartbeat() -> None:

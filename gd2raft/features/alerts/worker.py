@@ -36,7 +36,9 @@ class Complaints(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         # The server's own reason is logged at the debug level, while its exception is handled.
-        if record.levelno >= logging.WARNING or isinstance(sys.exception(), OSError):
+        # So is a missing translation, and the packages contain none.
+        is_reason = isinstance(sys.exception(), OSError) and record.module != "locale"
+        if record.levelno >= logging.WARNING or is_reason:
             self.lines.append(record.getMessage().rstrip("."))
 
 
