@@ -227,7 +227,7 @@ def check_directory(path: str, *, create: bool, allow_root: bool, allow_mount: b
     except FileNotFoundError:
         raise StepFailed(
             f"brick path {path}: its parent directory {parent} does not exist",
-            hint=f"create it with: mkdir -p {shlex.quote(parent)}",
+            hint=f"mount the brick's disk first; if it is mounted, run: mkdir -p {shlex.quote(parent)}",
             kind="no-parent",
             path=path,
         ) from None

@@ -52,10 +52,16 @@ def xfs_disk(directory: Path) -> Iterator[Path]:
         image.unlink()
 
 
+@pytest.fixture
+def spare_disk(pool: Pool) -> Iterator[Path]:
+    with xfs_disk(pool[2].brick_directory("spare")) as disk:
+        yield disk
+
+
 def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_healed(
-    pool: Pool,
+    pool: Pool, spare_disk: Path
 ) -> None:
-    peer, new = pool[0], pool[2].brick_directory("new")
+    peer, new = pool[0], spare_disk / "new"
     with xfs_disk(pool[2].brick_directory("v")) as disk:
         options = NO_SPINNING | {"storage.health-check-interval": "1"}
         pool.made("v", replica=3, options=options)
@@ -71,7 +77,7 @@ def test_a_failed_disk_is_replaced_as_advised_and_the_volume_is_degraded_until_h
         command = advice.partition(": gd2 ")[2].replace("/NEW/PATH", str(new))
         peer.gd2_done(*shlex.split(command))
     what = reported(peer, "VOLUME_DEGRADED", "left to heal")["what"]
-    assert f"brick {pool[2].brick('new')} needs healing" in what
+    assert f"brick {pool[2].brick('spare/new')} needs healing" in what
     assert peer.gd2("health", "--check").code == 1
     peer.gd2_done("volume", "heal", "v", "enable")
     until(

@@ -38,9 +38,7 @@ def replace_brick(session: Session, words: Parsed) -> None:
     name = words.name(0)
     (source_peer, source), (peer, path) = brick_of(words.name(1)), brick_of(words.name(2))
     if not words.flag("commit"):
-        raise WordError(
-            "the word commit is missing", "replace-brick VOLUME SOURCE TARGET commit force"
-        )
+        raise WordError("the word commit is missing", "replace-brick VOLUME SOURCE TARGET commit")
     body = {
         "src-peerid": source_peer,
         "src-brickpath": source,

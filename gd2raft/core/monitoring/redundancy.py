@@ -230,6 +230,6 @@ def replace_disk(view: model.View, volume: model.Volume, brick: model.Brick) -> 
             )
         )
     return (
-        "Mount a working disk and move the brick there, so that self-heal fills it: "
-        f"gd2 volume replace-brick {volume.name} {old} {new} commit force"
+        "Remove the failed disk from /etc/fstab, and mount a working one. Then move the brick "
+        f"there, so that self-heal fills it: gd2 volume replace-brick {volume.name} {old} {new} commit"
     )

@@ -105,8 +105,9 @@ NAMES_NOT_DURABLE = Code(
     Severity.INFO,
     "A power cut can undo the last renames and deletions on a brick, and with them the commits of "
     "programs such as SQLite and git. See [mount options](../operate/devices.md#mount-options).",
-    "Add the option to /etc/fstab unless gd2raft mounts the brick, and reboot the peer in "
-    "maintenance. A remount does not apply it. btrfs has no such option, so keep databases on XFS.",
+    "Add wsync (XFS) or dirsync (ext4) to /etc/fstab unless gd2raft mounts the brick, and reboot "
+    "the peer in maintenance. A remount does not apply it. btrfs has no such option, so keep "
+    "databases on XFS.",
 )
 PROCESS_OUTDATED = Code(
     "PROCESS_OUTDATED",
