@@ -46,6 +46,11 @@ def find(brick: str, members: frozenset[str], *, running: bool) -> Iterator[str]
                 yield entry.name
 
 
+def listed(brick: str) -> Iterator[str]:
+    """Yield the gfids of the first files that are being changed, or have been."""
+    return (entry.name for entry in _entries(brick))
+
+
 def _entries(brick: str) -> Iterator[os.DirEntry[str]]:
     for index in (DIRTY_INDEX, INDEX):
         with contextlib.suppress(OSError), os.scandir(f"{brick}/{index}") as entries:

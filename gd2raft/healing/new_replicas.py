@@ -1,4 +1,4 @@
-"""Prepares an empty replica before clients may connect to it.
+"""Prepares a replica that has started before clients may connect to it. See also missed_writes.py.
 
 Commands mark the root of an empty replica as dirty, so that it can never become the source of a heal.
 That mark makes self-heal merge the root's names instead of copying them in one direction. If a client
@@ -29,6 +29,7 @@ from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_listing, open_files
+from gd2raft.healing import missed_writes
 from gd2raft.process.mount import MountFailed
 
 CLIENT_PID = -4
@@ -41,28 +42,32 @@ log = structlog.get_logger("healing")
 class NewReplicas:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._prepared: dict[str, tuple[int, asyncio.Task[None]]] = {}
-        """The process of a brick and its preparation, by path."""
+        self._prepared: dict[str, tuple[float, asyncio.Task[None]]] = {}
+        """The time at which a brick came online, and its preparation, by path."""
 
     async def until_prepared(self, path: str) -> None:
         """Wait until clients may learn the port of a brick. Each start is prepared only once."""
         status = self._context.processes.status
         if not status(path).online:
             return
-        if path not in self._prepared or self._prepared[path][0] != status(path).pid:
+        if path not in self._prepared or self._prepared[path][0] != status(path).since:
             self._prepared = {p: each for p, each in self._prepared.items() if status(p).pid}
-            self._prepared[path] = status(path).pid, asyncio.create_task(self._prepare(path))
+            self._prepared[path] = status(path).since, asyncio.create_task(self._prepare(path))
         await asyncio.shield(self._prepared[path][1])
 
     async def _prepare(self, path: str) -> None:
         context = self._context
         claim = context.view().brick_claims(context.peer_id).get(path)
         volume = context.view().volume(claim.volume) if claim else None
-        if volume is None or volume.kind != "replicate" or not await _is_unfilled(path):
+        if volume is None or volume.kind != "replicate":
             return
-        brick = next((b for b in context.bricks(volume) if b.path == path), None)
-        if brick is None:
-            return
+        for brick in (b for b in context.bricks(volume) if b.path == path):
+            if await _is_unfilled(path):
+                await self._prepare_empty(volume, brick)
+            await missed_writes.record(context, volume, brick)
+
+    async def _prepare_empty(self, volume: model.Volume, brick: model.Brick) -> None:
+        context, path = self._context, brick.path
         # Without self-heal, the other replicas and their marks could be replaced before a heal.
         if not heal_blockers.disabling_option(volume) and await self._is_accused(volume, brick):
             with contextlib.suppress(TimeoutError):

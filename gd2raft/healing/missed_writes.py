@@ -1,0 +1,145 @@
+"""Records the writes that a returning replica has missed, before clients may connect to it.
+
+A client records which replica has missed its writes only when it closes the file, or has not written
+for a second. If it reconnects before that, nothing accuses the returning brick. The client then
+reads data from the start of the outage, and SQLite writes such pages back.
+
+The other replicas therefore set the mark that the client is about to set. Self-heal would remove it
+again while a client is still waiting to reconnect, so all clients get the brick's port together.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import stat
+import time
+from collections.abc import Iterable
+from typing import Annotated
+
+import msgspec
+
+from gd2raft.brick import heal_index, interrupted_writes, marks
+from gd2raft.core import model
+from gd2raft.core.copies.entries import DATA, DIRTY
+from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster import brick_connection
+from gd2raft.gluster.diagnostics.query import Query
+
+RECONNECT_S = 3.5
+"""A client asks for the port of an offline brick every three seconds."""
+ACTIVE_S, WRITING_S = 5.0, 1.5
+"""Clients wait if a file has changed within the first time. The second one covers a delayed mark."""
+QUERY_S = 2.0
+DATA_MISSED = (1, 0, 0)
+
+Gfid = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
+
+
+class Returning(msgspec.Struct, frozen=True):
+    """`brick` is the id of the returning replica, and `gfids` are files that it has missed."""
+
+    brick: str
+    gfids: list[Gfid] = []
+
+
+class Written(msgspec.Struct, frozen=True):
+    """`unrecorded` has the files that are being written, and do not accuse the returning brick."""
+
+    is_active: bool = False
+    unrecorded: list[Gfid] = []
+
+
+async def record(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
+    """Return when clients may connect to a replica that has just come online."""
+    peers = sorted({other.peer_id for other in _others(volume, brick.id)})
+    since = context.processes.status(brick.path).since
+
+    async def survey() -> list[Written]:
+        wanted = Returning(brick.id)
+        replies = await WRITTEN.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
+        return list(replies.values.values())
+
+    if not any(reply.is_active for reply in await survey()):
+        return
+    await asyncio.sleep(min(RECONNECT_S, since + RECONNECT_S - time.time()))
+    gfids = {gfid for reply in await survey() for gfid in reply.unrecorded}
+    with contextlib.suppress(TimeoutError):
+        missed = await asyncio.wait_for(
+            asyncio.to_thread(_missed, brick.path, gfids, since), QUERY_S
+        )
+        if missed:
+            wanted = Returning(brick.id, missed)
+            await ACCUSE.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
+
+
+def _others(volume: model.Volume, brick_id: str) -> list[model.Brick]:
+    """Return the other copies of a brick's data. An arbiter is never read, and has none."""
+    for subvol in volume.subvols:
+        copies = [brick for brick in subvol.bricks if brick.type is not model.BrickType.ARBITER]
+        if any(brick.id == brick_id for brick in copies):
+            return [brick for brick in copies if brick.id != brick_id]
+    return []
+
+
+def _missed(brick: str, gfids: Iterable[str], since: float) -> list[str]:
+    """Return the files that no write has reached here, and whose copy here accuses no other.
+
+    The brick may have outlived its daemon and have clients, and a wrong mark could then cause a
+    split-brain.
+    """
+    missed = []
+    for gfid in gfids:
+        with contextlib.suppress(OSError):
+            file = heal_index.file_of(brick, gfid)
+            if os.lstat(file).st_mtime < since and marks.read(file).keys() <= {DIRTY}:
+                missed.append(gfid)
+    return missed
+
+
+def _own_sources(
+    context: FeatureContext, volume: model.Volume, wanted: Returning
+) -> list[tuple[model.Brick, str]]:
+    """Return this peer's other copies, each with the name under which it accuses the brick."""
+    names = [volume.pending_name(brick) for brick in volume.bricks() if brick.id == wanted.brick]
+    others = _others(volume, wanted.brick)
+    return [(brick, names[0]) for brick in others if brick.peer_id == context.peer_id]
+
+
+def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
+    is_active, unrecorded = False, []
+    for gfid in gfids:
+        with contextlib.suppress(OSError):
+            status = os.lstat(file := heal_index.file_of(brick, gfid))
+            age_s = time.time() - status.st_mtime
+            if stat.S_ISREG(status.st_mode) and 0 <= age_s < ACTIVE_S:
+                is_active = True
+                marked = {name for name, counts in marks.read(file).items() if counts[DATA]}
+                if age_s < WRITING_S and DIRTY in marked and accused not in marked:
+                    unrecorded.append(gfid)
+    return Written(is_active, unrecorded)
+
+
+async def _written(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
+    found = [
+        await asyncio.to_thread(_written_on, b.path, accused, interrupted_writes.listed(b.path))
+        for b, accused in _own_sources(context, volume, wanted)
+    ]
+    return Written(any(w.is_active for w in found), [g for w in found for g in w.unrecorded])
+
+
+async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
+    """Mark only the copies that are themselves being written."""
+    for brick, accused in _own_sources(context, volume, wanted):
+        written = await asyncio.to_thread(_written_on, brick.path, accused, wanted.gfids)
+        with contextlib.suppress(OSError):
+            async with brick_connection.connected(context, volume, brick, QUERY_S) as link:
+                counters = {marks.against(accused): DATA_MISSED}
+                calls = (link.add_to_counters(g, counters, wide=False) for g in written.unrecorded)
+                await asyncio.gather(*calls, return_exceptions=True)  # A file may have gone.
+    return Written()
+
+
+WRITTEN = Query("files-being-written", _written, arguments=Returning, members_only=True)
+ACCUSE = Query("record-missed-writes", _accuse, arguments=Returning, members_only=True)
