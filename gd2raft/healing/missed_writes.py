@@ -15,8 +15,8 @@ import contextlib
 import os
 import stat
 import time
-from collections.abc import Iterable
-from typing import Annotated
+from collections.abc import Callable, Iterable, Mapping
+from typing import Annotated, TypeVar
 
 import msgspec
 
@@ -32,8 +32,11 @@ RECONNECT_S = 3.5
 ACTIVE_S, WRITING_S = 5.0, 1.5
 """Clients wait if a file has changed within the first time. The second one covers a delayed mark."""
 QUERY_S = 2.0
+BEHIND_S = QUERY_S
+"""A copy that is older than another by this much is not merely seen later."""
 DATA_MISSED = (1, 0, 0)
 
+T = TypeVar("T")
 Gfid = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
 
 
@@ -45,33 +48,54 @@ class Returning(msgspec.Struct, frozen=True):
 
 
 class Written(msgspec.Struct, frozen=True):
-    """`unrecorded` has the files that are being written, and do not accuse the returning brick."""
+    """`ages_s` has the files that were written recently, by gfid.
 
-    is_active: bool = False
+    `unrecorded` has those that are still being written, and do not accuse the returning brick.
+    """
+
+    ages_s: dict[Gfid, float] = {}
     unrecorded: list[Gfid] = []
 
 
 async def record(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
-    """Return when clients may connect to a replica that has just come online."""
+    """Return when the clients that are asking for a replica's port may connect to it."""
     peers = sorted({other.peer_id for other in _others(volume, brick.id)})
-    since = context.processes.status(brick.path).since
+    since, now = context.processes.status(brick.path).since, time.time()
+    has_started = since <= now < since + RECONNECT_S
 
-    async def survey() -> list[Written]:
+    async def survey() -> Written:
         wanted = Returning(brick.id)
         replies = await WRITTEN.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
-        return list(replies.values.values())
+        return _merged(list(replies.values.values()))
 
-    if not any(reply.is_active for reply in await survey()):
-        return
-    await asyncio.sleep(min(RECONNECT_S, since + RECONNECT_S - time.time()))
-    gfids = {gfid for reply in await survey() for gfid in reply.unrecorded}
-    with contextlib.suppress(TimeoutError):
-        missed = await asyncio.wait_for(
-            asyncio.to_thread(_missed, brick.path, gfids, since), QUERY_S
-        )
-        if missed:
+    with contextlib.suppress(TimeoutError):  # Health reports a disk that hangs.
+        ages_s = (await survey()).ages_s
+        if not (ages_s and (has_started or await _on_disk(_is_behind, brick.path, ages_s))):
+            return
+        closed_at = since if has_started else now
+        await asyncio.sleep(min(RECONNECT_S, closed_at + RECONNECT_S - time.time()))
+        if missed := await _on_disk(_missed, brick.path, (await survey()).unrecorded, closed_at):
             wanted = Returning(brick.id, missed)
             await ACCUSE.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
+
+
+async def _on_disk(read: Callable[..., T], *arguments: object) -> T:
+    return await asyncio.wait_for(asyncio.to_thread(read, *arguments), QUERY_S)
+
+
+def _merged(parts: list[Written]) -> Written:
+    ages_s = {gfid: age_s for part in parts for gfid, age_s in part.ages_s.items()}
+    return Written(ages_s, sorted({gfid for part in parts for gfid in part.unrecorded}))
+
+
+def _is_behind(brick: str, ages_s: Mapping[str, float]) -> bool:
+    """Return whether a writer does not reach this brick, as after a failure of the network."""
+    now = time.time()
+    for gfid, age_s in ages_s.items():
+        with contextlib.suppress(OSError):
+            if now - os.lstat(heal_index.file_of(brick, gfid)).st_mtime > age_s + BEHIND_S:
+                return True
+    return False
 
 
 def _others(volume: model.Volume, brick_id: str) -> list[model.Brick]:
@@ -86,8 +110,7 @@ def _others(volume: model.Volume, brick_id: str) -> list[model.Brick]:
 def _missed(brick: str, gfids: Iterable[str], since: float) -> list[str]:
     """Return the files that no write has reached here, and whose copy here accuses no other.
 
-    The brick may have outlived its daemon and have clients, and a wrong mark could then cause a
-    split-brain.
+    Other clients may be connected to the brick, and a wrong mark could cause a split-brain.
     """
     missed = []
     for gfid in gfids:
@@ -108,17 +131,17 @@ def _own_sources(
 
 
 def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
-    is_active, unrecorded = False, []
+    ages_s, unrecorded = {}, []
     for gfid in gfids:
         with contextlib.suppress(OSError):
             status = os.lstat(file := heal_index.file_of(brick, gfid))
             age_s = time.time() - status.st_mtime
             if stat.S_ISREG(status.st_mode) and 0 <= age_s < ACTIVE_S:
-                is_active = True
+                ages_s[gfid] = age_s
                 marked = {name for name, counts in marks.read(file).items() if counts[DATA]}
                 if age_s < WRITING_S and DIRTY in marked and accused not in marked:
                     unrecorded.append(gfid)
-    return Written(is_active, unrecorded)
+    return Written(ages_s, unrecorded)
 
 
 async def _written(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
@@ -126,7 +149,7 @@ async def _written(context: FeatureContext, volume: model.Volume, wanted: Return
         await asyncio.to_thread(_written_on, b.path, accused, interrupted_writes.listed(b.path))
         for b, accused in _own_sources(context, volume, wanted)
     ]
-    return Written(any(w.is_active for w in found), [g for w in found for g in w.unrecorded])
+    return _merged(found)
 
 
 async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:

@@ -1,4 +1,4 @@
-"""Prepares a replica that has started before clients may connect to it. See also missed_writes.py.
+"""Prepares a replica before clients may connect to it. See also missed_writes.py.
 
 Commands mark the root of an empty replica as dirty, so that it can never become the source of a heal.
 That mark makes self-heal merge the root's names instead of copying them in one direction. If a client
@@ -42,27 +42,30 @@ log = structlog.get_logger("healing")
 class NewReplicas:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._prepared: dict[str, tuple[float, asyncio.Task[None]]] = {}
-        """The time at which a brick came online, and its preparation, by path."""
+        self._running: dict[str, asyncio.Task[None]] = {}
+        self._seen: dict[str, float] = {}
+        """The time at which each brick came online, by path, once it has been prepared."""
 
     async def until_prepared(self, path: str) -> None:
-        """Wait until clients may learn the port of a brick. Each start is prepared only once."""
-        status = self._context.processes.status
-        if not status(path).online:
+        """Wait until clients may learn the port of a brick. Those that overlap share the work."""
+        if not self._context.processes.status(path).online:
             return
-        if path not in self._prepared or self._prepared[path][0] != status(path).since:
-            self._prepared = {p: each for p, each in self._prepared.items() if status(p).pid}
-            self._prepared[path] = status(path).since, asyncio.create_task(self._prepare(path))
-        await asyncio.shield(self._prepared[path][1])
+        if path not in self._running:
+            task = self._running[path] = asyncio.create_task(self._prepare(path))
+            task.add_done_callback(lambda _: self._running.pop(path))
+        await asyncio.shield(self._running[path])
 
     async def _prepare(self, path: str) -> None:
-        context = self._context
+        context, status = self._context, self._context.processes.status
         claim = context.view().brick_claims(context.peer_id).get(path)
         volume = context.view().volume(claim.volume) if claim else None
         if volume is None or volume.kind != "replicate":
             return
+        if is_first := self._seen.get(path) != status(path).since:
+            self._seen = {p: since for p, since in self._seen.items() if status(p).pid}
+            self._seen[path] = status(path).since
         for brick in (b for b in context.bricks(volume) if b.path == path):
-            if await _is_unfilled(path):
+            if is_first and await _is_unfilled(path):
                 await self._prepare_empty(volume, brick)
             await missed_writes.record(context, volume, brick)
 
