@@ -103,7 +103,7 @@ class VolumeQueries:
             return await self.answer(volume, ask, arguments)
         return await self._peers.ask(peer_id, volume, ask, arguments, timeout_s)
 
-    async def ask_about_generations(
+    async def ask_for_clients(
         self, peer_id: str, volume: str, ask: str, arguments: Mapping[str, Any], timeout_s: float
     ) -> Answered:
         """Like `ask_peer`, but counted apart, because these messages follow the clients' I/O."""

@@ -26,12 +26,13 @@ from gd2raft.core.copies.entries import DATA, DIRTY
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.gluster.generations.exchange import AskPeer
 
 RECONNECT_S = 3.5
 """A client asks for the port of an offline brick every three seconds."""
 ACTIVE_S, WRITING_S = 5.0, 1.5
 """Clients wait if a file has changed within the first time. The second one covers a delayed mark."""
-QUERY_S = 2.0
+QUERY_S, REDIAL_S, RETRY_S = 2.0, 5.0, 0.2
 BEHIND_S = QUERY_S
 """A copy that is older than another by this much is not merely seen later."""
 DATA_MISSED = (1, 0, 0)
@@ -57,26 +58,53 @@ class Written(msgspec.Struct, frozen=True):
     unrecorded: list[Gfid] = []
 
 
-async def record(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
+class Partners:
+    """The peers of a brick's set. None may count as online just after a boot or a network failure."""
+
+    def __init__(self, ask_peer: AskPeer, volume: model.Volume, brick: model.Brick) -> None:
+        self._ask_peer, self._volume, self._brick = ask_peer, volume, brick
+        others = [b for s in volume.subvols if brick in s.bricks for b in s.bricks if b != brick]
+        self._peers = sorted({other.peer_id for other in others})
+
+    async def send(
+        self, query: Query[Returning, Written], gfids: Iterable[str] = ()
+    ) -> list[Written]:
+        wanted = msgspec.to_builtins(Returning(self._brick.id, list(gfids)))
+        name, peers = self._volume.name, self._peers
+        calls = (self._ask_peer(peer, name, query.name, wanted, QUERY_S) for peer in peers)
+        answers = dict(zip(peers, await asyncio.gather(*calls), strict=True))
+        if all(answer.error and not answer.unsupported for answer in answers.values()):
+            raise ConnectionError("no other peer of the set has answered")
+        return list(query.decode(answers).values.values())
+
+    async def first_survey(self) -> Written:
+        """Wait for the daemons to reconnect. With one partner, a failure of its own is as likely."""
+        deadline = time.monotonic() + REDIAL_S
+        while len(self._peers) > 1 and time.monotonic() < deadline:
+            with contextlib.suppress(ConnectionError):
+                return _merged(await self.send(WRITTEN))
+            await asyncio.sleep(RETRY_S)
+        return _merged(await self.send(WRITTEN))
+
+
+async def record(
+    context: FeatureContext, ask_peer: AskPeer, volume: model.Volume, brick: model.Brick
+) -> None:
     """Return when the clients that are asking for a replica's port may connect to it."""
-    peers = sorted({other.peer_id for other in _others(volume, brick.id)})
+    if not _others(volume, brick.id):
+        return
+    partners = Partners(ask_peer, volume, brick)
     since, now = context.processes.status(brick.path).since, time.time()
     has_started = since <= now < since + RECONNECT_S
-
-    async def survey() -> Written:
-        wanted = Returning(brick.id)
-        replies = await WRITTEN.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
-        return _merged(list(replies.values.values()))
-
-    with contextlib.suppress(TimeoutError):  # Health reports a disk that hangs.
-        ages_s = (await survey()).ages_s
+    with contextlib.suppress(OSError):  # Clients must not depend on other daemons, or a hung disk.
+        ages_s = (await partners.first_survey()).ages_s
         if not (ages_s and (has_started or await _on_disk(_is_behind, brick.path, ages_s))):
             return
         closed_at = since if has_started else now
         await asyncio.sleep(min(RECONNECT_S, closed_at + RECONNECT_S - time.time()))
-        if missed := await _on_disk(_missed, brick.path, (await survey()).unrecorded, closed_at):
-            wanted = Returning(brick.id, missed)
-            await ACCUSE.send(context, volume, wanted, peers=peers, timeout_s=QUERY_S)
+        unrecorded = _merged(await partners.send(WRITTEN)).unrecorded
+        if missed := await _on_disk(_missed, brick.path, unrecorded, closed_at):
+            await partners.send(ACCUSE, missed)
 
 
 async def _on_disk(read: Callable[..., T], *arguments: object) -> T:

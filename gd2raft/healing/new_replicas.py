@@ -29,6 +29,7 @@ from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_listing, open_files
+from gd2raft.gluster.generations.exchange import AskPeer
 from gd2raft.healing import missed_writes
 from gd2raft.process.mount import MountFailed
 
@@ -40,8 +41,8 @@ log = structlog.get_logger("healing")
 
 
 class NewReplicas:
-    def __init__(self, context: FeatureContext) -> None:
-        self._context = context
+    def __init__(self, context: FeatureContext, ask_peer: AskPeer) -> None:
+        self._context, self._ask_peer = context, ask_peer
         self._running: dict[str, asyncio.Task[None]] = {}
         self._seen: dict[str, float] = {}
         """The time at which each brick came online, by path, once it has been prepared."""
@@ -67,7 +68,7 @@ class NewReplicas:
         for brick in (b for b in context.bricks(volume) if b.path == path):
             if is_first and await _is_unfilled(path):
                 await self._prepare_empty(volume, brick)
-            await missed_writes.record(context, volume, brick)
+            await missed_writes.record(context, self._ask_peer, volume, brick)
 
     async def _prepare_empty(self, volume: model.Volume, brick: model.Brick) -> None:
         context, path = self._context, brick.path

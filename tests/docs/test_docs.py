@@ -156,6 +156,7 @@ def on_this_machine(command: str, pool: Pool) -> str:
     for number, peer in enumerate(pool.peers, 1):
         command = re.sub(rf"(?<=node{number}[: ])/bricks/", f"{peer.bricks}/", command)
         command = re.sub(rf"\bnode{number}\b", peer.address, command)
+    command = re.sub(r"^(gd2 volume replace-brick .* commit)$", r"\1 force", command)
     command = command.replace(" /backup/", f" {pool[0].directory}/")
     return (
         f"{command} --allow-root-dir"

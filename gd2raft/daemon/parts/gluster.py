@@ -98,11 +98,12 @@ class GlusterParts:
             global_threading=config.globalthreading,
         )
         self.gluster.rebalances.half_moved = HalfMoved(self.context)
-        self.gluster.volfiles.before_port = NewReplicas(self.context).until_prepared
         self.volfiles = VolfileWatch(
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )
         self.queries = VolumeQueries(pool, self._network.peers, self.gluster, self.context)
+        replicas = NewReplicas(self.context, self.queries.ask_for_clients)
+        self.gluster.volfiles.before_port = replicas.until_prepared
         self.queries.add(*registry.queries.values())
         self.graph_check = GraphCheck(self.context, registry, self._network.peers)
         self.context.connect(self.gluster, self.queries, self.graph_check)
@@ -110,7 +111,7 @@ class GlusterParts:
     def _make_generations(self) -> None:
         """Create the parts that keep a rolled-back brick offline."""
         gate = self.context.instance(Gate)
-        gate.exchange = Exchange(gate.bricks, self.queries.ask_about_generations)
+        gate.exchange = Exchange(gate.bricks, self.queries.ask_for_clients)
         gate.bricks.on_verdict = lambda: self._wake_controller(rolled_back_bricks.NAME)
         self.generations = Counter(self.context, gate.bricks, gate.exchange)
         self.queries.add(gate.exchange.query)

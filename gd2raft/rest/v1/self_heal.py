@@ -5,6 +5,7 @@ These routes do not change the pool's state.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from typing import Literal
 
@@ -26,6 +27,7 @@ from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import PAGED, READ, TIMEOUT, Parameter, Routes
 
 ASK_S = 20.0
+LAUNCH_RETRY_S, LAUNCH_ATTEMPTS = 0.5, 12
 TOOL_S = 24.0
 COUNT_S = 3.0
 """Timeout for counting the bricks' pending entries after glfsheal has timed out.
@@ -315,9 +317,13 @@ async def launch(call: Call) -> Reply:
             code="shd-off",
         )
     sets = sets_of(volume, kind, call.api.online())
-    found = await built_in.HEAL_LAUNCH.send(
-        call, volume, {"type": kind, "sets": sets}, peers=sorted(sets), timeout_s=ASK_S
-    )
+    for attempts_left in reversed(range(LAUNCH_ATTEMPTS)):
+        found = await built_in.HEAL_LAUNCH.send(
+            call, volume, {"type": kind, "sets": sets}, peers=sorted(sets), timeout_s=ASK_S
+        )
+        if found.values or not attempts_left or not await _are_bricks_online(call, volume):
+            break
+        await asyncio.sleep(LAUNCH_RETRY_S)
     begun, problems = sorted(found.values), found.errors
     if not begun:
         raise Failed(
@@ -327,6 +333,12 @@ async def launch(call: Call) -> Reply:
             code="not-begun",
         )
     return Reply(body=HealBegun(begun=begun, problems=problems))
+
+
+async def _are_bricks_online(call: Call, volume: model.Volume) -> bool:
+    """Self-heal daemons refuse to heal until they have connected to a brick that has returned."""
+    facts = await call.api.brick_facts(volume)
+    return all(brick.id in facts and facts[brick.id].online for brick in volume.bricks())
 
 
 def sets_of(volume: model.Volume, kind: str, online: Mapping[str, int]) -> dict[str, list[int]]:
