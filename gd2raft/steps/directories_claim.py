@@ -8,16 +8,20 @@ directory the mode 000 and the owner root on every brick. GlusterFS 10 and 11 bo
 Clients keep creating unmarked directories until they have loaded the new volfile, which happens
 after the command. The step therefore leaves a thread that marks new directories for some minutes.
 
-A mark has no effect while there is one set, so the step needs no undo.
+A mark has no effect while there is one set, so the step needs no undo. But fragments whose marks
+differ can block a heal, and a restart of one daemon ends its thread. All threads therefore stop
+when the volume has shrunk to one set again, where every new directory would get a mark.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import errno
 import os
 import threading
 import time
+from functools import partial
 
 import structlog
 
@@ -35,7 +39,7 @@ LAYOUT, ALL_HASHES = "trusted.glusterfs.dht", bytes(4) + b"\xff" * 4
 INTERNAL = ".glusterfs"
 BATCH = 100
 """The step can be cancelled after this many directories."""
-FOLLOW_S = 600.0
+FOLLOW_S, SHRUNK_POLL_S = 600.0, 0.5
 LAYOUT_WAIT_S, LAYOUT_POLL_S = 2.0, 0.005
 """A brick sets the layout just after it has created the directory."""
 
@@ -50,7 +54,18 @@ async def do(context: StepContext, arguments: ClaimDirectories) -> Facts:
             pass
         threading.Thread(target=claims.follow, name="directory-claims", daemon=True).start()
         cleanup.pop_all()
+    _stop_when_shrunk(context, arguments.volume, claims, has_grown=False)
     return {}
+
+
+def _stop_when_shrunk(context: StepContext, name: str, claims: Claims, *, has_grown: bool) -> None:
+    volume = context.view().volume(name)
+    is_wide = volume is not None and len(list(volume.bricks())) > volume.set_size
+    if has_grown and not is_wide:
+        claims.stopped.set()
+    elif not claims.stopped.is_set():
+        again = partial(_stop_when_shrunk, context, name, claims, has_grown=has_grown or is_wide)
+        asyncio.get_running_loop().call_later(SHRUNK_POLL_S, again)
 
 
 class Claims:
@@ -60,6 +75,7 @@ class Claims:
         self._brick = brick
         self._new = NewDirectories()
         self._pending = [brick]
+        self.stopped = threading.Event()
 
     def mark_some(self) -> bool:
         """Mark some of the existing directories, and return whether more remain."""
@@ -76,6 +92,8 @@ class Claims:
         try:
             while (now := time.monotonic()) < end:
                 appeared = self._new.read(LAYOUT_POLL_S if waiting else end - now)
+                if self.stopped.is_set():
+                    break
                 waiting |= dict.fromkeys(appeared, time.monotonic() + LAYOUT_WAIT_S)
                 waiting = self._mark_new(waiting)
         except OSError as error:
@@ -84,6 +102,7 @@ class Claims:
             self.close()
 
     def close(self) -> None:
+        self.stopped.set()
         self._new.close()
 
     def _mark_new(self, deadlines: dict[str, float]) -> dict[str, float]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import shutil
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -283,3 +285,25 @@ def test_a_file_that_every_migration_skips_moves_with_force_migration(unmounted:
     assert files_left() == []
     peer.gd2("-y", "volume", "remove-brick", "v", names[1], "commit")
     assert (unmounted.mount("v").path / marked).read_text() == "data"
+
+
+def test_new_directories_are_not_claimed_once_the_volume_has_one_set_again(make_pool):
+    """A restart ends one peer's marking, and fragments with different marks can block a heal."""
+    pool = make_pool(1).start()
+    pool.made("v", peers=[0])
+    pool.online("v")
+    mount, brick = pool.mount("v"), pool[0].brick_directory("v")
+    (mount.path / "before").mkdir()
+    pool[0].gd2_done("volume", "add-brick", "v", pool[0].brick("new"), "force")
+    assert "trusted.glusterfs.dht.mds" in os.listxattr(brick / "before")
+    removal = ("volume", "remove-brick", "v", pool[0].brick("new"))
+    pool[0].gd2_done(*removal, "start", "--wait")
+    pool[0].gd2_done("-y", *removal, "commit")
+    fresh, names = pool.mount("v"), map(str, itertools.count())
+
+    def is_left_alone() -> bool:
+        (fresh.path / (name := next(names))).mkdir()
+        time.sleep(0.5)
+        return "trusted.glusterfs.dht.mds" not in os.listxattr(brick / name)
+
+    until(is_left_alone, "the daemon no longer marks new directories", 10)

@@ -15,6 +15,7 @@ from gd2raft.steps.brick_paths import VOLUME_ID
 from gd2raft.steps.directories_claim import ALL_HASHES, BATCH, LAYOUT, MARK, do
 
 pytestmark = pytest.mark.real  # Only root can set trusted attributes.
+CONTEXT = Mock(**{"view.return_value.volume.return_value": None})
 
 
 def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path) -> None:
@@ -30,10 +31,10 @@ def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path
         paths = tmp_path.rglob("*")
         return {os.path.relpath(path, brick) for path in paths if MARK in os.listxattr(path)}
 
-    asyncio.run(do(Mock(), ClaimDirectories(volume="v", path=str(brick))))
+    asyncio.run(do(CONTEXT, ClaimDirectories(volume="v", path=str(brick))))
     assert marked() == {"marked"}, "a directory that is not a brick is left alone"
     os.setxattr(brick, VOLUME_ID, bytes(16))
-    asyncio.run(do(Mock(), ClaimDirectories(volume="v", path=str(brick))))
+    asyncio.run(do(CONTEXT, ClaimDirectories(volume="v", path=str(brick))))
     assert marked() == wanted
     assert os.getxattr(brick / "marked", MARK) == b"\xff" * 4
 
@@ -41,7 +42,7 @@ def test_every_directory_of_the_volume_is_marked_and_nothing_else(tmp_path: Path
 def test_later_directories_are_marked_only_if_a_client_with_one_set_made_them(tmp_path):
     (tmp_path / "a").mkdir()
     os.setxattr(tmp_path, VOLUME_ID, bytes(16))
-    asyncio.run(do(Mock(), ClaimDirectories(volume="v", path=str(tmp_path))))
+    asyncio.run(do(CONTEXT, ClaimDirectories(volume="v", path=str(tmp_path))))
     (tmp_path / "a").rename(tmp_path / "b")
     half = bytes(4) + b"\x7f\xff\xff\xff"
     for name, hashes in {"two sets": half, "b/one": ALL_HASHES, "b/one/set": ALL_HASHES}.items():
