@@ -72,7 +72,9 @@ class Partners:
         wanted = msgspec.to_builtins(Returning(self._brick.id, list(gfids)))
         name, peers = self._volume.name, self._peers
         calls = (self._ask_peer(peer, name, query.name, wanted, QUERY_S) for peer in peers)
-        answers = dict(zip(peers, await asyncio.gather(*calls), strict=True))
+        # This peer's own answer has no deadline, and waits if all threads are busy.
+        async with asyncio.timeout(QUERY_S + RETRY_S):
+            answers = dict(zip(peers, await asyncio.gather(*calls), strict=True))
         if all(answer.error and not answer.unsupported for answer in answers.values()):
             raise ConnectionError("no other peer of the set has answered")
         return list(query.decode(answers).values.values())
@@ -98,7 +100,7 @@ async def record(
     has_started = since <= now < since + RECONNECT_S
     with contextlib.suppress(OSError):  # Clients must not depend on other daemons, or a hung disk.
         ages_s = (await partners.first_survey()).ages_s
-        if not (ages_s and (has_started or await _on_disk(_is_behind, brick.path, ages_s))):
+        if not (ages_s and (has_started or await _on_disk(_is_behind, brick.path, ages_s, now))):
             return
         closed_at = since if has_started else now
         await asyncio.sleep(min(RECONNECT_S, closed_at + RECONNECT_S - time.time()))
@@ -116,9 +118,8 @@ def _merged(parts: list[Written]) -> Written:
     return Written(ages_s, sorted({gfid for part in parts for gfid in part.unrecorded}))
 
 
-def _is_behind(brick: str, ages_s: Mapping[str, float]) -> bool:
+def _is_behind(brick: str, ages_s: Mapping[str, float], now: float) -> bool:
     """Return whether a writer does not reach this brick, as after a failure of the network."""
-    now = time.time()
     for gfid, age_s in ages_s.items():
         with contextlib.suppress(OSError):
             if now - os.lstat(heal_index.file_of(brick, gfid)).st_mtime > age_s + BEHIND_S:

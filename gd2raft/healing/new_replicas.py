@@ -36,6 +36,8 @@ from gd2raft.process.mount import MountFailed
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 DISK_S, MARKS_S, PREPARE_S = 1.0, 5.0, 20.0
+RECORD_S = 8.0
+"""A new mount fails if it has reached no brick after ten seconds."""
 
 log = structlog.get_logger("healing")
 
@@ -68,7 +70,9 @@ class NewReplicas:
         for brick in (b for b in context.bricks(volume) if b.path == path):
             if is_first and await _is_unfilled(path):
                 await self._prepare_empty(volume, brick)
-            await missed_writes.record(context, self._ask_peer, volume, brick)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(RECORD_S):
+                    await missed_writes.record(context, self._ask_peer, volume, brick)
 
     async def _prepare_empty(self, volume: model.Volume, brick: model.Brick) -> None:
         context, path = self._context, brick.path
