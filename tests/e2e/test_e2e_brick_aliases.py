@@ -35,6 +35,18 @@ def replace(peer: Peer, old: str, new: str) -> None:
     assert not peer.gd2_done("volume", "replace-brick", *words).err
 
 
+def exchange_for_an_empty_one(peer: Peer, brick: str, how: str) -> Path:
+    directory = Path(brick.partition(":")[2])
+    if how == "replace":
+        peer.gd2_done("volume", "replace-brick", "v", brick, f"{brick}-new", "commit", "force")
+        directory = Path(f"{directory}-new")
+    else:
+        peer.gd2_done("volume", "reset-brick", "v", brick, "start")
+        shutil.rmtree(directory)
+        peer.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+    return directory
+
+
 def await_all_bricks(pool: Pool, mount: Mount) -> None:
     clients = list(mount.path.glob(f".meta/graphs/active/{mount.volume}-client-*/private"))
     assert len(clients) == 3
@@ -76,17 +88,10 @@ def test_writes_under_a_lock_reach_a_new_brick_through_a_descriptor_from_before(
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0, 0], options=NO_SPINNING, **SHAPES[shape])
     brick, peer, mount = min(pool.online("v")), pool[0], pool.mount("v")
-    directory = Path(brick.partition(":")[2])
     (mount.path / "a/b").mkdir(parents=True)
     with (mount.path / "a/b/db").open("w+b", buffering=0) as file:
         file.write(b"before")
-        if how == "replace":
-            peer.gd2_done("volume", "replace-brick", "v", brick, f"{brick}-new", "commit", "force")
-            directory = Path(f"{directory}-new")
-        else:
-            peer.gd2_done("volume", "reset-brick", "v", brick, "start")
-            shutil.rmtree(directory)
-            peer.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+        directory = exchange_for_an_empty_one(peer, brick, how)
         await_all_bricks(pool, mount)
         assert (directory / "a/b/db").read_bytes() == b"before"
         fcntl.lockf(file, fcntl.LOCK_EX)
@@ -103,16 +108,10 @@ def test_files_stay_deleted_although_the_mount_reaches_the_new_brick_after_self_
     pool = make_pool(1).start()
     pool.made("v", peers=[0, 0, 0], replica=3, options=NO_SPINNING)
     brick, peer, mount = max(pool.online("v")), pool[0], pool.mount("v")
-    directory, names = Path(brick.partition(":")[2]), {f"file{number}" for number in range(300)}
+    names = {f"file{number}" for number in range(300)}
     for name in names:
         (mount.path / name).touch()
-    if how == "replace":
-        peer.gd2_done("volume", "replace-brick", "v", brick, f"{brick}-new", "commit", "force")
-        directory = Path(f"{directory}-new")
-    else:
-        peer.gd2_done("volume", "reset-brick", "v", brick, "start")
-        shutil.rmtree(directory)
-        peer.gd2_done("volume", "reset-brick", "v", brick, brick, "commit", "force")
+    directory = exchange_for_an_empty_one(peer, brick, how)
     until(lambda: len(list(directory.glob("file*"))) >= 10, "self-heal has begun", every=0.01)
     for copy in list(directory.glob("file*"))[:10]:
         (mount.path / copy.name).unlink()
