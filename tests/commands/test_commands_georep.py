@@ -203,3 +203,23 @@ def test_changelogs_expire_after_a_delete_and_only_then_a_new_session_resyncs(
     accept(pool)
     assert bool(session(pool).position) == deleted
     assert pool.list(records.ENDED) == []
+
+
+@pytest.mark.parametrize("replica", [0, 2])
+@pytest.mark.parametrize(
+    "option",
+    [{"performance.enable-least-priority": "off"}, {"performance.least-prio-threads": "4"}],
+)
+def test_only_a_redundant_secondary_may_serve_workers_in_parallel(
+    pool: Pool, replica: int, option: dict[str, str]
+) -> None:
+    pool.do("volume-create", name="w", bricks=["node1:/w", "node2:/w"], replica=replica, force=True)
+    pool.do("volume-start", volume="w")
+    pool.do("volume-set", volume="w", options=option)
+    pool.do("georep-invite", volume="w", entry=HOST)
+    assert (option.items() <= pool.view().volume("w").options.items()) == bool(replica)
+    if not replica:
+        with pytest.raises(Refused, match="hard-linked"):
+            pool.do("volume-set", volume="w", options=option)
+        pool.do("georep-revoke", volume="w")
+    pool.do("volume-set", volume="w", options=option)

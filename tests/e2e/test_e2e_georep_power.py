@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from kit.georep import session, until
+from kit.georep import mount_disk, session, until
 
 from bench.georep import machine, sessions, trees
 from bench.georep.sites import GD2RAFT, GLUSTERD, Site, sites
@@ -16,13 +16,6 @@ long = pytest.mark.long
 
 FIRST = "mkdir d; for f in a b c d/e; do head -c 300K /dev/urandom > $f; done"
 CHANGES = "mv a d/a; rm b; ln -s d l; mkdir new; chmod 700 d; echo more >> c; echo new > new/f"
-
-
-def mount_disk(site: Site, options: str) -> None:
-    image = site.hosts[0].directory / "disk"
-    if not image.exists():
-        site.run("sh", "-ec", 'truncate -s 300G "$0"; mkfs.xfs -q -l size=64m "$0"', image)
-    site.run("mount", "-o", options, image, machine.BRICKS)
 
 
 def connect(primary: Site, secondary: Site, way: str) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from bench.georep import machine
 from bench.georep.sites import Site
 from bench.rig.sides import wait_for
 
@@ -28,6 +29,13 @@ def session(site: Site) -> dict[str, Any]:
 def gsyncd_pids(site: Site, kind: str, at: int = 0) -> list[int]:
     found = site.hosts[at].processes().items()
     return [pid for pid, argv in found if argv[2:3] == [kind] and "gsyncd_shim" in argv[1]]
+
+
+def mount_disk(site: Site, options: str) -> None:
+    image = site.hosts[0].directory / "disk"
+    if not image.exists():
+        site.run("sh", "-ec", 'truncate -s 300G "$0"; mkfs.xfs -q -l size=64m "$0"', image)
+    site.run("mount", "-o", options, image, machine.BRICKS)
 
 
 def assert_read_only(mount: Path) -> None:

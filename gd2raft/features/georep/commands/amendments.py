@@ -75,6 +75,14 @@ def protect_options(view: View, request: VolumeSet | VolumeReset, plan: Plan) ->
             hint=f"use at least {records.ROLLOVER_MIN_S} seconds",
             code="geo-replication",
         )
+    added = set(common.parallel_options(planned)) - set(common.parallel_options(volume))
+    if added and records.READ_ONLY in protected:
+        raise Refused(
+            f"volume {volume.name} is a geo-replication secondary without redundancy, so changing "
+            f"{min(added)} could make its hard-linked files unreadable",
+            hint="leave this option at its default",
+            code="geo-replication",
+        )
     if not records.is_on(volume, records.SHARD):
         for session in records.sessions(view, volume.name):
             known = records.site_check(view, session)

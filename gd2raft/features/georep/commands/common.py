@@ -19,6 +19,8 @@ SESSION_PATH = "/v1/geo-replication/{volume}/{secondary}"
 VOLUME_PATH = "/v1/volumes/{volume}/geo-replication"
 ONLY = "-"
 """Stands for the secondary of a volume that has exactly one session."""
+LEAST_PRIORITY = "performance.enable-least-priority"
+LEAST_THREADS = "performance.least-prio-threads"
 
 HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
@@ -126,6 +128,29 @@ def removal(session: Session) -> tuple[Change, ...]:
 def with_options(view: View, volume: model.Volume, options: Mapping[str, str]) -> Change:
     changed = replace(volume, options={**volume.options, **options})
     return plan.put(view, model.volume_key(volume.name), changed)
+
+
+def parallel_options(volume: model.Volume) -> list[str]:
+    """Return the options with which a secondary's brick could delete one name twice at once.
+
+    The workers of two sets both delete a name if one set had a pointer to the other's file. The
+    second deletion then takes it for the last name, and removes the file's gfid link, so that its
+    other names cannot be read. Redundant volumes lock the name. Otherwise, only the single thread
+    that serves gsyncd by default prevents this.
+    """
+    is_parallel = {
+        LEAST_PRIORITY: not records.is_on(volume, LEAST_PRIORITY),
+        LEAST_THREADS: volume.options.get(LEAST_THREADS) != "1",
+    }
+    names = is_parallel.keys() & volume.options.keys() if volume.set_size == 1 else ()
+    return sorted(name for name in names if is_parallel[name])
+
+
+def as_secondary(view: View, volume: model.Volume) -> Change:
+    """Return the change that gives a volume the options that it needs to receive files."""
+    unsafe = parallel_options(volume)
+    safe = {name: value for name, value in volume.options.items() if name not in unsafe}
+    return with_options(view, replace(volume, options=safe), {records.READ_ONLY: "on"})
 
 
 def journalled(view: View, volume: model.Volume, now: float) -> tuple[Change, ...]:

@@ -119,7 +119,7 @@ def _switch(
         view,
         session,
         plan.put(view, secondary.store_key, secondary),
-        common.with_options(view, volume, {records.READ_ONLY: "on"}),
+        common.as_secondary(view, volume),
     )
     return replace(planned, after=(follow_on_peers(volume),))
 

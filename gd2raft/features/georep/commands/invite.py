@@ -97,7 +97,7 @@ def plan_invite(view: View, request: GeorepInvite, ids: Ids) -> Plan:
         locks=(f"volume/{volume.name}",),
         changes=(
             plan.put(view, secondary.store_key, secondary),
-            common.with_options(view, volume, {records.READ_ONLY: "on"}),
+            common.as_secondary(view, volume),
         ),
         after=(follow_on_peers(volume),),
         result={"volume": volume.name},
