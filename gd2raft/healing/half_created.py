@@ -15,7 +15,6 @@ import itertools
 import os
 import stat
 from collections.abc import Iterable, Iterator
-from typing import Annotated
 
 import msgspec
 import structlog
@@ -24,6 +23,7 @@ from gd2raft.brick import heal_index, marks
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import NAME_INDEX, is_internal
+from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
 
@@ -37,7 +37,7 @@ class Deleted(msgspec.Struct, frozen=True, array_like=True):
     """A name that a client has deleted from a directory while the replica `client` was offline."""
 
     client: str
-    directory: Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
+    directory: Gfid
     name: bytes
 
 

@@ -16,13 +16,14 @@ import os
 import stat
 import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import Annotated, TypeVar
+from typing import TypeVar
 
 import msgspec
 
 from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DATA, DIRTY
+from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
@@ -38,7 +39,6 @@ BEHIND_S = QUERY_S
 DATA_MISSED = (1, 0, 0)
 
 T = TypeVar("T")
-Gfid = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
 
 
 class Returning(msgspec.Struct, frozen=True):

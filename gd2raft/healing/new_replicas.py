@@ -1,4 +1,4 @@
-"""Prepares a replica before clients may connect to it. See also missed_writes.py.
+"""Prepares an empty replica before clients may connect to it.
 
 Commands mark the root of an empty replica as dirty, so that it can never become the source of a heal.
 That mark makes self-heal merge the root's names instead of copying them in one direction. If a client
@@ -29,97 +29,66 @@ from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_listing, open_files
-from gd2raft.gluster.generations.exchange import AskPeer
-from gd2raft.healing import missed_writes
 from gd2raft.process.mount import MountFailed
 
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
 DISK_S, MARKS_S, PREPARE_S = 1.0, 5.0, 20.0
-RECORD_S = 8.0
-"""A new mount fails if it has reached no brick after ten seconds."""
 
 log = structlog.get_logger("healing")
 
 
-class NewReplicas:
-    def __init__(self, context: FeatureContext, ask_peer: AskPeer) -> None:
-        self._context, self._ask_peer = context, ask_peer
-        self._running: dict[str, asyncio.Task[None]] = {}
-        self._seen: dict[str, float] = {}
-        """The time at which each brick came online, by path, once it has been prepared."""
-
-    async def until_prepared(self, path: str) -> None:
-        """Wait until clients may learn the port of a brick. Those that overlap share the work."""
-        if not self._context.processes.status(path).online:
-            return
-        if path not in self._running:
-            task = self._running[path] = asyncio.create_task(self._prepare(path))
-            task.add_done_callback(lambda _: self._running.pop(path))
-        await asyncio.shield(self._running[path])
-
-    async def _prepare(self, path: str) -> None:
-        context, status = self._context, self._context.processes.status
-        claim = context.view().brick_claims(context.peer_id).get(path)
-        volume = context.view().volume(claim.volume) if claim else None
-        if volume is None or volume.kind != "replicate":
-            return
-        if is_first := self._seen.get(path) != status(path).since:
-            self._seen = {p: since for p, since in self._seen.items() if status(p).pid}
-            self._seen[path] = status(path).since
-        for brick in (b for b in context.bricks(volume) if b.path == path):
-            if is_first and await _is_unfilled(path):
-                await self._prepare_empty(volume, brick)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RECORD_S):
-                    await missed_writes.record(context, self._ask_peer, volume, brick)
-
-    async def _prepare_empty(self, volume: model.Volume, brick: model.Brick) -> None:
-        context, path = self._context, brick.path
-        # Without self-heal, the other replicas and their marks could be replaced before a heal.
-        if not heal_blockers.disabling_option(volume) and await self._is_accused(volume, brick):
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.to_thread(_stop_merging, path), DISK_S)
-        try:
-            async with asyncio.timeout(PREPARE_S):
-                if files := (await open_files.survey(context, volume)).open.files.values():
-                    await self._create(volume, brick, [file.path for file in files])
-        except (MountFailed, TimeoutError) as error:
-            log.warning(
-                "files that are open may keep missing the new brick; restart their programs",
-                volume=volume.name,
-                brick=path,
-                cause=str(error) or "it took too long to create them there",
-            )
-
-    async def _is_accused(self, volume: model.Volume, own: model.Brick) -> bool:
-        """Return whether the root of every replica that could be a source accuses this brick."""
-        others = [b for s in volume.subvols if own in s.bricks for b in s.bricks if b != own]
-        found = await asyncio.gather(*(self._root_marks(brick) for brick in others))
-        accusers = [each for each in found if each and volume.pending_name(own) in each]
-        return bool(accusers) and all(
-            each in accusers or (each is not None and volume.pending_name(brick) in accusers[0])
-            for brick, each in zip(others, found, strict=True)
+async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Brick) -> None:
+    """Prepare a brick that has just come online, if no heal has filled it yet."""
+    if not await _is_unfilled(path := brick.path):
+        return
+    # Without self-heal, the other replicas and their marks could be replaced before a heal.
+    if not heal_blockers.disabling_option(volume) and await _is_accused(context, volume, brick):
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.to_thread(_stop_merging, path), DISK_S)
+    try:
+        async with asyncio.timeout(PREPARE_S):
+            if files := (await open_files.survey(context, volume)).open.files.values():
+                await _create(context, volume, brick, [file.path for file in files])
+    except (MountFailed, TimeoutError) as error:
+        log.warning(
+            "files that are open may keep missing the new brick; restart their programs",
+            volume=volume.name,
+            brick=path,
+            cause=str(error) or "it took too long to create them there",
         )
 
-    async def _root_marks(self, brick: model.Brick) -> tuple[str, ...] | None:
-        wanted, peer = brick_listing.Wanted(brick=brick.path, paths=["/"]), brick.peer_id
-        replies = await brick_listing.LIST.send(
-            self._context, None, wanted, peers=[peer], timeout_s=MARKS_S
-        )
-        root = replies.values[peer].entries.get("/") if replies.values else None
-        return root.marks if root else None
 
-    async def _create(self, volume: model.Volume, brick: model.Brick, paths: list[str]) -> None:
-        port = self._context.processes.port_of(brick.path)
-        options = (
-            f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
-            "--xlator-option=*-replicate-*.quorum-type=none",  # Otherwise a lookup heals no name.
-        )
-        async with self._context.mounts.mounted(
-            volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
-        ) as root:
-            await asyncio.to_thread(_look_up, root, paths)
+async def _is_accused(context: FeatureContext, volume: model.Volume, own: model.Brick) -> bool:
+    """Return whether the root of every replica that could be a source accuses this brick."""
+    others = [b for s in volume.subvols if own in s.bricks for b in s.bricks if b != own]
+    found = await asyncio.gather(*(_root_marks(context, brick) for brick in others))
+    accusers = [each for each in found if each and volume.pending_name(own) in each]
+    return bool(accusers) and all(
+        each in accusers or (each is not None and volume.pending_name(brick) in accusers[0])
+        for brick, each in zip(others, found, strict=True)
+    )
+
+
+async def _root_marks(context: FeatureContext, brick: model.Brick) -> tuple[str, ...] | None:
+    wanted, peer = brick_listing.Wanted(brick=brick.path, paths=["/"]), brick.peer_id
+    replies = await brick_listing.LIST.send(context, None, wanted, peers=[peer], timeout_s=MARKS_S)
+    root = replies.values[peer].entries.get("/") if replies.values else None
+    return root.marks if root else None
+
+
+async def _create(
+    context: FeatureContext, volume: model.Volume, brick: model.Brick, paths: list[str]
+) -> None:
+    port = context.processes.port_of(brick.path)
+    options = (
+        f"--xlator-option={volume.name}-client-{brick.index}.remote-port={port}",
+        "--xlator-option=*-replicate-*.quorum-type=none",  # Otherwise a lookup heals no name.
+    )
+    async with context.mounts.mounted(
+        volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
+    ) as root:
+        await asyncio.to_thread(_look_up, root, paths)
 
 
 async def _is_unfilled(path: str) -> bool:

@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
+import msgspec
+
 from gd2raft.core.plan import Refused
 
 ROOT_GFID = "00000000-0000-0000-0000-000000000001"
 PATH_BYTES_MAX = 4095
+
+Gfid = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f-]{36}\Z")]
+"""A gfid in a message. It cannot contain anything that would lead out of a brick's directory."""
 
 
 def check_path(path: str) -> str:

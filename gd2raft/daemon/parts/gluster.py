@@ -24,7 +24,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.gluster.volfile_watch import VolfileWatch
-from gd2raft.healing.new_replicas import NewReplicas
+from gd2raft.healing.port_hold import PortHold
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
 from gd2raft.process.mount import MountPlace
@@ -102,8 +102,8 @@ class GlusterParts:
             pool, lambda v: self.gluster.volfiles.client_volfile(v, trusted=False)
         )
         self.queries = VolumeQueries(pool, self._network.peers, self.gluster, self.context)
-        replicas = NewReplicas(self.context, self.queries.ask_for_clients)
-        self.gluster.volfiles.before_port = replicas.until_prepared
+        hold = PortHold(self.context, self.queries.ask_for_clients)
+        self.gluster.volfiles.before_port = hold.until_prepared
         self.queries.add(*registry.queries.values())
         self.graph_check = GraphCheck(self.context, registry, self._network.peers)
         self.context.connect(self.gluster, self.queries, self.graph_check)
