@@ -28,6 +28,7 @@ PUNCH_HOLE = 0x03  # FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
 DIRECTORIES = ("a", "a/deep", "b c", "ü")
 NAMES = ("f", "with space ", "-dash", "new\nline", "ä€😀", "q'\"\\*?", ".dot", "%s,;", "n" * 200)
 FILE, DIRECTORY, SYMLINK = stat.S_IFREG | 0o644, stat.S_IFDIR | 0o755, stat.S_IFLNK | 0o777
+LINK_OWNER = (1006, 2006)
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -198,7 +199,10 @@ class Changes:
         yield self._link(path, self._new_name())
 
     def symlink(self, path: str) -> Steps:
-        yield self._symlink(self._new_name(), f"../{os.path.basename(path)}")
+        """Create a link and set its owner, as `cp -a` does."""
+        yield self._symlink(name := self._new_name(), f"../{os.path.basename(path)}")
+        after = self._with(name, owner=LINK_OWNER)
+        yield Step(f"chown {name!r}", after, lambda: os.lchown(f"{self.root}/{name}", *LINK_OWNER))
 
     def delete(self, path: str) -> Steps:
         surplus = self._small_files()[FILES_MAX:]

@@ -20,7 +20,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes import heal_blockers, heal_progress
 from gd2raft.core.volumes.heal_progress import Progress
 from gd2raft.feature_context import FeatureContext
-from gd2raft.healing import half_created, marking, passes, stalled_files
+from gd2raft.healing import half_created, marking, missing_links, passes, stalled_files
 from gd2raft.observe.brick_disk import Disk
 from gd2raft.observe.local_watch import LocalWatch
 from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
@@ -44,6 +44,7 @@ class Work:
     read_at: float = 0.0
     progress: Progress = Progress()  # noqa: RUF009 (It is immutable.)
     stalled: str = ""
+    links: missing_links.Search = missing_links.Search()  # noqa: RUF009 (It is immutable.)
 
 
 class Healing:
@@ -112,6 +113,9 @@ class Healing:
             await half_created.remove_from_accused(self._context, volume, brick, reading.files)
             gfids = work.progress.stalled
             work.stalled = await asyncio.to_thread(stalled_files.names, brick.path, gfids)
+            # A failure must not leave a search whose marks have already been subtracted.
+            earlier, work.links = work.links, missing_links.Search()
+            work.links = await missing_links.unblock(self._context, volume, brick, earlier)
 
     async def _is_idle(self, volume: model.Volume, number: int) -> bool:
         """Return whether all self-heal daemons of a replica set have finished their passes."""
