@@ -69,6 +69,9 @@ def test_a_short_fragment_can_contradict_the_only_two_others() -> None:
     a, b, c = fragments(EC21)
     assert voted(EC21, [a[:1024], b, c]) == Vote(wrong=frozenset({0}), unverified=True)
     assert voted(EC21, [a[:1024], flipped(b), c]).undecided
+    bricks = holding(EC21, a[:1024], flipped(b))
+    assert result(EC21, bricks) == result(EC21, bricks, 2) == ("size", "")
+    assert result(EC21, bricks, 1, 2) == [("data", (0,), "version")]
 
 
 def test_fragments_that_contradict_each_other_need_as_many_chosen_as_a_read_needs() -> None:

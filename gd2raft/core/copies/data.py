@@ -183,8 +183,6 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
     whole = frozenset(at for at in current if entries[at].size == size)
     if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
         return Ruling(chosen, CHOSEN, IRREVERSIBLE)
-    if vote.undecided and len(whole) == shape.fragments and chosen & whole:
-        return Ruling(whole, CHOSEN, UNVERIFIED)  # The end of a short one may predate an append.
     good = whole & witnesses - vote.wrong
     if vote.undecided or len(good) < shape.fragments:
         return Ruling()
