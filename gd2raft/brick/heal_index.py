@@ -10,11 +10,12 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from gd2raft.brick import marks
 from gd2raft.core import model
+from gd2raft.core.copies.entries import DATA, NAMES
 from gd2raft.core.volumes.brick_layout import INDEX, NAME_INDEX, handle_of, is_entry
 
 EXAMINED_MAX = 5000
@@ -69,13 +70,25 @@ def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
 
 
-def unrecorded(path: str, gfids: Iterable[str], members: frozenset[str]) -> dict[str, set[str]]:
-    """Return the members that lack names of each directory, where no record says which names."""
+def lacking_names(path: str, gfids: Iterable[str], members: frozenset[str]) -> dict[str, list[str]]:
+    """Return the members that lack names of each directory."""
     found = {}
     for gfid in gfids:
         with contextlib.suppress(OSError):
-            accused = marks.lacking_names(file_of(path, gfid)) & members
-            if accused and not os.path.lexists(f"{path}/{NAME_INDEX}/{gfid}"):
+            marked = marks.read(file_of(path, gfid))
+            if accused := sorted(name for name in members & marked.keys() if marked[name][NAMES]):
+                found[gfid] = accused
+    return found
+
+
+def unrecorded(path: str, lacking: Mapping[str, list[str]]) -> dict[str, list[str]]:
+    """Return those directories for which this brick does not tell self-heal which names to copy."""
+    found = {}
+    for gfid, accused in lacking.items():
+        with contextlib.suppress(OSError):
+            marked = marks.read(file_of(path, gfid))
+            is_whole = any(marked[name][DATA] for name in marked.keys() & accused)
+            if not is_whole and not os.path.lexists(f"{path}/{NAME_INDEX}/{gfid}"):
                 found[gfid] = accused
     return found
 

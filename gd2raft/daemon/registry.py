@@ -29,7 +29,7 @@ from gd2raft.extension.feature import Feature
 from gd2raft.gluster.built_in_queries import QUERIES
 from gd2raft.gluster_cli.table import PLACEHOLDERS, PROCEDURES
 from gd2raft.healing import half_created, missed_writes, missing_links
-from gd2raft.healing.marking import DIRTY_ROOT
+from gd2raft.healing.marking import DIRTY_ROOT, UNRECORDED
 from gd2raft.rest.command_routes import REPLIES, endpoint_of
 from gd2raft.steps.step import StepCode
 
@@ -128,6 +128,7 @@ def _built_in() -> Feature:
         queries=(
             *QUERIES,
             DIRTY_ROOT,
+            UNRECORDED,
             half_created.REMOVE,
             missing_links.MISSING,
             missed_writes.WRITTEN,

@@ -12,7 +12,7 @@ from gd2raft.brick import heal_index, marks, pending_marks
 from gd2raft.core import model
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import GRANULAR_HEAL
-from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
@@ -65,22 +65,52 @@ async def _mark_replica(marking: Marking) -> dict[str, str]:
     return {}
 
 
+class Lacking(msgspec.Struct, frozen=True):
+    """The replicas that lack names of each directory, in the set of the brick with the id `source`."""
+
+    source: str
+    accused: dict[Gfid, list[str]]
+
+
 async def mark_unrecorded(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, gfids: Iterable[str]
 ) -> None:
-    """Ask for a full heal of those directories whose missed names the brick has not recorded.
+    """Ask for a full heal of those directories whose missed names a source has not recorded.
 
-    A granular heal fails on such a directory for ever. Raises OSError.
+    Self-heal takes any replica that is not accused as its source. A granular heal fails for ever if
+    that one has no record, even if another one has. Raises OSError.
     """
     if volume.kind != "replicate" or not truth(volume.options.get(GRANULAR_HEAL, "off")):
         return
-    members = heal_index.members_of(volume, brick)
-    if found := await asyncio.to_thread(heal_index.unrecorded, brick.path, gfids, members):
-        async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
-            for gfid, accused in found.items():
-                counters = {marks.against(name): ALL_NAMES for name in accused}
-                await link.add_to_counters(gfid, counters, wide=False)
+    members = heal_index.members_of(volume, brick) - {volume.pending_name(brick)}
+    if found := await asyncio.to_thread(heal_index.lacking_names, brick.path, gfids, members):
+        peers = sorted({each.peer_id for each in _set_of(volume, brick.id)})
+        await UNRECORDED.send(context, volume, Lacking(brick.id, found), peers=peers)
 
 
+def _set_of(volume: model.Volume, brick_id: str) -> list[model.Brick]:
+    sets = (subvol.bricks for subvol in volume.subvols)
+    return [brick for bricks in sets if any(b.id == brick_id for b in bricks) for brick in bricks]
+
+
+async def _mark_sources(context: FeatureContext, volume: model.Volume, wanted: Lacking) -> Sources:
+    """Another replica already accuses the same ones, so the direction of the heal cannot change."""
+    marked = []
+    for brick in (b for b in _set_of(volume, wanted.source) if b.peer_id == context.peer_id):
+        own = {
+            g: them for g, them in wanted.accused.items() if volume.pending_name(brick) not in them
+        }
+        if not (found := await asyncio.to_thread(heal_index.unrecorded, brick.path, own)):
+            continue
+        with contextlib.suppress(OSError):
+            async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:
+                for gfid, accused in found.items():
+                    counters = {marks.against(name): ALL_NAMES for name in accused}
+                    await link.add_to_counters(gfid, counters, wide=False)
+            marked.append(brick.index)
+    return Sources(marked)
+
+
+UNRECORDED = Query("mark-unrecorded-names", _mark_sources, arguments=Lacking, members_only=True)
 DIRTY_ROOT = Query("dirty-root", _mark_dirty, arguments=Sources, members_only=True)
 REPLICA_ROOT = DiskQuery("brick-mark", _mark_replica, Marking)

@@ -24,8 +24,9 @@ controller.INTERVAL_S = 1.0
 """
 
 
+@pytest.mark.parametrize("accusers", [(0, 1), (1,)])
 def test_a_directory_heals_although_no_record_says_which_names_are_missing(
-    make_pool: MakePool,
+    make_pool: MakePool, accusers: tuple[int, ...]
 ) -> None:
     pool = make_pool(3)
     for peer in pool.peers:
@@ -38,7 +39,7 @@ def test_a_directory_heals_although_no_record_says_which_names_are_missing(
     *sources, stale = vandal.sets[0]
     (stale / handle_of(damage.gfid_of(stale / "d/file"))).unlink()
     (stale / "d/file").unlink()
-    for source in sources:
+    for source in (sources[at] for at in accusers):
         os.setxattr(source / "d", "trusted.afr.v-client-2", struct.pack(">III", 0, 0, 1))
         heal_index.add(str(source.root), damage.gfid_of(source / "d"))
     until(lambda: (stale / "d/file").read_bytes() == data, "the file is copied", 90)
