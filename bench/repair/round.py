@@ -128,8 +128,9 @@ def _has_new_identities(truth: Truth, damaged: State, repaired: State) -> bool:
         new.gfid != old.gfid
         and (place not in damaged[brick].names or damaged[brick].names[place].gfid != old.gfid)
         for brick, image in truth.sound.items()
-        for place, old in image.names.items()
-        if (new := repaired[brick].entry(place))
+        for place, new in repaired[brick].names.items()
+        if not new.is_pointer
+        and (old := image.names.get(place) or image.names.get(truth.canonical(place)))
     )
 
 
