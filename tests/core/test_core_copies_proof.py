@@ -80,7 +80,7 @@ def test_fragments_that_contradict_each_other_need_as_many_chosen_as_a_read_need
     assert result(EC21, bricks, 1, 2) == [("data", (0,), "version")]
 
 
-@pytest.mark.parametrize("damage", [None, {"data": b""}, {"marked_bad": True}], ids=str)
+@pytest.mark.parametrize("damage", [None, {"data": b""}], ids=str)
 def test_unverified_fragments_are_used_only_with_redundancy_1_or_by_choice(damage: Any) -> None:
     def found(shape: SetShape, count: int, *chosen: int, signed: bool = False) -> Any:
         copies = [c.but(signed=c.data if signed else None) for c in sound(shape)]
@@ -93,6 +93,21 @@ def test_unverified_fragments_are_used_only_with_redundancy_1_or_by_choice(damag
     assert found(EC42, 2) == (False, UNVERIFIED, False)
     assert found(EC42, 2, 2) == (True, UNVERIFIED, False)
     assert found(EC42, 2, signed=True) == (True, "", True)
+
+
+def test_a_fragment_that_is_marked_as_bad_is_a_witness_unless_signatures_verify_the_others() -> (
+    None
+):
+    a, b, c = sound(EC21)
+    (verdict,) = judged(EC21, [a.but(marked_bad=True), b, c]).verdicts
+    assert verdict.is_proven
+    rotten = a.but(data=flipped(a.data), marked_bad=True)
+    assert not judged(EC21, [rotten, b, c]).actions
+    assert not judged(EC21, [rotten, b, c], 1).actions
+    assert judged(EC21, [rotten, b, c], 1, 2).actions
+    signed = [rotten.but(signed=a.data), b.but(signed=b.data), c.but(signed=c.data)]
+    (verdict,) = judged(EC21, signed).verdicts
+    assert verdict.is_proven
 
 
 def test_signatures_expose_a_wrong_fragment_among_too_few() -> None:

@@ -64,7 +64,11 @@ def comparable(found: SetEvidence, file: File) -> frozenset[int]:
         or (is_ahead(entry, usual) and _data_version(entry)[1] == _data_version(usual)[1])
         or (entry.size == usual.size and not entry.encoding and not _data_version(entry)[0])
     }
-    return frozenset(current - _condemned(found, file) - _unsigned(found, file))
+    current -= _unsigned(found, file)
+    # Most of a damaged fragment is right, so it is a witness if nothing else verifies the others.
+    others = current - _condemned(found, file)
+    is_verified = len(others) > shape.fragments or _matching(found, file) >= others
+    return frozenset(others if is_verified else current)
 
 
 def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling:
