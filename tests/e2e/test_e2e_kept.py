@@ -197,6 +197,20 @@ def test_a_recorded_length_cuts_or_extends_the_copy(pool: Pool) -> None:
         assert (pool.mount("v").path / f"{name}.restored").read_bytes() == expected
 
 
+def test_an_outdated_fragment_is_kept_whole_if_unverified_data_replaces_it(pool: Pool) -> None:
+    vandal, mount = make(pool, "disperse21", "v"), pool.mount("v")
+    write(mount.path / "f", DATA[:10_000])
+    settle(vandal, mount)
+    mount.detach()
+    outdated, _, damaged = vandal.sets[0]
+    fragment = (outdated / "f").read_bytes()
+    os.setxattr(outdated / "f", "trusted.ec.version", bytes(16))
+    damage.flip(damaged / "f", 100)
+    run(pool, "repair", "v")
+    files = (file for file in (outdated.root / ".glusterfs/gd2-kept").rglob("*") if file.is_file())
+    assert fragment in [file.read_bytes() for file in files]
+
+
 def test_too_few_fragments_are_refused(pool: Pool) -> None:
     vandal, peer, mount = make(pool, "disperse42", "v"), pool[1], pool.mount("v")
     fill_tree(mount.path / "tree")

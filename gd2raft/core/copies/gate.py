@@ -158,7 +158,14 @@ def room_needed(found: SetEvidence, file: File, action: Verdict, at: int) -> int
     if action.remedy != "data":
         return source
     own, ranges = file.copies[at].allocated, file.contents.ranges if file.contents else 0
-    return min(own, ranges * RANGE_BYTES) + max(0, source - own)
+    kept = own if is_kept_whole(file, action, at) else min(own, ranges * RANGE_BYTES)
+    return kept + max(0, source - own)
+
+
+def is_kept_whole(file: File, action: Verdict, at: int) -> bool:
+    """Return whether unverified data replaces a fragment that was too old to be compared with it."""
+    compared = file.contents.compared if file.contents else ()
+    return action.doubt == data.UNVERIFIED and at not in compared
 
 
 def _has_room(found: SetEvidence, file: File, action: Verdict) -> bool:

@@ -9,8 +9,8 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-from gd2raft.core.copies import data, marks
-from gd2raft.core.copies.entries import DATA, METADATA, NAMES
+from gd2raft.core.copies import data, gate, marks
+from gd2raft.core.copies.entries import DATA, METADATA, NAMES, RANGE_BYTES
 from gd2raft.core.copies.evidence import File
 from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import heal_marks
@@ -41,9 +41,10 @@ class Actor:
     async def keep_ranges(self, action: Verdict) -> None:
         """Save the ranges that an action overwrites. This needs no lock."""
         file = self._file(action)
-        offsets = sorted(self._exam.offsets.get(file.identity, ()))
-        for at in action.bad:
-            for offset in offsets if at != self._shape.arbiter else ():
+        differing = sorted(self._exam.offsets.get(file.identity, ()))
+        for at in (at for at in action.bad if at != self._shape.arbiter):
+            whole = range(0, file.entries[at].size, RANGE_BYTES)
+            for offset in whole if gate.is_kept_whole(file, action, at) else differing:
                 await self._change(
                     at, "keep-range", action, gfid=file.entries[at].gfid, offset=offset
                 )
