@@ -110,6 +110,12 @@ def test_a_fragment_that_is_marked_as_bad_is_a_witness_unless_signatures_verify_
     assert verdict.is_proven
 
 
+def test_a_short_fragment_does_not_replace_a_bad_one_as_a_witness() -> None:
+    a, b, c, *rest = sound(EC42)
+    bricks = [a.but(marked_bad=True), b.but(data=b""), c.but(data=flipped(c.data)), *rest]
+    assert not judged(EC42, bricks, 3).actions
+
+
 def test_signatures_expose_a_wrong_fragment_among_too_few() -> None:
     bricks: list[Any] = [copy.but(signed=copy.data) for copy in sound(EC42)]
     bricks[:3] = None, None, bricks[2].but(data=flipped(bricks[2].data))

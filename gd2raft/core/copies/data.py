@@ -67,7 +67,8 @@ def comparable(found: SetEvidence, file: File) -> frozenset[int]:
     current -= _unsigned(found, file)
     # Most of a damaged fragment is right, so it is a witness if nothing else verifies the others.
     others = current - _condemned(found, file)
-    is_verified = len(others) > shape.fragments or _matching(found, file) >= others
+    whole = [at for at in others if entries[at].size >= fragment_size(shape, usual)]
+    is_verified = len(whole) > shape.fragments or _matching(found, file) >= others
     return frozenset(others if is_verified else current)
 
 
