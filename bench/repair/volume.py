@@ -18,6 +18,8 @@ from bench.rig import ours
 from bench.rig.sides import NotDone, wait_for
 
 POLL_S, CLIENT_DEADLINE_S, SIGNING_S = 0.2, 240.0, 40.0
+ACT_S = 25.0
+"""The daemon helps self-heal with an entry that it has seen twice, ten seconds apart."""
 ONE_COMMAND = threading.Lock()
 """Commands that restart the daemons that volumes share must not overtake each other."""
 
@@ -136,7 +138,7 @@ class Volume:
         """Let self-heal do what it can with listed marks, so that the repair is not blamed for it."""
         if bricks.listed_for_heal(self.bricks):
             wait_for("self-heal starts", self._start_heal, every=1.0)
-            self._heal_until(lambda: not bricks.listed_for_heal(self.bricks), 5)
+            self._heal_until(lambda: not bricks.listed_for_heal(self.bricks), ACT_S)
 
     # Clients
 
