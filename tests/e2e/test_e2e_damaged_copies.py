@@ -38,7 +38,10 @@ def filled(pool: Pool, layout: str, name: str, files: int = 3) -> tuple[Vandal, 
 
 def rot(brick: Brick, path: str) -> None:
     """Damage a copy in a way that a check can attribute even if there is only one other copy."""
-    damage.flip(brick / path, 100)
+    if "trusted.ec.size" in os.listxattr(brick / path):
+        os.truncate(brick / path, 0)  # Without signatures, wrong bytes would put all in doubt.
+    else:
+        damage.flip(brick / path, 100)
     os.setxattr(brick / path, "trusted.bit-rot.bad-file", b"1\0")
 
 
