@@ -249,7 +249,12 @@ class Vandal:
             os.link(brick / path, brick.handle(str(gfid)))
 
     def bitrot(self) -> list[Expected]:
-        flip(file := (victim := self._victim("/d/bitrot")) / "/d/bitrot", 100)
+        file = (victim := self._victim("/d/bitrot")) / "/d/bitrot"
+        if (self.copies, self.fragments) != (
+            3,
+            2,
+        ):  # There, only signatures would tell who is right.
+            flip(file, 100)
         os.setxattr(file, "trusted.bit-rot.bad-file", b"1\0")
         return [
             Expected("bitrot", p, frozenset({victim.name})) for p in ("/d/bitrot", "/second_name")
