@@ -120,7 +120,16 @@ def run(test: str, settings: Settings, stop: threading.Event) -> Result:
 
 def _start(test: str, directory: Path, settings: Settings) -> subprocess.Popen[bytes]:
     inside = [sys.executable, "-I", sandbox.__file__, str(settings.source), str(directory)]
-    command = ["setpriv", "--pdeathsig=KILL", "unshare", *NAMESPACES, *inside]
+    # A shell makes its background jobs ignore SIGINT, which a test may need.
+    command = [
+        "env",
+        "--default-signal",
+        "setpriv",
+        "--pdeathsig=KILL",
+        "unshare",
+        *NAMESPACES,
+        *inside,
+    ]
     with open(directory / "tap.txt", "wb") as tap, open(directory / "stderr.txt", "wb") as stderr:
         return subprocess.Popen(
             [*command, test, settings.daemon],

@@ -132,8 +132,7 @@ def locks_of_a_file_are_given_up(pool: Pool, mount: Mount) -> None:
             .gd2_done("--json", "volume", "clear-locks", "v1", "/f", "kind", "granted", "posix")
             .json
         )
-        # GlusterFS 10.3 counts none of kind posix, and clears them
-        assert output["lines"] and taken()
+        assert "posix blocked locks=0 granted locks=1" in output["lines"][0] and taken()
     assert pool[1].gd2("volume", "clear-locks", "v1", "/nope", "kind", "all", "inode").code == 4
 
 

@@ -5,6 +5,7 @@ This frees a client that is blocked on a lock whose holder will never return.
 
 from __future__ import annotations
 
+import ctypes
 import os
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from gd2raft.queries.built_in import LocksCleared, LocksWanted
 
 CLIENT_PID = -4
 """The special client pid that GlusterFS exempts from server.root-squash."""
+ATTRIBUTE_BYTES_MAX = 65536
 
 
 async def clear(
@@ -34,7 +36,7 @@ async def clear(
 def _clear(root: Path, path: str, key: str) -> LocksCleared:
     try:
         with inside(root, path) as place:
-            report = os.getxattr(place, key)
+            report = _read_once(place, key)
     except (FileNotFoundError, NotADirectoryError):
         return {"missing": True}
     return {
@@ -44,3 +46,12 @@ def _clear(root: Path, path: str, key: str) -> LocksCleared:
             if line.strip()
         ]
     }
+
+
+def _read_once(file: Path, key: str) -> bytes:
+    """os.getxattr would ask again with a larger buffer, and then find no locks to report."""
+    value = ctypes.create_string_buffer(ATTRIBUTE_BYTES_MAX)
+    arguments = bytes(file), os.fsencode(key), value, ctypes.c_size_t(len(value))
+    if (size := ctypes.CDLL(None, use_errno=True).getxattr(*arguments)) < 0:
+        raise OSError(number := ctypes.get_errno(), os.strerror(number))
+    return value.raw[:size]
