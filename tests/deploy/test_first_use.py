@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -111,5 +112,6 @@ def test_the_tests_pass_without_root_and_without_glusterfs() -> None:
         system.run("useradd --create-home newcomer && chown -R newcomer .")
         output = system.run("su newcomer -c './dev test'")
         (skipped,) = (line for line in output.splitlines() if line.startswith("Skipped tests:"))
-        assert skipped.endswith("because they need root.")
+        reasons = set(re.findall(r"because ([^;.]+)", skipped))
+        assert reasons == {"they need root", "GlusterFS's gsyncd is not installed"}
         assert_is_quiet(output)

@@ -400,6 +400,7 @@ def test_a_new_command_gets_its_route_without_a_change_here(rest: Rest) -> None:
     )
     server = RestServer(rest.api, [endpoint_of(command, REPLIES)])
     rest.wait(server.start())
+    rest.wait(server.close())
     endpoint = next(e for e in server.endpoints if e.name == "frobnicate")
     assert (endpoint.if_match, endpoint.etag, endpoint.not_in_body) == (
         "volume",
