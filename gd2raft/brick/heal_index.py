@@ -70,7 +70,7 @@ def is_obsolete(path: str, gfid: str, members: frozenset[str]) -> bool:
     return bool(marked) and all(_AGAINST_BRICK.fullmatch(m) and m not in members for m in marked)
 
 
-def lacking_names(path: str, gfids: Iterable[str], members: frozenset[str]) -> dict[str, list[str]]:
+def behind_in(path: str, gfids: Iterable[str], members: frozenset[str]) -> dict[str, list[str]]:
     """Return the members that lack names of each directory."""
     found = {}
     for gfid in gfids:

@@ -83,7 +83,7 @@ async def mark_unrecorded(
     if volume.kind != "replicate" or not truth(volume.options.get(GRANULAR_HEAL, "off")):
         return
     members = heal_index.members_of(volume, brick) - {volume.pending_name(brick)}
-    if found := await asyncio.to_thread(heal_index.lacking_names, brick.path, gfids, members):
+    if found := await asyncio.to_thread(heal_index.behind_in, brick.path, gfids, members):
         peers = sorted({each.peer_id for each in _set_of(volume, brick.id)})
         await UNRECORDED.send(context, volume, Lacking(brick.id, found), peers=peers)
 
