@@ -197,3 +197,32 @@ def test_the_automatic_repair_corrects_the_counts_of_quota_on_any_brick() -> Non
     actions = judge(evidence(directory, miscounted={2: "1 file too many"})).actions
     assert [(action.remedy, action.bad) for action in actions] == [("recount", (2,))]
     assert plan.Wish(crashed=frozenset()).permits(actions)
+
+
+def old_name(shape: Any, own: dict[str, Any], other: dict[str, Any]) -> Judgement:
+    """Judge a name that only brick 0 has, of a file that all bricks have."""
+    first, *rest = sound(shape)
+    found = in_set(shape, [first, *(copy.but(named=False) for copy in rest)])
+    [file] = found.files
+    copies = {at: replace(look, **(other if at else own)) for at, look in file.copies.items()}
+    looks = found.looks | {0: copies[0]}
+    return judge(evidence(replace(found, looks=looks, files=(replace(file, copies=copies),))))
+
+
+@pytest.mark.parametrize("shape", [PAIR, REPLICA, ARBITER])
+def test_any_automatic_repair_removes_a_name_that_its_own_brick_has_erased(shape: Any) -> None:
+    judgement = old_name(shape, {"names": 2, "unrecorded": True}, {"names": 1})
+    assert outcome(judgement) == [("remove", (0,))]
+    assert plan.Wish(crashed=frozenset()).permits(judgement.verdicts)
+
+
+@pytest.mark.parametrize(
+    ("own", "other"),
+    [
+        pytest.param({}, {"names": 1}, id="the name is on record"),
+        pytest.param({"unrecorded": True}, {"names": 0}, id="the partner has no name for it"),
+        pytest.param({"unrecorded": True}, {"names": 2, "unrecorded": True}, id="records lack"),
+    ],
+)
+def test_a_name_of_a_hard_linked_file_stays_without_that_proof(own: Any, other: Any) -> None:
+    assert "remove" not in str(outcome(old_name(PAIR, {"names": 2, **own}, other)))

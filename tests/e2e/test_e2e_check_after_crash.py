@@ -134,6 +134,42 @@ def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: Ma
     assert "This run started automatically after the outage." in status
 
 
+@pytest.mark.parametrize(
+    "layout",
+    [
+        pytest.param({"replica": 2}, id="replica2"),
+        pytest.param({"replica": 3, "arbiter": 1}, id="arbiter", marks=pytest.mark.long),
+    ],
+)
+def test_an_old_name_that_self_heal_leaves_of_a_hard_linked_file_is_removed(
+    make_pool: MakePool, layout: dict[str, int]
+) -> None:
+    pool = make_pool(1)
+    soon = "from gd2raft.features.check import due_checks; due_checks.QUIET_S = 1.0"
+    peer = pool[0]
+    peer.altered(soon, after_imports=True)
+    root = copies.filled(pool.start(), "v", peers=[0] * layout["replica"], **layout)
+    (root / "dir/a").write_text("one file")
+    for name in ("b", "c", "stays"):
+        os.link(root / "dir/a", root / "dir" / name)
+    peer.kill_process(list(pool.online("v").values())[-1], signal.SIGTERM)
+    until(lambda: "BRICK_OFFLINE" in findings(peer), "the brick is offline")
+    (root / "dir/a").rename(root / "dir/renamed")
+    (root / "dir/b").unlink()
+    (root / "dir/c").rename(root / "moved")
+    wanted = tree(root)
+    pool.mounts[0].detach()
+    until(lambda: peer.get("/v1/volumes/v/check")["due"] == "outage", "a check is due")
+
+    peer.gd2_done("volume", "start", "v", "force")
+    until(lambda: not peer.get("/v1/volumes/v/check")["due"], "the check has ended", 120)
+    report = peer.get("/v1/volumes/v/check")
+    assert (report["action"], report["result"]) == ("repair", "consistent"), report
+    for brick in (path.parent for path in peer.bricks.glob("**/.glusterfs")):
+        assert sorted(os.listdir(brick / "dir")) == ["changed", "deleted", "renamed", "stays"]
+    assert tree(pool.mount("v").path) == wanted
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("program", ["git", "sqlite"])
 def test_a_commit_survives_the_shutdown_of_one_file_system_that_lacks_wsync(

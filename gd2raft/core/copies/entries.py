@@ -94,6 +94,8 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     shards, length: How many further pieces a sharded file can have, and its size for clients.
     by_gfid: Whether the file was found through its link in .glusterfs instead of its name.
     names: How many names the file has on this brick.
+    unrecorded: Whether the file has more names than GlusterFS has recorded on it. For a file that
+        was found by its name, that name is one of them.
     former_gfid: The gfid under which a file with a wrong gfid is still linked.
     visible: A digest of the attributes of a directory or a moving file, without its placement.
     bypassed: Whether this is a link file in a set in which clients do not look for its name.
@@ -121,6 +123,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     length: int = 0
     by_gfid: bool = False
     names: int = 1
+    unrecorded: bool = False
     former_gfid: str = ""
     visible: str = ""
     bypassed: bool = False

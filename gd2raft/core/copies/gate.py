@@ -111,7 +111,7 @@ def _removal(found: SetEvidence, kept: File | None, at: int) -> Loss:
     """Return what is lost if a brick's entry goes, while the name leads to `kept` or to nothing."""
     shape, look, file = found.shape, found.looks[at], found.named_at(at)
     assert file is not None and look.entry is not None
-    if file.is_pointer:
+    if file.is_pointer or names.is_left_over(found, file):
         return ""
     if file.is_directory:
         return "file"

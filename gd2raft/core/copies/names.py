@@ -10,7 +10,7 @@ import msgspec
 from gd2raft.core.copies import crashes, marks
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
-from gd2raft.core.copies.verdicts import CHOSEN, DISUSED, Remedy, Verdict, verdict
+from gd2raft.core.copies.verdicts import CHOSEN, DISUSED, LEFT_OVER, Remedy, Verdict, verdict
 
 LINKS: dict[str, tuple[str, Remedy]] = {
     "no-handle": ("its link in .glusterfs is missing or wrong", "link"),
@@ -56,6 +56,8 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         and not shape.is_dispersed
     ):
         return Naming(files[0], "the marks of its directory say that the others have missed it")
+    if len(files) == 1 and is_left_over(found, files[0]):
+        return Naming(None, LEFT_OVER)
     if len(files) == 1 and not around.is_shard and crashes.has_returned(found, files[0]):
         return Naming(None, crashes.UNDONE)
     if all(file.is_disused for file in files):
@@ -70,6 +72,22 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
     if len(files) == 1 and files[0].is_foreign and not fragmentary:
         return Naming(files[0], "it exists nowhere else")
     return Naming()
+
+
+def is_left_over(found: SetEvidence, file: File) -> bool:
+    """Return whether self-heal believes that it has removed this name of a hard-linked file.
+
+    It removes a name by renaming it to the file's gfid in a hidden directory. For a second name of
+    the same file, rename(2) then succeeds and does nothing. The brick still erases its record of
+    the name. All other bricks must have the file under recorded names only.
+    """
+    others = [look for at, look in file.copies.items() if at not in file.named]
+    return (
+        not found.shape.is_dispersed
+        and len(file.copies) == len(found.shape.clients) > len(file.named)
+        and all(file.copies[at].unrecorded for at in file.named)
+        and all(look.names and not look.unrecorded for look in others)
+    )
 
 
 def by_choice(found: SetEvidence, around: Around, source: int) -> Naming:

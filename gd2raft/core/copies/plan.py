@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from gd2raft.core.copies.data import UNVERIFIED
 from gd2raft.core.copies.entries import is_within, position, readable
 from gd2raft.core.copies.sites import Option, Site
-from gd2raft.core.copies.verdicts import ADDITIVE, DISUSED, Choice, Verdict
+from gd2raft.core.copies.verdicts import ADDITIVE, DISUSED, LEFT_OVER, Choice, Verdict
 
 NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
 AFTER_DIRECTORY = "Its directory must be repaired first."
@@ -63,8 +63,8 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def _tidies(action: Verdict) -> bool:
-    """Return whether an action only corrects quota's counts, or removes what a migration left."""
-    left = action.kind in ("link-file", "duplicate") or action.proof == DISUSED
+    """Return whether an action only corrects quota's counts, or removes what GlusterFS has left."""
+    left = action.kind in ("link-file", "duplicate") or action.proof in (DISUSED, LEFT_OVER)
     surplus = action.remedy == "remove" and left
     return (surplus or action.remedy == "recount") and action.is_proven
 

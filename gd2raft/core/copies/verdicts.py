@@ -41,6 +41,7 @@ Loss = Literal["", "remnant", "name", "version", "file"]
 
 CHOSEN = "you chose it"
 DISUSED = "the link file holds no data, and no client uses it"
+LEFT_OVER = "a client has deleted or renamed it, and self-heal has left it there"
 
 
 class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):

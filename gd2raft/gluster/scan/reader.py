@@ -242,8 +242,9 @@ class Reader:
             entry = self._entry(path, handle, "", deep)
             # A link without a gfid counts only if a name leads to it. A directory's has none.
             if entry and (entry.gfid == gfid or os.lstat(handle).st_nlink > 1):
-                found = self._details(handle, entry)
-                return replace(found, by_gfid=True, names=os.lstat(handle).st_nlink - 1)
+                found, names = self._details(handle, entry), os.lstat(handle).st_nlink - 1
+                unrecorded = names > len(recorded_entries(handle))
+                return replace(found, by_gfid=True, names=names, unrecorded=unrecorded)
         return Look()
 
     def _named(self, name: bytes, entry: Entry, parent: str, deep: bool) -> Look:
@@ -266,11 +267,14 @@ class Reader:
                 newer = found.modified > used.modified and (differs or not entry.digest)
                 return replace(used, inode=found.inode, name_is_newer=newer)
             return replace(found, entry=replace(entry, fault=marked or "no-handle"))
-        links = os.lstat(name).st_nlink
-        unlinked = fault == "no-handle" or not entry.gfid
-        if unlinked and not entry.is_directory and links > max(1, len(recorded_entries(name))):
+        if entry.is_directory:
+            return found
+        links, records = os.lstat(name).st_nlink, recorded_entries(name)
+        if (fault == "no-handle" or not entry.gfid) and links > max(1, len(records)):
             return replace(found, former_gfid=self._mislabelled.get(found.inode, ""))
-        return replace(found, names=1 if entry.is_directory else max(1, links - 1))
+        own = f"{parent}/{entry.path.rpartition('/')[2]}"
+        unrecorded = 0 < len(records) < links - 1 and own not in records
+        return replace(found, names=max(1, links - 1), unrecorded=unrecorded)
 
     @functools.cached_property
     def _mislabelled(self) -> dict[int, str]:
