@@ -101,6 +101,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     bypassed: Whether this is a link file in a set in which clients do not look for its name.
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
+    name_is_restored: Whether such a name has no gfid, and is not known to hold the link's data.
     allocated, free: The bytes that the file occupies, and those left on the brick.
     """
 
@@ -129,6 +130,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     bypassed: bool = False
     twin: Twin = ""
     name_is_newer: bool = False
+    name_is_restored: bool = False
     allocated: int = 0
     free: int | None = None
 

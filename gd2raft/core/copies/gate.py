@@ -21,6 +21,7 @@ SHORTER = "A repair would shorten the file, and a power cut can shorten several 
 ZEROS = "A repair would replace data with zeros, which a power cut can leave in several copies."
 ONLY_COPY = "A repair would remove something that exists nowhere else."
 NEWER = "A repair would replace a copy that was written later than the others."
+RESTORED = "It was restored into the brick, and may differ from the file that it replaced."
 NO_ROOM = "A brick has too little free space for the repair."
 NO_SOURCE = "The copy cannot serve as the file."
 RISKS: dict[Loss, str] = {"name": ONLY_COPY, "file": ONLY_COPY}
@@ -98,12 +99,12 @@ def _loss(found: SetEvidence, file: File | None, action: Verdict) -> tuple[Loss,
     if action.remedy == "attributes" and _hides_data(found, file, action):
         return "version", SHORTER, [file.copies[at].length for at in action.bad]
     unwitnessed = data.holders(found.shape, file).keys() <= set(action.bad)
-    if (
-        action.remedy == "relink"
-        and unwitnessed
-        and any(file.copies[at].name_is_newer for at in action.bad)
-    ):
-        return "version", NEWER, [_state(file.copies[at]) for at in action.bad]
+    if action.remedy == "relink" and unwitnessed:
+        looks = [file.copies[at] for at in action.bad]
+        if any(look.name_is_restored for look in looks):
+            return "version", RESTORED, list(map(_state, looks))
+        if any(look.name_is_newer for look in looks):
+            return "version", NEWER, list(map(_state, looks))
     return "", "", None
 
 

@@ -49,6 +49,10 @@ KEEP_OR_NOT = (
 KEEP = f"Keep it with {COMMAND}."
 GIVE_UP = f"Restore it from a backup, or give it up with {COMMAND}."
 ACCEPT = f"Restore it from a backup, or accept the remaining data with {COMMAND}."
+UNDO = (
+    f"Bring the replaced file back with {COMMAND}. If the restored data is right, copy it out of "
+    "the brick first, and write it through a mount afterwards."
+)
 CHOOSE_FRAGMENTS = (
     "The fragments contradict each other. Restore it from a backup, or name as many good ones as "
     f"a read needs with {COMMAND}."
@@ -103,6 +107,7 @@ def advice(volume: str, site: Site, verdicts: Collection[Verdict], names: Sequen
         text = (
             GIVE_UP if removals else KEEP if site.options[0].is_additive and not doubts else ACCEPT
         )
+        text = UNDO if gate.RESTORED in doubts else text
         changed = {brick for action in site.options[0].actions for brick in action.bad}
         fitting = min((min(o.choice.bricks) for o in site.options), key=lambda b: b in changed)
         source = shlex.quote(names[fitting])

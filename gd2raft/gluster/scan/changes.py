@@ -34,6 +34,7 @@ from gd2raft.gluster.scan.reader import Reader
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Change, Impossible
 
 IN_USE = "a client has the file open; close it, for example by stopping its VM, and repair again"
+PARENT_FIRST = "its directory must be repaired first"
 OLDER_PEER = "a repair requires gd2raft 1.0.0 on all peers of the volume"
 OF_ANOTHER_FILE = (GFID2PATH, "trusted.pgfid.", AFR, BIT_ROT, usage_counts.PREFIX)
 """A file that was copied within a brick has these attributes of the original."""
@@ -173,7 +174,7 @@ class Changes:
         """Give a file or a directory a gfid, whether it has none or a wrong one."""
         name, gfid, old = place.name, place.change.gfid, gfid_of(place.name)
         if not place.parent:
-            raise Impossible("its directory must be repaired first")
+            raise Impossible(PARENT_FIRST)
         is_own = links.leads_to(self._tree, old, name)
         if old:
             place.keeper.attributes(name)
@@ -213,6 +214,8 @@ class Changes:
 
     def _relink(self, place: Place) -> None:
         """Replace a name by a hard link to the file that clients read and write."""
+        if not place.parent:
+            raise Impossible(PARENT_FIRST)
         handle = self._tree.handle(place.change.gfid)
         os.link(handle, spare := links.spare_name(self._tree), follow_symlinks=False)
         links.record_name(handle, place.parent, place.name)

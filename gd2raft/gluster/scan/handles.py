@@ -10,6 +10,7 @@ import re
 import stat
 import time
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from gd2raft.brick.tree import (
     Tree,
@@ -55,22 +56,46 @@ def resolve(tree: Tree, gfid: str) -> Resolved | None:
         is_file = not is_directory and stat.S_IMODE(status.st_mode) != stat.S_ISVTX
     except FileNotFoundError:
         return None
-    path = next((path for path in paths if path and tree.gfid_at(path) == gfid), "")
+    own = (p for p in paths if p and (tree.gfid_at(p) == gfid or is_restored(tree, p, status)))
+    path = next(own, "")
     return Resolved(bool(path) or status.st_nlink > 1, path, tuple(entries), is_file)
 
 
-def mislabelled(tree: Tree) -> dict[int, str]:
-    """Return by inode the gfids of the links whose files have another gfid on them, or none.
+def is_restored(tree: Tree, path: str, original: os.stat_result) -> bool:
+    """Return whether a path holds what `rsync -a` or `tar` would make of a file."""
+    with tree.parent_of(path) as (directory, name), contextlib.suppress(FileNotFoundError):
+        copy = None if directory is None else status_of(name)
+        if copy and copy.st_ino != original.st_ino and not gfid_of(name):
+            return _preserved(copy) == _preserved(original)
+    return False
 
-    On a large brick the search ends early.
+
+def _preserved(status: os.stat_result) -> tuple[int, int, int]:
+    return stat.S_IFMT(status.st_mode), status.st_size, int(status.st_mtime)
+
+
+class Strays(NamedTuple):
+    """The gfids of files that cannot be found from their names.
+
+    mislabelled: By inode, the links whose files have another gfid on them, or none.
+    displaced: By path, the files whose name now leads to a restored copy.
     """
-    deadline, found = time.monotonic() + SEARCH_S, {}
+
+    mislabelled: dict[int, str]
+    displaced: dict[str, str]
+
+
+def strays(tree: Tree) -> Strays:
+    """Search all links. On a large brick the search ends early."""
+    deadline, found = time.monotonic() + SEARCH_S, Strays({}, {})
     for gfid in itertools.takewhile(lambda _: time.monotonic() < deadline, _all_files(tree, "")):
         with contextlib.suppress(FileNotFoundError):
-            if (status := os.lstat(handle := tree.handle(gfid))).st_nlink > 1 and gfid_of(
-                handle
-            ) != gfid:
-                found[status.st_ino] = gfid
+            status = os.lstat(handle := tree.handle(gfid))
+            if gfid_of(handle) != gfid:
+                found.mislabelled.update({status.st_ino: gfid} if status.st_nlink > 1 else {})
+            elif len(recorded_entries(handle)) >= status.st_nlink:
+                taken = (path for path in tree.names_of(handle) if is_restored(tree, path, status))
+                found.displaced.update(dict.fromkeys(taken, gfid))
     return found
 
 

@@ -269,16 +269,31 @@ class Reader:
             return replace(found, entry=replace(entry, fault=marked or "no-handle"))
         if entry.is_directory:
             return found
+        if not entry.gfid and (original := self._displaced_by(name, entry, deep)):
+            return original
         links, records = os.lstat(name).st_nlink, recorded_entries(name)
         if (fault == "no-handle" or not entry.gfid) and links > max(1, len(records)):
-            return replace(found, former_gfid=self._mislabelled.get(found.inode, ""))
-        own = f"{parent}/{entry.path.rpartition('/')[2]}"
-        unrecorded = 0 < len(records) < links - 1 and own not in records
+            return replace(found, former_gfid=self._strays.mislabelled.get(found.inode, ""))
+        record = f"{parent}/{entry.path.rpartition('/')[2]}"
+        unrecorded = 0 < len(records) < links - 1 and record not in records
         return replace(found, names=max(1, links - 1), unrecorded=unrecorded)
 
     @functools.cached_property
-    def _mislabelled(self) -> dict[int, str]:
-        return handles.mislabelled(self._tree)
+    def _strays(self) -> handles.Strays:
+        return handles.strays(self._tree)
+
+    def _displaced_by(self, name: bytes, entry: Entry, deep: bool) -> Look | None:
+        """Describe the file whose name a copy without a gfid has taken, if the brick still has it."""
+        if not (gfid := self._strays.displaced.get(entry.path)):
+            return None
+        handle, copy = self._tree.handle(gfid), os.lstat(name)
+        original = self._entry(entry.path, handle, "", deep)
+        if original is None or not handles.is_restored(self._tree, entry.path, os.lstat(handle)):
+            return None
+        digest = self._digest(name, copy)
+        same = not copy.st_size or "" != digest == self._digest(handle, os.lstat(handle))
+        found = self._details(handle, replace(original, fault=original.fault or "other-handle"))
+        return replace(found, inode=copy.st_ino, name_is_restored=not same)
 
     def _twin(self, entry: Entry, parent: str) -> Twin:
         """Tell a directory that clients have created under a second name from a copy of it.
