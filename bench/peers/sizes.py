@@ -39,7 +39,8 @@ def compare(sizes: list[int], options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps(found), flush=True)
     if options.write_docs and "failed" not in found:
-        _write_docs(runs, found)
+        for run in runs:
+            peers_report.keep(run)
     return int("failed" in found)
 
 
@@ -68,21 +69,3 @@ def _rows(found: dict[str, Any]) -> list[list[str]]:
         rows.append([name.replace("_", " "), *times, f"{ratio:.2f}", goal])
     has_goals = tuple(run["peers"] for run in both) == GOAL_SIZES
     return rows if has_goals else [row[:-1] for row in rows]
-
-
-def _write_docs(runs: list[dict[str, Any]], found: dict[str, Any]) -> None:
-    report.write_section(
-        "peers-sizes",
-        "A large pool compared with a small one",
-        [
-            "The pools ran one after the other. From ten peers up, each time is the median of at "
-            "least five samples.",
-            "With up to 50 peers, a join includes connectivity checks and `cluster status` queries "
-            "every peer. A larger pool does neither.",
-            f"Unplanned elections: {found['unplanned_elections']}.",
-        ],
-        report.markdown(_rows(found)),
-        repeat=f"peers --peers {','.join(str(run['peers']) for run in runs)}",
-    )
-    for run in runs:
-        peers_report.keep(run)
