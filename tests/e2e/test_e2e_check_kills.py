@@ -64,7 +64,7 @@ class Scene:
             (mount.path / name).write_bytes(os.urandom(size * self.vandal.fragments))
         self.original = damage.contents_of(mount.path)
         settle(self.vandal, mount)
-        self.victim = self.vandal.sets[0][2]
+        self.victim, self.foreign = self.vandal.sets[0][2], ""
         self.intact = damage.contents_of(self.victim.root)
 
     def damage(self) -> None:
@@ -126,6 +126,19 @@ def test_a_check_and_a_repair_survive_kills_at_a_few_points(
     make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     kill_at_points(Scene(make_pool, tmp_path_factory.mktemp("points"), "replica3"), sample=2)
+
+
+@pytest.mark.timeout(300)
+def test_a_file_that_is_copied_into_a_dispersed_volume_gets_its_name_despite_a_kill(
+    make_pool: MakePool, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    scene = Scene(make_pool, tmp_path_factory.mktemp("points"), "disperse21")
+    for point in (("Read", 1), ("Change", 1)):
+        (scene.victim / point[0]).write_bytes(b"foreign")
+        scene.original[point[0]] = (0o100644, b"foreign")
+        run(scene.pool, "check", scene.volume)
+        scene.trial("repair", point, scene.pool[0])
+        assert through_fresh_mount(scene.pool, scene.volume) == scene.original
 
 
 @pytest.mark.long

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 import os
 import posixpath
 import stat
-import uuid
 from collections.abc import AsyncIterator
+from typing import NamedTuple
 
 from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
@@ -19,13 +20,46 @@ from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.lookups import MOUNT_S, TRUSTED_CLIENT
 from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.requests import Attributes, Impossible
+from gd2raft.gluster.scan.requests import Attributes, Busy, Impossible
 from gd2raft.process.mount import MountFailed
+
+
+class Names(NamedTuple):
+    """The paths in a mount that a copy has in turn. A repair that continues finds them again."""
+
+    partial: str
+    complete: str
+    final: str
 
 
 @contextlib.asynccontextmanager
 async def staged(bricks: Bricks, brick: model.Brick, path: str) -> AsyncIterator[None]:
     """Copy the file under another name. The caller then clears `path`, and the copy gets it."""
+    async with _mounted(bricks, path) as names:
+        try:
+            await _discard(names.partial)
+            await _copy(bricks, brick, path, names.partial)
+            await asyncio.to_thread(os.rename, names.partial, names.complete)
+            yield
+        except BaseException:
+            await _discard(names.partial)
+            with contextlib.suppress(Busy, Impossible):  # Without the original, the copy must stay.
+                await bricks.ask(brick, requests.Describe(gfid="", path=path), Attributes)
+                await _discard(names.complete)
+            raise
+        await asyncio.to_thread(os.rename, names.complete, names.final)
+
+
+async def resume(bricks: Bricks, path: str) -> None:
+    """Give a free name to the copy of an import that was interrupted after it had cleared it."""
+    async with _mounted(bricks, path) as names:
+        if not await asyncio.to_thread(os.path.lexists, names.final):
+            with contextlib.suppress(FileNotFoundError):
+                await asyncio.to_thread(os.rename, names.complete, names.final)
+
+
+@contextlib.asynccontextmanager
+async def _mounted(bricks: Bricks, path: str) -> AsyncIterator[Names]:
     mount = bricks.context.mounts.mounted(
         bricks.volume.name, client_pid=TRUSTED_CLIENT, timeout_s=MOUNT_S
     )
@@ -34,19 +68,17 @@ async def staged(bricks: Bricks, brick: model.Brick, path: str) -> AsyncIterator
         async with mount as root:
             with contextlib.ExitStack() as stack:
                 place = await asyncio.to_thread(stack.enter_context, inside(str(root), above[1:]))
-                spare = f"{place}/.gd2-import-{uuid.uuid4().hex[:8]}"
-                try:
-                    await _copy(bricks, brick, path, spare)
-                    yield
-                except BaseException:
-                    with contextlib.suppress(OSError):
-                        await asyncio.to_thread(os.unlink, spare)
-                    raise
-                await asyncio.to_thread(os.rename, spare, f"{place}/{name}")
+                spare = f"{place}/.gd2-import-{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}"
+                yield Names(f"{spare}.part", spare, f"{place}/{name}")
     except MountFailed as error:
         raise Impossible(str(error)) from error
     except OSError as error:
         raise Impossible(f"it cannot be written through a mount ({error.strerror})") from error
+
+
+async def _discard(file: str) -> None:
+    with contextlib.suppress(OSError):
+        await asyncio.to_thread(os.unlink, file)
 
 
 async def _copy(bricks: Bricks, brick: model.Brick, path: str, target: str) -> None:

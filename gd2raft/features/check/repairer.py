@@ -81,6 +81,8 @@ class Repairer:
                     if await self._healer.until_healed(case.exams):
                         continue
                     return ""
+                if case is None and step.does("import") and not done:
+                    await importing.resume(self._bricks, step.site.place)
                 if case is None:
                     self.sound.add(step.site.place)
                 if case is None or not actions or not covers(step.actions, actions):
