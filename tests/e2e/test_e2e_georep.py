@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import time
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -308,7 +309,7 @@ def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
     """
     htime = primary.hosts[0].path(f"{machine.BRICKS}/v/.glusterfs/changelogs/htime")
     (index,) = htime.iterdir()
-    values, files = itertools.cycle(("15", "16")), iter(sorted(mount.glob("old*")))
+    values, files = itertools.cycle(("15", "16")), deque(sorted(mount.glob("*old*")))
     deadline = time.monotonic() + WAIT_S
 
     def overwritten() -> int:
@@ -322,7 +323,8 @@ def overwrite_a_changelog(primary: Site, mount: Path, prefix: str) -> None:
             option = ("performance.io-thread-count", next(values))
             change = pool.submit(primary.gluster, "volume", "set", "v", *option)
             while not change.done():
-                (file := next(files)).rename(mount / f"{prefix}{file.name}")
+                file = files.popleft()
+                files.append(file.rename(mount / f"{prefix}{file.name}"))
                 time.sleep(0.05)
             change.result()
 

@@ -209,8 +209,8 @@ def test_a_takeover_and_its_undo_keep_a_session_without_a_resync() -> None:
         assert session.gluster("config", "sync-jobs") == "2\n"
         session.gluster("config", "sync-jobs", "4")
 
+        secondary.go_back()  # glusterd's monitor exits if the secondary does not answer at its start.
         primary.go_back()
-        secondary.go_back()
         until(lambda: monitors(primary) == ["gsyncd.py"] * 2, "glusterd runs the monitors again")
         assert_replicates(source, copy, "handed-back")
         assert session.gluster("config", "sync-jobs", at=1) == "4\n"

@@ -88,7 +88,8 @@ def test_the_files_over_which_a_volume_was_created_are_adopted(pool: Pool, layou
     (data / "docs/link").symlink_to("f")
     original = damage.contents_of(data)
     vandal = make(pool, layout, "v")
-    if vandal.fragments == 1 and layout != "arbiter":  # A client's lookup marks this for self-heal.
+    # A client's lookup marks this for self-heal. It never ends if the name hashes to another set.
+    if layout == "replica2":
         mount = pool.mount("v")
         assert (mount.path / "used/f").read_bytes() == original["used/f"][1]
         mount.detach()
