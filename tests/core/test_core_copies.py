@@ -26,7 +26,7 @@ from copies_kit import (
 from msgspec.structs import replace
 
 from gd2raft.brick import tree
-from gd2raft.core.copies import distribution, plan
+from gd2raft.core.copies import attributes, distribution, plan
 from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.data import CONTRADICTED
 from gd2raft.core.copies.entries import Entry, SetShape
@@ -88,6 +88,27 @@ def test_an_arbiter_votes_on_attributes_but_not_on_data() -> None:
 def test_a_corrupted_copy_stays_if_the_only_other_one_is_stale() -> None:
     corrupted = BAD.but(accuses=(1,), marked_bad=True)
     assert result(ARBITER, [corrupted, GOOD, Copy(b"")]) == ("bad-file", "")
+
+
+def test_a_whole_file_on_a_dispersed_brick_can_be_chosen_after_a_lookup_gave_it_a_gfid() -> None:
+    assert result(EC21, [Copy(), None, None]) == ("missing", "")
+    assert result(EC21, [Copy(), None, None], 0) == [("import", (0,))]
+    assert "import" not in str(result(EC21, [sound(EC21)[0], None, None], 0))
+
+
+@pytest.mark.parametrize("visible", ["same", "lost"])
+def test_a_directory_without_a_gfid_votes_on_the_owner_if_its_attributes_are_intact(
+    visible: str,
+) -> None:
+    kept = Copy(mode=DIRECTORY, placement="all")
+    bare = Copy(mode=DIRECTORY, gfid="", linked_as="")
+    found = in_set(REPLICA, [bare, kept, kept.but(mode=DIRECTORY | 2)])
+    facts = [("0755 0:0", visible), ("0755 0:0", "same"), ("0757 0:0", "same")]
+    looks = {
+        at: replace(k, owner=facts[at][0], visible=facts[at][1]) for at, k in found.looks.items()
+    }
+    ruling = attributes.rule(found, replace(found.files[0], copies=looks))
+    assert ruling.good == ({1} if visible == "same" else set())
 
 
 def test_a_file_that_was_put_into_a_brick_is_adopted_but_not_by_a_schedule() -> None:

@@ -5,6 +5,7 @@ The size of a sharded file is one of these attributes, and an arbiter has no vot
 
 from __future__ import annotations
 
+import statistics
 from collections.abc import Collection, Hashable, Iterator
 
 from gd2raft.core.copies import crashes, marks
@@ -14,6 +15,8 @@ from gd2raft.core.copies.entries import METADATA, SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.names import majority
 from gd2raft.core.copies.verdicts import CHOSEN, Verdict, verdict
+
+ANY_RANGES = "only the hash ranges differ, and any will do"
 
 
 def _values(file: File) -> dict[int, Hashable]:
@@ -47,10 +50,11 @@ def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling
     voters = {at: value for at, value in values.items() if at not in {*stale, *silent, *bare}}
     quorum = shape.quorum(data=sizes_differ)
     if not voters or (wrong := outvoted(voters, quorum)) is None:
-        visible = {(look.owner, look.visible) for look in file.copies.values()}
-        if len(visible) == 1 and all(digest for _, digest in visible):
-            source = max(values, key=lambda at: file.entries[at].placement)
-            return Ruling(like(source), "only the hash ranges differ, and any will do")
+        owning = _with_usual_owner(file)
+        if owning == values.keys() or (len(owning) >= quorum and not stale):
+            source = max(owning, key=lambda at: file.entries[at].placement)
+            proof = ANY_RANGES if owning == values.keys() else majority(shape, len(owning))
+            return Ruling(like(source), proof)
         if not stale and (witness := crashes.witness(found, file, values)) is not None:
             return Ruling(like(witness), crashes.BEHIND)
         return Ruling()
@@ -60,6 +64,15 @@ def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling
     if any(len(like(at) - bare - silent) >= quorum for at in values.keys() - good):
         return Ruling(doubt=CONTRADICTED)
     return Ruling(good, majority(shape, len(good)) if len(good) >= quorum else UNMARKED)
+
+
+def _with_usual_owner(file: File) -> set[int]:
+    """Return the copies with the most common owner and mode, if nothing else that shows differs."""
+    visible = {look.visible for look in file.copies.values()}
+    if len(visible) > 1 or "" in visible:
+        return set()
+    usual = statistics.mode(look.owner for look in file.copies.values())
+    return {at for at, look in file.copies.items() if look.owner == usual}
 
 
 def actions(shape: SetShape, file: File, ruling: Ruling) -> Iterator[Verdict]:

@@ -152,10 +152,10 @@ def actions(found: SetEvidence, naming: Naming, around: Around) -> Iterator[Verd
             yield act(other.named, "remove", good, gfid=other.gfid, directory=other.is_directory)
     if file is None:
         return
+    if needs_import(found.shape, file):
+        yield act(file.named, "import", file.named)
+        return
     if file.is_foreign and not (file.is_directory and around.directory_gfid):
-        if needs_import(found.shape, file):
-            yield act(file.named, "import", file.named)
-            return
         yield act(file.named, "adopt", file.named)
     else:
         gfid = around.directory_gfid if file.is_directory else file.gfid
@@ -168,8 +168,12 @@ def actions(found: SetEvidence, naming: Naming, around: Around) -> Iterator[Verd
 
 def needs_import(shape: SetShape, file: File) -> bool:
     """Return whether a foreign file is in a form or on a brick that self-heal cannot copy from."""
-    if not (file.is_regular and file.is_foreign):
+    if not file.is_regular:
         return False
+    if not file.is_foreign:  # Any lookup gives it a gfid, but does not make a fragment of it.
+        entry, *others = file.entries.values()
+        is_raw = entry.encoding == "" and not int(entry.version or "0", 16)
+        return shape.is_dispersed and is_raw and entry.size > 0 and not others
     if shape.is_dispersed:
         return not any(entry.encoding for entry in file.entries.values())
     return file.named == {shape.arbiter}
