@@ -90,6 +90,18 @@ def test_a_corrupted_copy_stays_if_the_only_other_one_is_stale() -> None:
     assert result(ARBITER, [corrupted, GOOD, Copy(b"")]) == ("bad-file", "")
 
 
+@pytest.mark.parametrize(
+    ("shardless", "length", "proven"),
+    [(True, 9000, True), (False, 9000, False), (True, 9999, False)],
+)
+def test_a_sharded_copy_under_another_gfid_is_replaced_only_if_it_has_nothing_of_its_own(
+    shardless: bool, length: int, proven: bool
+) -> None:
+    found = in_set(REPLICA, [other_file(DATA, length=length), *[Copy(length=9000)] * 2])
+    files = tuple(replace(f, shardless=shardless and f.gfid == "other") for f in found.files)
+    assert judge(evidence(replace(found, files=files))).is_open != proven
+
+
 def test_a_whole_file_on_a_dispersed_brick_can_be_chosen_after_a_lookup_gave_it_a_gfid() -> None:
     assert result(EC21, [Copy(), None, None]) == ("missing", "")
     assert result(EC21, [Copy(), None, None], 0) == [("import", (0,))]

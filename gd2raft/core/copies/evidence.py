@@ -20,6 +20,7 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
     named: The bricks on which the name leads to this file.
     copies: Those bricks' copies, and the copies that others have under another name or none.
     contents, sums: The comparison of the copies and their SHA-256, as far as they have been read.
+    shardless: Whether every brick of the volume was found to have no shard with its gfid.
     """
 
     identity: Identity
@@ -27,6 +28,7 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
     copies: dict[int, Look]
     contents: Contents | None = None
     sums: dict[int, Summed] = {}
+    shardless: bool = False
 
     @property
     def entries(self) -> dict[int, Entry]:

@@ -105,7 +105,10 @@ def _rank(file: File) -> tuple[object, ...]:
 def same_data(shape: SetShape, one: File, other: File) -> bool:
     """Return whether `other` has nothing that `one` lacks. The shards of a file belong to its gfid."""
     has_shards = one.gfid != other.gfid and any(look.shards for look in other.copies.values())
-    if one.identity[0] != other.identity[0] or has_shards:
+    same_length = len({look.length for f in (one, other) for look in f.copies.values()}) == 1
+    if one.identity[0] != other.identity[0] or (
+        has_shards and not (other.shardless and same_length)
+    ):
         return False
     own, theirs = _fingerprints(shape, one), _fingerprints(shape, other)
     if not theirs or None in theirs.values():

@@ -34,6 +34,8 @@ from gd2raft.gluster.scan.requests import CHANGED, Busy
 
 T = TypeVar("T")
 RANGES_AT_ONCE, LIMITED_RANGES_AT_ONCE = 64, 4
+SHARDS_AT_ONCE, SHARDS_MAX = 256, 4096
+"""The search for a file's shards runs under its lock, so a longer file needs a choice instead."""
 CHOICE_SUM_BYTES_MAX = 1 << 30
 """A quick check shows the digest of a copy of up to this size if an administrator must choose."""
 
@@ -119,10 +121,23 @@ class FileExam:
             gfid: await self._bricks.look(self.subvol, self.path, deep=True, gfid=gfid, only=looks)
             for gfid in gfids_to_find(looks)
         }
-        self.found = replace(
-            self.found, looks=looks, files=files_of(self.subvol.shape, looks, by_gfid)
-        )
+        files = files_of(self.subvol.shape, looks, by_gfid)
+        if len(files) > 1:
+            files = tuple([replace(f, shardless=await self._is_shardless(f)) for f in files])
+        self.found = replace(self.found, looks=looks, files=files)
         self._judge()
+
+    async def _is_shardless(self, file: File) -> bool:
+        bricks, count = self._bricks, max(look.shards for look in file.copies.values())
+        if not (0 < count <= SHARDS_MAX and file.gfid and bricks.is_whole):
+            return False
+        paths = [f"/.shard/{file.gfid}.{number + 1}" for number in range(count)]
+        for start in range(0, count, SHARDS_AT_ONCE):
+            request = requests.LookAt(paths=paths[start : start + SHARDS_AT_ONCE])
+            answers = await all_of(bricks.ask(brick, request, list[Look]) for brick in bricks.all)
+            if any(look.entry for looks in answers for look in looks):
+                return False
+        return True
 
     def _judge(self) -> None:
         files = tuple(
