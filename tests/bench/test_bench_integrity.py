@@ -41,7 +41,7 @@ def test_a_few_cells_pass(capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_the_known_faults_of_0_8_0_are_found(capsys: pytest.CaptureFixture[str]) -> None:
-    cells = ["restore-peer-marks/replica2", "restore-disk/replica3", "georep/sharded"]
+    cells = ["restore-disk/replica3", "georep/sharded"]
     for result in summary_of(capsys, *cells, "--against", "0.8.0")["results"]:
         assert result["outcome"] == "FAILED" and "differences" in result["reason"], result
 

@@ -75,6 +75,8 @@ def relabel(brick: Brick, path: str, gfid: uuid.UUID) -> None:
 def test_the_files_over_which_a_volume_was_created_are_adopted(pool: Pool, layout: str) -> None:
     peer = pool[2 if layout == "arbiter" else 0]
     data = peer.brick_directory("v")
+    # `volume create` refuses files that only the arbiter has, so they are put there afterwards.
+    earlier = make(pool, layout, "v") if layout == "arbiter" else None
     for name, size in {
         "top": 10,
         "empty": 0,
@@ -87,7 +89,7 @@ def test_the_files_over_which_a_volume_was_created_are_adopted(pool: Pool, layou
         (data / name).write_bytes(os.urandom(size))
     (data / "docs/link").symlink_to("f")
     original = damage.contents_of(data)
-    vandal = make(pool, layout, "v")
+    vandal = earlier or make(pool, layout, "v")
     # A client's lookup marks this for self-heal. It never ends if the name hashes to another set.
     if layout == "replica2":
         mount = pool.mount("v")
