@@ -235,7 +235,7 @@ class View:
         """
         self.reader = reader
         self._cache = {} if cache is None else cache
-        self._changed_keys = changed_keys
+        self.changed_keys = changed_keys
         self.here = here
         self.resolved = resolved or {}
 
@@ -301,7 +301,7 @@ class View:
     def _updated_bricks(self, prefix: str, revision: int, old: BrickIndex) -> BrickIndex | None:
         """Apply the changes after `revision` to `old`, or return None if a full listing is needed."""
         known = old.bricks.claims
-        keys = self._changed_keys(prefix, revision) if len(known) > self.FEW_BRICKS else None
+        keys = self.changed_keys(prefix, revision) if len(known) > self.FEW_BRICKS else None
         if not keys:
             return None
         changed = {}

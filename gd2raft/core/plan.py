@@ -24,6 +24,7 @@ from gd2raft.core import model
 from gd2raft.core.hooks import Hook
 from gd2raft.core.kv import ABSENT, Commit, Expect, Put, Versioned
 from gd2raft.core.users import Role, Scope
+from gd2raft.core.volumes.peer_bricks import BrickIndex
 
 LOCK_WAIT_S = 5.0
 """How long a command waits for a held lock before it is refused (409), as GlusterD2 does."""
@@ -309,6 +310,7 @@ class View(model.View):
         options: Any = None,
         initiator: str = "",
         resolved: Mapping[str, Sequence[str]] | None = None,
+        changed_keys: model.ChangedKeys = lambda _prefix, _revision: None,
     ) -> None:
         self._recorder = _Recorder(reader)
         super().__init__(self._recorder, cache, here=initiator, resolved=resolved)
@@ -318,6 +320,12 @@ class View(model.View):
         """The id of the peer that received the request."""
         self.options = options
         """The option table (core.volumes.options.OptionTable)."""
+        self._unrecorded = model.View(reader, self.cache, changed_keys=changed_keys)
+
+    def brick_index(self, peer_id: str) -> BrickIndex:
+        """Record only the guard key, which covers all claims that an update of the index reads."""
+        self.reader.get(model.brick_prefix(peer_id)[:-1])
+        return self._unrecorded.brick_index(peer_id)
 
     @property
     def glance(self) -> model.View:

@@ -23,6 +23,7 @@ from gd2raft.core.transactions import command_events
 from gd2raft.core.transactions.phases import Phase, Transaction, plan_fields
 from gd2raft.core.transactions.transaction import TransactionMachine
 from gd2raft.membership import Membership
+from gd2raft.store.state_watch import StateWatch
 from gd2raft.transaction.messages import CommandCall
 from gd2raft.transaction.plan_checks import check_size, checked_plan
 
@@ -51,6 +52,7 @@ class Planner:
         self._step_kinds = step_kinds
         self._options = options
         self._cache: model.Cache = {}
+        self._history = StateWatch(self._store, lambda _changes: None)
 
     def decoded(self, call: CommandCall) -> Asked:
         """Look up the call's command and decode its request. Raises Refused."""
@@ -81,6 +83,7 @@ class Planner:
             options=self._options,
             initiator=call.initiator,
             resolved=call.resolved,
+            changed_keys=self._history.changed_keys,
         )
         for expect in call.expect:
             item = view.reader.get(expect.key)

@@ -11,7 +11,7 @@ import pytest
 from memory_store import MemoryStore
 
 from gd2raft.core import model
-from gd2raft.core.plan import Change, make_commit
+from gd2raft.core.plan import Change, View, make_commit
 from gd2raft.core.volumes.peer_bricks import NO_BRICKS
 from gd2raft.steps import brick_paths
 from gd2raft.store.state_watch import StateWatch
@@ -73,3 +73,16 @@ def test_the_index_follows_every_change_and_grows_without_a_listing() -> None:
         }
         assert grouped == {at: claim.volume for at, claim in view.brick_claims("p").items()}
         assert reader.list.called == lists
+
+
+def test_a_plan_updates_the_index_without_a_listing_and_depends_only_on_its_guard() -> None:
+    store, cache = MemoryStore(), {}
+    reader, history = Mock(wraps=store), StateWatch(store, Mock())
+    for paths in ([f"/b/{n}" for n in MANY], ["/b/new"]):
+        changes = [Change(model.brick_key("p", at), msgspec.to_builtins(CLAIM)) for at in paths]
+        asyncio.run(store.commit(make_commit(store, (), changes), timeout_s=5))
+        reader.reset_mock()
+        view = View(reader, cache, changed_keys=history.changed_keys)
+        assert view.brick_index("p") == model.View(store).brick_index("p")
+    assert not reader.list.called
+    assert [each.key for each in view.expectations] == [model.guard_of(changes[0].key)]

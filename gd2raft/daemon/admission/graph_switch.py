@@ -90,6 +90,7 @@ class GraphCheck:
             options=option_table_of(installed.op_version()),
             initiator=self._context.peer_id,
             resolved=resolved,
+            changed_keys=real.changed_keys,
         )
         with contextlib.suppress(Exception, SystemExit, KeyboardInterrupt):
             ids = Ids(lambda: str(uuid.uuid4()), time.time())
