@@ -1,17 +1,20 @@
 """Background tasks: supervision, cancellation and waits with a deadline.
 
-Long-running work runs under `supervised`, directly or as a `Worker`, so that it cannot die silently.
+Long-running work runs under `supervised`, so that it cannot die silently. A `Worker` runs one such
+task, and a `KeyedQueue` runs one for each item that has work.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Generator
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from functools import partial
+from typing import Any, Generic, NamedTuple, TypeVar
 
 T = TypeVar("T")
+K = TypeVar("K", bound=Hashable)
 
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 15.0
 RECOVERED_AFTER_S = 300.0
@@ -28,6 +31,14 @@ class Failure(NamedTuple):
     task: str
     error: str
     at: float
+    item: str = ""
+
+    def __str__(self) -> str:
+        return f"{_titled(self.task, self.item)} ({self.error})"
+
+
+def _titled(name: str, item: str) -> str:
+    return f"{name} for {item}" if item else name
 
 
 @dataclass
@@ -100,10 +111,11 @@ def loop_time() -> float:
     return asyncio.get_running_loop().time()
 
 
-async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
+async def supervised(name: str, work: Callable[[], Awaitable[T]], item: str = "") -> T:
     """Call `work` until it returns, and return its result.
 
     Each exception is logged and listed by `failures`. The pause before the next call doubles.
+    `item` names what the work is about, if several tasks share one name.
     """
     key, pause_s = object(), RESTART_FIRST_S
     activity = _activities.get(name) or _new_activity(name)
@@ -119,10 +131,11 @@ async def supervised(name: str, work: Callable[[], Awaitable[T]]) -> T:
                     raise
                 if loop_time() - began >= RECOVERED_AFTER_S:
                     pause_s = RESTART_FIRST_S
-                _failures[key] = Failure(name, type(error).__name__, loop_time())
+                _failures[key] = Failure(name, type(error).__name__, loop_time(), item)
                 activity.errors += 1
                 activity.error, activity.failed_at = type(error).__name__, time.time()
-                message = f"background task '{name}' failed and restarts in {pause_s:g} s"
+                title = _titled(name, item)
+                message = f"background task '{title}' failed and restarts in {pause_s:g} s"
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": message, "exception": error}
                 )
@@ -176,6 +189,70 @@ class Worker:
 
     async def _run(self) -> None:
         raise NotImplementedError
+
+
+class KeyedQueue(Generic[K]):
+    """Calls `work` for each key that is due, so that a key that hangs or fails delays no other.
+
+    `work` returns the seconds until its next call for that key, or None to wait for `wake`. Calls
+    for one key never overlap. A call that raises is repeated by `supervised`, and `str(key)` names
+    it in the log and in `gd2 health`. A key has a task only while it is being worked on.
+    """
+
+    def __init__(self, name: str, work: Callable[[K], Awaitable[float | None]]) -> None:
+        self._name, self._work = name, work
+        self._due: set[K] = set()
+        self._dropped: set[K] = set()  # Their tasks have been cancelled, and have not ended yet.
+        self._tasks: dict[K, asyncio.Task[float | None]] = {}
+        self._timers: dict[K, asyncio.TimerHandle] = {}
+
+    def wake(self, key: K) -> None:
+        """Call `work` for the key soon. During a call, this causes one more call."""
+        self._cancel_timer(key)
+        self._due.add(key)
+        if key not in self._tasks:
+            self._tasks[key] = task = asyncio.create_task(self._supervise(key), name=self._name)
+            task.add_done_callback(partial(self._ended, key))
+
+    def drop(self, key: K) -> None:
+        """Cancel the key's call and timer. A later call waits until this one has cleaned up."""
+        self._cancel_timer(key)
+        self._due.discard(key)
+        if key in self._tasks and key not in self._dropped:
+            self._dropped.add(key)
+            self._tasks[key].cancel()
+
+    async def close(self) -> None:
+        """Drop all keys, and wait until their calls have ended. The queue can be used again."""
+        while keys := [*self._timers, *self._tasks]:
+            for key in keys:
+                self.drop(key)
+            if self._tasks:
+                await asyncio.wait(self._tasks.values())
+
+    def _cancel_timer(self, key: K) -> None:
+        if (timer := self._timers.pop(key, None)) is not None:
+            timer.cancel()
+
+    async def _supervise(self, key: K) -> float | None:
+        return await supervised(self._name, partial(self._call, key), str(key))
+
+    async def _call(self, key: K) -> float | None:
+        self._due.discard(key)
+        delay_s = await self._work(key)
+        # A wrong return value must fail here, where the failure is reported.
+        return None if delay_s is None else float(delay_s)
+
+    def _ended(self, key: K, task: asyncio.Task[float | None]) -> None:
+        del self._tasks[key]
+        was_dropped = key in self._dropped
+        self._dropped.discard(key)
+        if task.cancelled() and not was_dropped:
+            return  # The event loop is shutting down.
+        if key in self._due:
+            self.wake(key)
+        elif not was_dropped and (delay_s := task.result()) is not None:
+            self._timers[key] = asyncio.get_running_loop().call_later(delay_s, self.wake, key)
 
 
 class Tasks(dict[asyncio.Task[Any], None]):

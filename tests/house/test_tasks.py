@@ -104,3 +104,58 @@ def test_the_supervisor_notes_each_run_of_a_loop_and_forgets_old_finished_work(m
         assert (activity.calls, activity.errors) == (0, 0)
 
     asyncio.run(scenario())
+
+
+def test_a_key_that_hangs_or_raises_delays_no_other_and_is_named() -> None:
+    calls: list[str] = []
+
+    async def work(key: str) -> float | None:
+        calls.append(key)
+        if key == "hangs":
+            await asyncio.Event().wait()
+        if key == "raises":
+            raise KeyError(key)
+        return 0.001 if calls.count(key) < 3 else 3600
+
+    async def body() -> None:
+        queue = tasks.KeyedQueue("watch", work)
+        for key in ("hangs", "raises", "works"):
+            queue.wake(key)
+        await until(lambda: calls.count("works") == 3 and calls.count("raises") > 1)
+        assert list(map(str, tasks.failures())) == ["watch for raises (KeyError)"]
+        await until(lambda: len(asyncio.all_tasks()) == 3)  # The idle key has no task.
+        await queue.close()
+        assert (len(asyncio.all_tasks()), tasks.failures()) == (1, [])
+
+    asyncio.run(body())
+
+
+def test_a_dropped_key_finishes_its_cleanup_before_its_next_call() -> None:
+    steps: list[str] = []
+    cleaned = asyncio.Event()
+
+    async def work(key: str) -> None:
+        steps.append("call")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            steps.append("cancelled")
+            await cleaned.wait()
+            steps.append("cleaned")
+
+    async def body() -> None:
+        queue = tasks.KeyedQueue("watch", work)
+        queue.wake("a")
+        await until(lambda: steps == ["call"])
+        queue.drop("a")
+        await until(lambda: "cancelled" in steps)
+        queue.drop("a")
+        queue.wake("a")
+        queue.wake("a")
+        await asyncio.sleep(0)
+        cleaned.set()
+        await until(lambda: len(steps) > 3)
+        await queue.close()
+        assert steps == ["call", "cancelled", "cleaned"] * 2
+
+    asyncio.run(body())

@@ -156,8 +156,6 @@ def _of_storage(peer_name: str, problems: list[tuple[str, str]]) -> list[machine
 
 
 def _failing_tasks(peer_name: str) -> list[machine.MachineNotice]:
-    failing = dict.fromkeys(f"{failure.task} ({failure.error})" for failure in tasks.failures())
-    text = (
-        f"a background task failed on peer {peer_name} and is being retried: {', '.join(failing)}"
-    )
+    failing = list(dict.fromkeys(map(str, tasks.failures())))
+    text = f"a background task failed on peer {peer_name} and is being retried: {some(failing, 5)}"
     return [machine.MachineNotice(TASK_FAILING, text)] if failing else []
