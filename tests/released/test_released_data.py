@@ -20,6 +20,7 @@ from gd2raft.core.security import invitations, secret_rotation, volume_authority
 from gd2raft.core.storage import devices
 from gd2raft.core.transactions import transaction
 from gd2raft.core.volumes import jobs
+from gd2raft.features.check import records as checks
 from gd2raft.peers import identity
 from gd2raft.store.raft import wal
 from gd2raft.store.raft.disk import RealDisk
@@ -58,6 +59,7 @@ RECORDS: dict[str, type[model.Record]] = {
     mutes.MUTES: mutes.Mute,
     former_peers.FORMER_PEERS: former_peers.FormerPeer,
     conditions.key_of(""): conditions.Conditions,
+    checks.SCHEDULES: checks.Schedule,
     "jobs/": jobs.Job,
     "job-results/": jobs.Progress,
 }
