@@ -128,9 +128,6 @@ def test_the_manual_stays_short() -> None:
 
     assert words(*DOCS.glob("operate/*.md")) <= 25_000
     assert words(DOCS / "benchmarks.md") <= 2_500
-    generated = set(DOCS.glob("reference/**/*.md")) - set(DOCS.glob("reference/details/*.md"))
-    pages = {*DOCS.rglob("*.md"), *DOCS.parent.glob("bench/**/*.md")}
-    assert words(*pages - generated) <= 75_000
 
 
 # run

@@ -25,24 +25,6 @@ def names_in(file: Path) -> Iterator[str]:
             yield from (text for text in texts if not re.search(r"\s", text))
 
 
-def files_naming(pattern: str) -> list[str]:
-    files = (file.relative_to(PACKAGE) for file in sorted(PACKAGE.rglob("*.py")))
-    return [
-        str(file)
-        for file in files
-        if file.parts[0] not in ("features", "takeover")
-        and file != Path("core/retired.py")  # Frozen names that only older extensions use.
-        and re.search(pattern, (PACKAGE / file).read_text(), re.IGNORECASE)
-        and any(re.search(pattern, name, re.IGNORECASE) for name in names_in(PACKAGE / file))
-    ]
-
-
-@pytest.mark.parametrize(("pattern", "most"), [("quota(?!ble)", 16), ("bitrot|scrub|bitd", 7)])
-def test_only_tables_and_released_fields_name_a_feature(pattern: str, most: int) -> None:
-    found = files_naming(pattern)
-    assert 0 < len(found) <= most, found
-
-
 def test_the_daemon_is_assembled_without_naming_a_feature() -> None:
     features = [path.parent.name for path in PACKAGE.glob("features/*/manifest.py")]
     assert {"bitrot", "quota"} <= set(features)

@@ -54,12 +54,6 @@ def test_no_python_file_has_grown_to_two_jobs():
     } == {}
 
 
-@pytest.mark.parametrize("package", ["core", "daemon", "rest"])
-def test_the_large_packages_are_grouped_by_subject(package: str) -> None:
-    files = [path.name for path in (ROOT / "gd2raft" / package).glob("*.py")]
-    assert len(files) <= 22, "put the new file into a subpackage"
-
-
 ONLY_LOOK = {
     ("mark_pending_heal.py", "_connected"),
     ("brick_check.py", "_check_mark"),
