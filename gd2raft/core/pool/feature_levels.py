@@ -40,6 +40,7 @@ LEVELS: Mapping[int, str] = {
     5: "0.7.0",
     6: "0.9.0",
     7: "1.0.0",
+    8: "1.1.0",
 }
 """The first release of each level."""
 
@@ -201,8 +202,8 @@ def require(view: model.View, feature: Feature, refusal: str) -> None:
 def marks(version: str) -> tuple[str, str]:
     """Return the entries that this daemon adds to its step names to report its level and version.
 
-    >>> marks("1.0.0")
-    ('feature-level=7', 'version=1.0.0')
+    >>> marks("1.1.0")
+    ('feature-level=8', 'version=1.1.0')
     """
     return f"{_LEVEL}{FEATURE_LEVEL}", f"{_VERSION}{version}"
 
