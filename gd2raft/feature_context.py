@@ -57,6 +57,13 @@ class FeatureContext(Membership, Protocol):
         """Return the volume's client volfile. The trusted one contains the volume's password."""
         ...
 
+    def wake(self, controller: str, subject: str | None = None) -> None:
+        """Call a controller soon, for a reason that is not in the state.
+
+        `subject` limits a KeyedController to the keys of that subject.
+        """
+        ...
+
     async def update_processes(self) -> None:
         """Recompute the wanted processes now, for a reason that is not in the state."""
         ...

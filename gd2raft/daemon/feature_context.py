@@ -63,6 +63,9 @@ class DaemonFeatureContext:
         self._clock_offset = clock_offset
         self._health = health
 
+    def connect_controllers(self, wake: Callable[[str, str | None], None]) -> None:
+        self._wake = wake
+
     @property
     def peer_id(self) -> str:
         return self._pool.peer_id
@@ -103,6 +106,9 @@ class DaemonFeatureContext:
 
     def volfile(self, volume: model.Volume, *, trusted: bool = True) -> str:
         return self._gluster.volfiles.client_volfile(volume, trusted=trusted)
+
+    def wake(self, controller: str, subject: str | None = None) -> None:
+        self._wake(controller, subject)
 
     async def update_processes(self) -> None:
         await self._gluster.follow()

@@ -16,7 +16,7 @@ from gd2raft.core.pool.duties import DutySource
 from gd2raft.core.pool_file import Section
 from gd2raft.core.volumes.known_damage import DamageSource
 from gd2raft.extension.admission import Admission
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import AnyController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import AnyQuery
 from gd2raft.gluster.services import Service, Volfiles
@@ -64,5 +64,5 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     queries: Sequence[AnyQuery] = ()
     services: Sequence[Service] = ()
     volfiles: Sequence[Volfiles] = ()
-    controllers: Sequence[Controller] = ()
+    controllers: Sequence[AnyController] = ()
     metrics: Sequence[Collector] = ()

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from memberships import KnownPool
 from memory_store import MemoryStore
+from running_controllers import settle
 from waiting import until
 
 from gd2raft import tasks
@@ -65,12 +66,6 @@ class Probe:
             yield self
         finally:
             await self.runner.close()
-
-
-async def settle() -> None:
-    """Let every task that is ready run until it waits."""
-    for _ in range(20):
-        await asyncio.sleep(0)
 
 
 def test_a_controller_runs_at_the_start_and_after_relevant_changes_only() -> None:

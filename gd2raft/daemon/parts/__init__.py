@@ -120,7 +120,6 @@ class Parts:
             self.registry,
             self.link,
             process_changed=self._process_changed,
-            wake_controller=lambda name: self.controllers.wake(name),
         )
         self._make_steps(config, pool)
         self._make_pool_switch(config, pool)
@@ -304,6 +303,7 @@ class Parts:
             ),
         )
         self.controllers = ControllerRunner(self.local.context, (*own, *self.registry.controllers))
+        self.local.context.connect_controllers(self.controllers.wake)
 
     def _connect(self, config: Config, pool: PoolMembership) -> None:
         """Register the RPC handlers, state listeners, workers and parts to close."""

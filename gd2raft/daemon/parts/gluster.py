@@ -42,12 +42,10 @@ class GlusterParts:
         network: PeerParts,
         *,
         process_changed: Callable[[str], None],
-        wake_controller: Callable[[str], None],
     ) -> None:
         self._registry = registry
         self._network = network
         self._process_changed = process_changed
-        self._wake_controller = wake_controller
         self._make_gluster(config, pool)
         self._make_generations()
 
@@ -112,7 +110,7 @@ class GlusterParts:
         """Create the parts that keep a rolled-back brick offline."""
         gate = self.context.instance(Gate)
         gate.exchange = Exchange(gate.bricks, self.queries.ask_for_clients)
-        gate.bricks.on_verdict = lambda: self._wake_controller(rolled_back_bricks.NAME)
+        gate.bricks.on_verdict = lambda: self.context.wake(rolled_back_bricks.NAME)
         self.generations = Counter(self.context, gate.bricks, gate.exchange)
         self.queries.add(gate.exchange.query)
         self.processes.admit_with(gate.admit)
