@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import bisect
+import contextlib
 from collections.abc import Callable, Iterable
 from typing import Annotated, TypeVar
 
@@ -20,6 +21,7 @@ from gd2raft.features.kept.removal import Removed
 from gd2raft.features.kept.shelves import Shelves, Slow, Unreadable
 from gd2raft.features.kept.upkeep import Upkeep
 from gd2raft.gluster.diagnostics.query import PeerQuery, Query, QueryFailed
+from gd2raft.store.interface import StoreError
 
 T = TypeVar("T")
 DISK_S, READ_S = 10.0, 100.0
@@ -103,7 +105,7 @@ async def _list(context: FeatureContext, volume: model.Volume, wanted: Listing) 
     except Unreadable as error:
         raise QueryFailed(str(error)) from error
     if not wanted.after:  # Someone may have deleted files by hand.
-        context.instance(Upkeep).measure_soon(brick if found else None)
+        context.instance(Upkeep).measure_soon(volume, brick if found else None)
     start = bisect.bisect_right(found, wanted.after, key=lambda each: each.piece.key)
     return Pieces(*_page(each.piece for each in found[start:]))
 
@@ -145,7 +147,10 @@ async def _purge(context: FeatureContext, volume: model.Volume, wanted: Purging)
         raise QueryFailed(str(error)) from error
     finally:
         # Health should be right when the command returns, but that needs a quorum.
-        await asyncio.wait([context.instance(Upkeep).measure_soon()], timeout=2.0)
+        if context.current:
+            with contextlib.suppress(TimeoutError, Unreadable, StoreError):
+                await asyncio.wait_for(context.instance(Upkeep).measure(volume, brick), 2.0)
+        context.instance(Upkeep).measure_soon(volume)
 
 
 LIST = Query("kept-list", _list, Listing, members_only=True)

@@ -7,8 +7,8 @@ committed only when it differs. A peer without kept copies has no timer.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
+from collections import defaultdict
 from typing import NamedTuple
 
 from gd2raft.core import model
@@ -16,14 +16,15 @@ from gd2raft.core.kv import Commit, Event, Put
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import counted
 from gd2raft.extension import expiry, journal
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.kept import brick_index, items, records
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.records import BrickKey, BrickUsage, Usage, key_of
 from gd2raft.features.kept.shelves import Shelves, Unreadable
-from gd2raft.store.interface import StoreError
 
+NAME = "upkeep of kept copies"
+BRICKS_AT_ONCE = 8
 DISK_S, COMMIT_S = 30.0, 10.0
 RETRY_S, LOOK_S = 60.0, 3600.0
 DEPARTED_S = 30.0
@@ -38,80 +39,91 @@ class Measured(NamedTuple):
     due: float = 0.0
 
 
+def _key(volume: str, brick: BrickKey) -> Key:
+    return Key(volume, brick[1], brick)
+
+
 class Upkeep:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
-        self._measured: dict[BrickKey, Measured] = {}
-        self._departed: dict[BrickUsage, float] = {}
-        self._seen: set[BrickKey] = set()
-        self._turn = asyncio.Lock()
-        self._soon: set[asyncio.Task[None]] = set()
+        self._measured: dict[Key, Measured] = {}
+        self._departed_at: dict[Key, float] = {}
+        self._seen: set[Key] = set()
+        self._measuring: dict[Key, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._slots = asyncio.Semaphore(BRICKS_AT_ONCE)
+        self._storing = asyncio.Lock()
 
-    async def reconcile(self) -> float | None:
-        delay_s = await self._measure()
-        due = {key for key, known in self._measured.items() if 0 < known.due <= time.time()}
-        if not due or (now := await self._context.instance(expiry.Clock).trusted_now()) is None:
-            return delay_s
-        for volume, brick in self._bricks():
-            if key_of(brick) in due:
-                with contextlib.suppress(Unreadable):
-                    await self._expire(volume, brick, now)
-        return await self._measure()
+    def volumes(self) -> set[str]:
+        own = self._context.view().bricks_of(self._context.peer_id).volumes
+        return {*own, *(key.subject for key in self._stored())}
 
-    def measure_soon(self, holder: model.Brick | None = None) -> asyncio.Task[None]:
+    def keys(self, name: str) -> list[Key]:
+        """Return the bricks that may hold kept copies. Only a repair keeps any, and leaves a record."""
+        checked = self._context.view().reader.get(records.CHECKS + name) is not None
+        present = [key for key in self._bricks(name) if checked or key in self._seen]
+        return present + [key for key in self._stored() if key.subject == name]
+
+    def forget(self, key: Key) -> None:
+        self._seen.discard(key)
+        for table in (self._measured, self._departed_at, self._measuring):
+            table.pop(key, None)
+
+    async def reconcile(self, key: Key) -> float | None:
+        if (found := self._bricks(key.subject).get(key)) is None:
+            return await self._depart(key)
+        try:
+            measured = await self.measure(*found)
+            clock = self._context.instance(expiry.Clock)
+            if 0 < measured.due <= time.time() and (now := await clock.trusted_now()) is not None:
+                async with self._slots:
+                    await self._expire(*found, now)
+                measured = await self.measure(*found)
+        except Unreadable:
+            return RETRY_S
+        if measured.usage is None:
+            return None
+        left_s = measured.due - time.time() if measured.due else LOOK_S
+        return min(left_s, LOOK_S) if left_s > 0 else RETRY_S
+
+    def measure_soon(self, volume: model.Volume, holder: model.Brick | None = None) -> None:
         """Update the stored usage in the background. `holder` is known to have kept copies."""
         if holder is not None:
-            self._seen.add(key_of(holder))
+            self._seen.add(_key(volume.name, key_of(holder)))
+        self._context.wake(NAME, volume.name)
 
-        async def measure() -> None:
-            while self._context.current:
-                with contextlib.suppress(StoreError):
-                    await self._measure()
-                    return
-                if len(self._soon) > 1:  # One task is enough to wait for a quorum.
-                    return
-                await asyncio.sleep(COMMIT_S)
+    async def measure(self, volume: model.Volume, brick: model.Brick) -> Measured:
+        """Measure a brick and store its usage. Raises Unreadable or StoreError."""
+        key = _key(volume.name, key_of(brick))
+        async with self._measuring[key], self._slots:
+            known = self._measured.get(key, Measured())
+            measured = self._measured[key] = await self._measure_brick(volume, brick, known)
+        await self._store(key)
+        return measured
 
-        self._soon.add(task := asyncio.create_task(measure()))
-        task.add_done_callback(self._soon.discard)
-        return task
-
-    async def stop(self) -> None:
-        for task in self._soon:
-            task.cancel()
-
-    def _bricks(self) -> list[tuple[model.Volume, model.Brick]]:
+    def _bricks(self, name: str) -> dict[Key, tuple[model.Volume, model.Brick]]:
         view = self._context.view()
-        volumes = filter(None, map(view.volume, view.bricks_of(self._context.peer_id).volumes))
-        return [(volume, brick) for volume in volumes for brick in self._context.bricks(volume)]
+        is_own = name in view.bricks_of(self._context.peer_id).volumes
+        if not is_own or (volume := view.volume(name)) is None:
+            return {}
+        return {_key(name, key_of(b)): (volume, b) for b in self._context.bricks(volume)}
 
-    async def _measure(self) -> float | None:
-        """Store the usage, and return the seconds until the next look is needed."""
-        async with self._turn:
-            view, delays, measured = self._context.view(), list[float](), {}
-            stored = {u.key: u for u in records.usage_of(view, self._context.peer_id).bricks}
-            for volume, brick in self._bricks():
-                key = key_of(brick)
-                checked = key in stored or records.check_of(view, volume.name) is not None
-                if not checked and key not in self._seen:
-                    continue  # Only a repair keeps anything, and it leaves a record.
-                try:
-                    measured[key] = await self._measure_brick(volume, brick)
-                except Unreadable:
-                    measured[key] = Measured(usage=stored.get(key))
-                    delays.append(RETRY_S)
-            self._measured, now = measured, time.time()
-            gone = (usage for key, usage in stored.items() if key not in measured and usage.last)
-            since = {usage: self._departed.get(usage, now) for usage in gone}
-            self._departed = {usage: at for usage, at in since.items() if now < at + DEPARTED_S}
-            held = [each.usage for each in measured.values() if each.usage]
-            await self._store(Usage(bricks=(*held, *self._departed)))
-        delays += [LOOK_S] * bool(held) + [DEPARTED_S] * bool(self._departed)
-        dues = (each.due - now for each in measured.values() if each.due)
-        return min([*delays, *(left_s if left_s > 0 else RETRY_S for left_s in dues)], default=None)
+    def _stored(self) -> dict[Key, BrickUsage]:
+        usage = records.usage_of(self._context.view(), self._context.peer_id)
+        return {_key(each.volume, each.key): each for each in usage.bricks}
 
-    async def _measure_brick(self, volume: model.Volume, brick: model.Brick) -> Measured:
-        known = self._measured.get(key_of(brick), Measured())
+    async def _depart(self, key: Key) -> float | None:
+        """Remove the usage of a brick that this peer no longer has."""
+        now = time.monotonic()
+        left_s = self._departed_at.setdefault(key, now) + DEPARTED_S - now
+        if self._stored()[key].last and left_s > 0:
+            return left_s
+        self._measured[key] = Measured()
+        await self._store(key)
+        return DEPARTED_S  # By then the key has disappeared, and is forgotten.
+
+    async def _measure_brick(
+        self, volume: model.Volume, brick: model.Brick, known: Measured
+    ) -> Measured:
         repair = records.running_repair(self._context.view(), volume.name)
 
         def look(shelf: Shelf) -> tuple[object, ...]:
@@ -133,12 +145,19 @@ class Upkeep:
         )
         return Measured(fingerprint, usage, min(filter(None, (i.expires for i in kept)), default=0))
 
-    async def _store(self, usage: Usage) -> None:
-        context = self._context
-        if usage != records.usage_of(context.view(), context.peer_id):
-            key = records.USAGE + context.peer_id
-            puts = (Put(key, model.dump(usage)),) if usage.bricks else ()
-            await context.store.commit(Commit((), puts, () if puts else (key,)), timeout_s=COMMIT_S)
+    async def _store(self, key: Key) -> None:
+        """Store a brick's usage if it differs. All bricks of this peer share one record."""
+        async with self._storing:
+            stored = self._stored()
+            if stored.get(key) == self._measured.get(key, Measured()).usage:
+                return
+            latest = stored | {other: each.usage for other, each in self._measured.items()}
+            usage = Usage(bricks=tuple(filter(None, map(latest.get, sorted(latest)))))
+            at = records.USAGE + self._context.peer_id
+            commit = (
+                Commit((), (Put(at, model.dump(usage)),)) if usage.bricks else Commit((), (), (at,))
+            )
+            await self._context.store.commit(commit, timeout_s=COMMIT_S)
 
     async def _expire(self, volume: model.Volume, brick: model.Brick, now: float) -> None:
         shelves = self._context.instance(Shelves)
@@ -166,21 +185,22 @@ class Upkeep:
             await journal.record(self._context, event)
 
 
-def _is_relevant(context: FeatureContext, event: Event) -> bool:
+def _volumes_of(context: FeatureContext, event: Event) -> list[str]:
     """Ignore the progress of a repair, and the checks of other peers' volumes."""
     if not event.key.startswith(records.CHECKS):
-        return True
+        return [event.key.removeprefix(model.VOLUMES)]
     view, name = context.view(), event.key.removeprefix(records.CHECKS)
-    return name in view.bricks_of(context.peer_id).volumes and not records.running_repair(
-        view, name
-    )
+    is_own = name in view.bricks_of(context.peer_id).volumes
+    return [name] if is_own and not records.running_repair(view, name) else []
 
 
-CONTROLLER = Controller(
-    name="upkeep of kept copies",
-    reconcile=lambda context: context.instance(Upkeep).reconcile(),
+CONTROLLER = KeyedController(
+    name=NAME,
+    keys=lambda context, name: context.instance(Upkeep).keys(name),
+    reconcile=lambda context, key: context.instance(Upkeep).reconcile(key),
     watches=(records.CHECKS,),
     watches_own_volumes=True,
-    is_relevant=_is_relevant,
-    stop=lambda context: context.instance(Upkeep).stop(),
+    subjects=lambda context: context.instance(Upkeep).volumes(),
+    subjects_of=_volumes_of,
+    forget=lambda context, key: context.instance(Upkeep).forget(key),
 )
