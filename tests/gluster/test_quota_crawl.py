@@ -11,10 +11,12 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 
 import msgspec
 import pytest
+from memory_store import MemoryStore
+from running_controllers import ControllerHost
+from waiting import until
 
 from gd2raft.core import model
 from gd2raft.features.quota import crawl as quota_crawl
@@ -59,8 +61,11 @@ class Mounts:
         yield self.root
 
 
-class Peer:
+class Peer(ControllerHost):
     def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        super().__init__(ME, MemoryStore())
+        self.state_dir = directory
+        self.processes = SimpleNamespace(status=lambda path: SimpleNamespace(online=True))
         self.directory = directory / "quota"
         self.mounts = Mounts(directory / "root")
         self.visited: list[bool] = []  # whether each crawl was a cleanup
@@ -77,28 +82,19 @@ class Peer:
                 break
         return 1
 
-    def daemon(self) -> Crawls:
-        self.context: Any = SimpleNamespace(
-            state_dir=self.directory.parent,
-            mounts=self.mounts,
-            processes=SimpleNamespace(status=lambda path: SimpleNamespace(online=True)),
-            bricks=lambda volume: [brick for brick in volume.bricks() if brick.peer_id == ME],
-        )
-        return Crawls(self.context)
+    def daemon(self) -> contextlib.AbstractAsyncContextManager[object]:
+        return self.running(quota_crawl.CONTROLLER, quota_crawl.ORPHANS)
 
-    def follow(
-        self, daemon: Crawls, *volumes: model.Volume, existing: frozenset[str] | None = None
-    ) -> None:
-        """`existing` holds the ids of all volumes, or None if the state may be stale."""
-        known = [SimpleNamespace(id=one) for one in existing or ()]
-        self.context.view = lambda: SimpleNamespace(volumes=lambda: known, host=lambda peer: "h")
-        self.context.started_volumes = lambda: volumes
-        self.context.current = existing is not None
-        daemon.follow()
+    async def put(self, wanted: model.Volume | None) -> None:
+        claim = wanted and model.BrickClaim(volume="v", brick="b")
+        await self.write({model.volume_key("v"): wanted, model.brick_key(ME, "/bricks/v"): claim})
 
-    async def idle(self, daemon: Crawls) -> None:
-        async with asyncio.timeout(DEADLINE_S):
-            await asyncio.gather(*(running.task for running in daemon._running.values()))
+    def counted(self, wanted: model.Volume) -> bool:
+        return self.instance(Crawls).counted(wanted, next(wanted.bricks()))
+
+    async def follow(self, wanted: model.Volume) -> None:
+        await self.put(wanted)
+        await until(lambda: self.counted(wanted))
 
 
 def run(test: Callable[[], Awaitable[None]]) -> None:
@@ -112,18 +108,16 @@ def peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Peer:
 
 def test_each_brick_of_this_peer_is_counted_once_and_cleaned_up_once(peer: Peer) -> None:
     async def test() -> None:
-        daemon = peer.daemon()
-        for wanted, visited in (
-            (volume(), [False]),
-            (volume(), [False]),
-            (volume(on=False), [False, True]),
-            (volume(on=False), [False, True]),
-        ):
-            peer.follow(daemon, wanted)
-            await peer.idle(daemon)
-            assert peer.visited == visited
-            assert daemon.counted(wanted, next(wanted.bricks()))
-        assert peer.mounts.mounted_ids == ["client_per_brick/v.client.h.bricks-v.vol"] * 2
+        async with peer.daemon():
+            for wanted, visited in (
+                (volume(), [False]),
+                (volume(), [False]),
+                (volume(on=False), [False, True]),
+                (volume(on=False), [False, True]),
+            ):
+                await peer.follow(wanted)
+                assert peer.visited == visited
+        assert peer.mounts.mounted_ids == [f"client_per_brick/v.client.{ME}.bricks-v.vol"] * 2
         assert list(peer.directory.iterdir()) == []
 
     run(test)
@@ -137,10 +131,9 @@ def test_an_offline_brick_is_not_mounted(peer: Peer) -> None:
         return SimpleNamespace(online=answers.pop(0))
 
     async def test() -> None:
-        daemon = peer.daemon()
-        peer.context.processes.status = status
-        peer.follow(daemon, volume())
-        await peer.idle(daemon)
+        peer.processes.status = status
+        async with peer.daemon():
+            await peer.follow(volume())
         assert (answers, peer.visited) == ([], [False])
 
     run(test)
@@ -148,10 +141,9 @@ def test_an_offline_brick_is_not_mounted(peer: Peer) -> None:
 
 def test_enabling_quota_again_starts_a_new_count(peer: Peer) -> None:
     async def test() -> None:
-        daemon = peer.daemon()
-        for version in (1, 2):
-            peer.follow(daemon, volume(version=version))
-            await peer.idle(daemon)
+        async with peer.daemon():
+            for version in (1, 2):
+                await peer.follow(volume(version=version))
         assert peer.visited == [False, False]
 
     run(test)
@@ -162,17 +154,14 @@ def test_the_next_daemon_repeats_an_interrupted_crawl_but_not_a_finished_one(
 ) -> None:
     async def test() -> None:
         peer.hold.clear()
-        first = peer.daemon()
-        assert not first.counted(volume(), next(volume().bricks()))
-        peer.follow(first, volume())
-        while not peer.visited:  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
-        await first.close()
+        async with peer.daemon():
+            await peer.put(volume())
+            await until(lambda: bool(peer.visited))
+        assert not peer.counted(volume())
         peer.hold.set()
         for _ in range(2):
-            following = peer.daemon()
-            peer.follow(following, volume())
-            await peer.idle(following)
+            async with peer.daemon():
+                await until(lambda: peer.counted(volume()))
         assert peer.visited == [False, False]
 
     run(test)
@@ -181,13 +170,12 @@ def test_the_next_daemon_repeats_an_interrupted_crawl_but_not_a_finished_one(
 def test_disabling_quota_during_a_count_stops_it_and_cleans_up(peer: Peer) -> None:
     async def test() -> None:
         peer.hold.clear()
-        daemon = peer.daemon()
-        peer.follow(daemon, volume())
-        while not peer.visited:  # noqa: ASYNC110
-            await asyncio.sleep(0.01)
-        peer.follow(daemon, volume(on=False))
-        peer.hold.set()
-        await peer.idle(daemon)
+        async with peer.daemon():
+            await peer.put(volume())
+            await until(lambda: bool(peer.visited))
+            await peer.put(volume(on=False))
+            peer.hold.set()
+            await until(lambda: peer.counted(volume(on=False)))
         assert peer.visited == [False, True]
 
     run(test)
@@ -196,26 +184,27 @@ def test_disabling_quota_during_a_count_stops_it_and_cleans_up(peer: Peer) -> No
 def test_an_offline_brick_is_retried(peer: Peer) -> None:
     async def test() -> None:
         peer.mounts.fails = 2
-        daemon = peer.daemon()
-        peer.follow(daemon, volume())
-        await peer.idle(daemon)
+        async with peer.daemon():
+            await peer.follow(volume())
         assert peer.visited == [False]
         assert len(peer.mounts.mounted_ids) == 3
 
     run(test)
 
 
+@pytest.mark.parametrize("current", [True, False])
 def test_the_records_of_a_deleted_volume_are_dropped_unless_the_state_may_be_stale(
-    peer: Peer,
+    peer: Peer, current: bool
 ) -> None:
     async def test() -> None:
-        daemon = peer.daemon()
-        peer.follow(daemon, volume())
-        await peer.idle(daemon)
-        peer.follow(daemon, existing=None)
-        assert len(list(peer.directory.iterdir())) == 1
-        peer.follow(daemon, existing=frozenset({"another"}))
-        assert list(peer.directory.iterdir()) == []
+        peer.current = current
+        async with peer.daemon():
+            await peer.follow(volume())
+            await peer.put(None)
+            assert len(list(peer.directory.iterdir())) == (0 if current else 1)
+        peer.current = True
+        async with peer.daemon():
+            assert list(peer.directory.iterdir()) == []
 
     run(test)
 

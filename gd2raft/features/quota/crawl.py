@@ -18,6 +18,7 @@ import threading
 import time
 from functools import cached_property
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 import structlog
@@ -25,14 +26,13 @@ import structlog
 import gd2volgen
 from gd2raft.core import model
 from gd2raft.durable_files import write_durably
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Controller, Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.quota import records as quotas
 from gd2raft.features.quota.usage import CLIENT_PID, used_of
 from gd2raft.gluster.services import Volfiles
 from gd2raft.gluster.volgen_input import describer_of
 from gd2raft.process.mount import MountFailed
-from gd2raft.tasks import start_supervised
 
 VOLFILE_PREFIX = "client_per_brick/"
 DIRECTORY = "quota"
@@ -58,49 +58,53 @@ class Note(msgspec.Struct, frozen=True):
     done: bool = False
 
 
-class _Running(msgspec.Struct):
+class _Goal(NamedTuple):
+    volume_id: str
+    state: model.VolumeState
     version: int  # 0 means a cleanup.
-    task: asyncio.Task[None]
-    stop: threading.Event
 
 
 class Crawls:
-    """Runs the crawls of this peer's bricks, each in its own task."""
+    """Runs the crawls of this peer's bricks."""
 
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._directory = context.state_dir / DIRECTORY
-        self._running: dict[tuple[str, str], _Running] = {}
         self._gate = asyncio.Semaphore(AT_ONCE)
 
-    def follow(self) -> None:
-        """Start and stop crawls as the started volumes require."""
-        context = self._context
-        wanted: dict[tuple[str, str], tuple[model.Volume, model.Brick, int]] = {}
-        for volume in context.started_volumes():
-            for brick in context.bricks(volume):
-                if (version := self._version_due(volume, brick)) is not None:
-                    wanted[volume.id, brick.path] = volume, brick, version
-        for key, running in list(self._running.items()):
-            if key not in wanted or wanted[key][2] != running.version:
-                self._stop(key)
-        for key, (volume, brick, version) in wanted.items():
-            if key not in self._running:
-                self._start(key, volume, brick, version)
-        if context.current and self._notes:  # A stale state may lack a volume.
-            existing = {volume.id for volume in context.view().volumes()}
-            for key in [key for key in self._notes if key[0] not in existing]:
-                self._remove(key)
+    def keys(self, name: str) -> dict[Key, tuple[model.Volume, model.Brick]]:
+        """Return the volume's bricks that have or need a note. A change of quota restarts a crawl."""
+        if (volume := self._context.view().volume(name)) is None:
+            return {}
+        is_on = quotas.is_on(volume)
+        goal = _Goal(volume.id, volume.state, volume.quota_version if is_on else 0)
+        return {
+            Key(name, brick.path, goal): (volume, brick)
+            for brick in self._context.bricks(volume)
+            if is_on or (volume.id, brick.path) in self._notes
+        }
+
+    async def reconcile(self, key: Key) -> None:
+        volume, brick = self.keys(key.subject)[key]
+        version = self._version_due(volume, brick)
+        if version is not None and volume.state is model.VolumeState.STARTED:
+            await self._crawl(volume, brick, version)
+
+    def forget(self, key: Key) -> None:
+        """Remove the note of a brick whose volume was deleted. A stale state may lack a volume."""
+        assert isinstance(key.version, _Goal)
+        if self._context.current and self._context.view().volume(key.subject) is None:
+            self._remove((key.version.volume_id, key.part))
+
+    async def remove_orphans(self) -> None:
+        """Remove the notes of volumes that were deleted while this daemon was not watching."""
+        existing = {volume.id for volume in self._context.view().volumes()} if self._notes else ()
+        for key in [key for key in self._notes if key[0] not in existing]:
+            self._remove(key)
 
     def counted(self, volume: model.Volume, brick: model.Brick) -> bool:
         """Return whether this peer's brick needs no crawl for the volume's current options."""
         return self._version_due(volume, brick) is None
-
-    async def close(self) -> None:
-        tasks = [running.task for running in self._running.values()]
-        for key in list(self._running):
-            self._stop(key)
-        await asyncio.gather(*tasks, return_exceptions=True)
 
     def _version_due(self, volume: model.Volume, brick: model.Brick) -> int | None:
         """Return the quota version to crawl for, 0 for a cleanup, or None if no crawl is due."""
@@ -113,45 +117,19 @@ class Crawls:
             )
         return 0 if note is not None else None
 
-    def _start(
-        self, key: tuple[str, str], volume: model.Volume, brick: model.Brick, version: int
-    ) -> None:
-        stop = threading.Event()
-        task = start_supervised(
-            f"quota crawl of {brick.path}", lambda: self._crawl(key, volume, brick, version, stop)
-        )
-        self._running[key] = _Running(version, task, stop)
-
-        def ended(task: asyncio.Task[None]) -> None:
-            if (running := self._running.get(key)) is not None and running.task is task:
-                del self._running[key]
-
-        task.add_done_callback(ended)
-
-    def _stop(self, key: tuple[str, str]) -> None:
-        running = self._running.pop(key)
-        running.stop.set()
-        running.task.cancel()
-
-    async def _crawl(
-        self,
-        key: tuple[str, str],
-        volume: model.Volume,
-        brick: model.Brick,
-        version: int,
-        stop: threading.Event,
-    ) -> None:
+    async def _crawl(self, volume: model.Volume, brick: model.Brick, version: int) -> None:
+        key = volume.id, brick.path
         note = Note(volume.id, brick.path, version or self._notes[key].version)
         # Save the note before the brick gets any attributes, so that they are cleaned up later.
         await asyncio.to_thread(self._write, note)
         wait_s = RETRY_FIRST_S
-        while not stop.is_set():
+        while True:
             # A mount would only fail, and would outlive GlusterFS's script that stops everything.
             while not self._context.processes.status(brick.path).online:  # noqa: ASYNC110
                 await asyncio.sleep(OFFLINE_S)
             try:
                 async with self._gate:
-                    entries = await self._once(volume, brick, stop, clean=version == 0)
+                    entries = await self._once(volume, brick, clean=version == 0)
                 break
             except (MountFailed, OSError) as error:
                 log.info(
@@ -173,16 +151,18 @@ class Crawls:
             entries=entries,
         )
 
-    async def _once(
-        self, volume: model.Volume, brick: model.Brick, stop: threading.Event, *, clean: bool
-    ) -> int:
+    async def _once(self, volume: model.Volume, brick: model.Brick, *, clean: bool) -> int:
         """Crawl the brick once and return the number of entries. Raises MountFailed or OSError."""
         volfile_id = volfile_id_of(self._context, volume, brick)
         async with self._context.mounts.mounted(
             volume.name, client_pid=CLIENT_PID, timeout_s=MOUNT_S, volfile_id=volfile_id
         ) as root:
             await _until_brick_knows(root, on=not clean)
-            return await asyncio.to_thread(visit, root, stop, clean)
+            stop = threading.Event()
+            try:
+                return await asyncio.to_thread(visit, root, stop, clean)
+            finally:
+                stop.set()
 
     # Progress notes
 
@@ -293,15 +273,16 @@ def _render(context: FeatureContext, key: str, is_local: bool) -> str | None:
     return None
 
 
-async def _reconcile(context: FeatureContext) -> None:
-    context.instance(Crawls).follow()
-
-
 VOLFILES = Volfiles(prefix=VOLFILE_PREFIX, render=_render)
-CONTROLLER = Controller(
+CONTROLLER = KeyedController(
     name="quota crawls",
-    reconcile=_reconcile,
+    keys=lambda context, name: context.instance(Crawls).keys(name),
+    reconcile=lambda context, key: context.instance(Crawls).reconcile(key),
     watches_own_volumes=True,
+    forget=lambda context, key: context.instance(Crawls).forget(key),
     needs_current_state=False,
-    stop=lambda context: context.instance(Crawls).close(),
+)
+ORPHANS = Controller(
+    name="clean-up of quota notes",
+    reconcile=lambda context: context.instance(Crawls).remove_orphans(),
 )

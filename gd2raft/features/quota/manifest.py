@@ -50,6 +50,6 @@ FEATURE = Feature(
     queries=(queries.RESOLVE, queries.CREATE, queries.USED, queries.COUNTING, exceeded.ON_BRICKS),
     services=(QUOTAD.service(),),
     volfiles=(QUOTAD.volfiles(), crawl.VOLFILES),
-    controllers=(crawl.CONTROLLER, gluster_list.CONTROLLER, exceeded.CONTROLLER),
+    controllers=(crawl.CONTROLLER, crawl.ORPHANS, gluster_list.CONTROLLER, exceeded.CONTROLLER),
     metrics=(metrics.collect,),
 )
