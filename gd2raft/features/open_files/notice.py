@@ -5,7 +5,6 @@ It watches the state and not the commands, so it also notices a peer that report
 
 from __future__ import annotations
 
-import asyncio
 import functools
 from typing import NamedTuple
 
@@ -13,7 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.volumes.open_files import OpenFiles, merged
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes
 from gd2raft.features.open_files.release import Release
@@ -33,39 +32,31 @@ class Notice:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._graphs: dict[str, _Graph] = {}
-        self._peers: object = None  # The guard key of the peers when `_graphs` was made.
         self._unsaved: dict[str, OpenFiles] = {}
 
-    async def reconcile(self) -> float | None:
-        switched = await self._switched()
-        if feature_levels.enabled(self._context.view(), "open-files"):
-            await asyncio.gather(*map(self._collect, switched))
-        for name, found in list(self._unsaved.items()):
-            if await changes.update(self._context, name, functools.partial(_add, found)):
-                del self._unsaved[name]
-        return RETRY_S if self._unsaved else None
+    async def reconcile(self, name: str) -> float | None:
+        view = self._context.view()
+        volume = view.volume(name)
+        if volume and self._has_switched(volume) and feature_levels.enabled(view, "open-files"):
+            await self._collect(volume)
+        if (found := self._unsaved.get(name)) is not None:
+            if not await changes.update(self._context, name, functools.partial(_add, found)):
+                return RETRY_S
+            del self._unsaved[name]
+        return None
 
-    async def _switched(self) -> list[model.Volume]:
-        """Return the volumes whose graph has changed since the last call."""
-        view, old, new = self._context.view(), self._graphs, dict[str, _Graph]()
-        peers = view.reader.get(model.PEERS.rstrip("/"))
-        for volume in self._context.started_volumes():
-            known = old.get(volume.name)
-            same = known is not None and (known.volume is volume or known.volume == volume)
-            if (
-                known
-                and same
-                and (peers == self._peers or known.hosts == client_graph.hosts(view, volume))
-            ):
-                new[volume.name] = known
-                continue
-            hosts, topology = client_graph.hosts(view, volume), client_graph.topology(view, volume)
-            new[volume.name] = _Graph(volume, hosts, topology)
-            await asyncio.sleep(0)  # A peer may have thousands of volumes.
-        self._graphs, self._peers = new, peers
-        return [
-            now.volume for name, now in new.items() if old.get(name, now).topology != now.topology
-        ]
+    def forget(self, name: str) -> None:
+        self._graphs.pop(name, None)
+        self._unsaved.pop(name, None)
+
+    def _has_switched(self, volume: model.Volume) -> bool:
+        """Return whether the volume's graph has changed since the last call."""
+        view, old = self._context.view(), self._graphs.get(volume.name)
+        hosts = client_graph.hosts(view, volume)
+        if old is not None and (old.volume, old.hosts) == (volume, hosts):
+            return False
+        new = self._graphs[volume.name] = _Graph(volume, hosts, client_graph.topology(view, volume))
+        return old is not None and old.topology != new.topology
 
     async def _collect(self, volume: model.Volume) -> None:
         uses = await open_files.look(self._context, volume)
@@ -79,14 +70,29 @@ def _add(found: OpenFiles, known: OpenFiles) -> OpenFiles:
     return merged([known, found])
 
 
-def _is_relevant(context: FeatureContext, event: Event) -> bool:
-    return event.key.startswith(model.VOLUMES) or bool(context.view().brick_claims(context.peer_id))
+def _keys(context: FeatureContext, name: str) -> list[Key]:
+    view = context.view()
+    volume = view.volume(name) if name in view.bricks_of(context.peer_id).volumes else None
+    return [Key(name)] if volume and volume.state is model.VolumeState.STARTED else []
 
 
-CONTROLLER = Controller(
+def _started(context: FeatureContext) -> list[str]:
+    return [volume.name for volume in context.started_volumes()]
+
+
+def _volumes_of(context: FeatureContext, event: Event) -> list[str]:
+    if event.key.startswith(model.VOLUMES):
+        return [event.key.removeprefix(model.VOLUMES)]
+    return _started(context) if context.view().brick_claims(context.peer_id) else []
+
+
+CONTROLLER = KeyedController(
     name="detection of new client graphs",
-    reconcile=lambda context: context.instance(Notice).reconcile(),
+    keys=_keys,
+    reconcile=lambda context, key: context.instance(Notice).reconcile(key.subject),
     watches=(model.PEERS,),
     watches_own_volumes=True,
-    is_relevant=_is_relevant,
+    subjects=_started,
+    subjects_of=_volumes_of,
+    forget=lambda context, key: context.instance(Notice).forget(key.subject),
 )

@@ -10,16 +10,16 @@ import asyncio
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.kv import Event
 from gd2raft.core.volumes.open_files import OpenFiles
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.open_files import changes, records
 from gd2raft.features.open_files.evidence import SETTLE_S, Evidence
 from gd2raft.gluster.evidence import open_files
 from gd2raft.process.file_watch import CloseWatch
-from gd2raft.tasks import loop_time, wait_event
+from gd2raft.tasks import loop_time
 
+NAME = "tracking of endangered files"
 QUIET_S = 5.0
 """The interval between looks while nothing is closed."""
 REST_FACTOR = 4
@@ -32,35 +32,29 @@ class Release:
         self._evidence: dict[str, Evidence] = {}
         self._begun: dict[str, Evidence] = {}  # Its files may not have been stored yet.
         self._surveyed_at: dict[str, float] = {}
-        self._due = asyncio.Event()
         self._watch: CloseWatch | None = None
 
     def begin(self, volume: str, uses: list[open_files.BrickUse], found: OpenFiles) -> None:
         """Start from the look that was taken at a switch. Earlier closes no longer prove anything."""
         self._evidence[volume] = self._begun[volume] = evidence = Evidence()
         evidence.begin(uses, found.files, loop_time())
-        self._due.set()
+        self._context.wake(NAME, volume)
 
-    async def reconcile(self) -> float | None:
+    async def reconcile(self, name: str) -> float | None:
         view, began = self._context.view(), loop_time()
-        own = view.bricks_of(self._context.peer_id).volumes
-        lists = {each.volume: each.open for each in records.stored(view) if each.volume in own}
-        known = self._evidence | {n: self._begun.pop(n) for n in lists if n in self._begun}
-        self._evidence = {name: known.get(name) or Evidence() for name in lists}
-        self._surveyed_at = {name: self._surveyed_at.get(name, 0.0) for name in lists}
-        if not lists:
-            await self.stop()
+        listed = model.read(view.reader, records.PREFIX + name, records.Endangered)
+        if listed is None or (volume := view.volume(name)) is None:
             return None
-        self._due.clear()
-        for volume in filter(None, map(view.volume, lists)):
-            await self._follow(volume, lists[volume.name])
+        self._evidence[name] = self._begun.pop(name, self._evidence.get(name) or Evidence())
+        await self._follow(volume, listed.open)
         await asyncio.sleep(min(SETTLE_S, (loop_time() - began) * REST_FACTOR))
-        quiet = all(e.is_settled and not e.suspects_a_close for e in self._evidence.values())
-        await wait_event(self._due, QUIET_S if quiet else SETTLE_S)
-        return 0.0
+        evidence = self._evidence[name]
+        return QUIET_S if evidence.is_settled and not evidence.suspects_a_close else SETTLE_S
 
-    async def stop(self) -> None:
-        if self._watch is not None:
+    def forget(self, name: str) -> None:
+        self._evidence.pop(name, None)
+        self._surveyed_at.pop(name, None)
+        if self._watch is not None and not self._evidence:
             self._watch.close()
             self._watch = None
 
@@ -72,7 +66,7 @@ class Release:
         missing = files.keys() - evidence.held() - evidence.closed
         if not missing or not (evidence.suspects_a_close or self._is_first(volume)):
             evidence.hear(None, files, loop_time())
-        elif loop_time() - self._surveyed_at[volume.name] >= SETTLE_S:
+        elif loop_time() - self._surveyed_at.get(volume.name, 0.0) >= SETTLE_S:
             self._surveyed_at[volume.name] = loop_time()
             survey = await open_files.survey(self._context, volume, sorted(missing))
             evidence.hear(survey, missing, loop_time())
@@ -90,19 +84,20 @@ class Release:
         return next((p for p in volume.peer_ids() if p in online), "") == self._context.peer_id
 
     def _watch_closes(self, uses: list[open_files.BrickUse], listed: OpenFiles) -> None:
-        self._watch = self._watch or CloseWatch(self._due.set)
+        self._watch = self._watch or CloseWatch(lambda: self._context.wake(NAME))
         self._watch.watch(link for use in uses for link in use.links(listed.files).values())
 
 
-def _is_relevant(context: FeatureContext, event: Event) -> bool:
-    volume = event.key.removeprefix(records.PREFIX)
-    return volume in context.view().bricks_of(context.peer_id).volumes
+def _keys(context: FeatureContext, name: str) -> list[Key]:
+    view = context.view()
+    is_own = name in view.bricks_of(context.peer_id).volumes
+    return [Key(name)] if is_own and view.reader.get(records.PREFIX + name) else []
 
 
-CONTROLLER = Controller(
-    name="tracking of endangered files",
-    reconcile=lambda context: context.instance(Release).reconcile(),
+CONTROLLER = KeyedController(
+    name=NAME,
+    keys=_keys,
+    reconcile=lambda context, key: context.instance(Release).reconcile(key.subject),
     watches=(records.PREFIX,),
-    is_relevant=_is_relevant,
-    stop=lambda context: context.instance(Release).stop(),
+    forget=lambda context, key: context.instance(Release).forget(key.subject),
 )
