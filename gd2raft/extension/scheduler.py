@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from typing import Generic, NamedTuple, TypeVar
+from typing import Generic, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -19,7 +19,7 @@ from gd2raft.core.kv import Expect
 from gd2raft.core.plan import Failed, Refused
 from gd2raft.core.volumes import schedules
 from gd2raft.core.volumes.schedules import Schedule
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 
 COMMIT_S = 10.0
@@ -29,6 +29,9 @@ SLEEP_MAX_S = 60.0
 LATE_S = 900.0
 """A run counts as missed if it succeeds this much later than planned."""
 SCHEDULES_AT_ONCE = 4
+CLOCK = "the clock"
+"""The one subject that is not the key of a schedule. It wakes the others if the clock is set."""
+CLOCK_SET_S = 1.0
 
 S = TypeVar("S", bound=Schedule)
 
@@ -53,24 +56,24 @@ class ScheduledWork(msgspec.Struct, Generic[S], frozen=True, kw_only=True):
     obstacle: Callable[[FeatureContext, S], str] | None = None
     """Returns why a run that is due must wait, or "". Nothing is stored while it waits."""
 
-    def controller(self) -> Controller:
+    def controller(self) -> KeyedController:
         def create(context: FeatureContext) -> Scheduler[S]:
             return Scheduler(context, self)
 
-        return Controller(
+        return KeyedController(
             name=self.name,
-            reconcile=lambda context: context.instance(create).reconcile(),
+            keys=_keys,
+            reconcile=lambda context, key: context.instance(create).reconcile(key.subject),
             watches=(self.prefix,),
+            subjects=lambda context: [CLOCK, *dict(context.view().reader.list(self.prefix))],
+            subjects_of=lambda _, event: [event.key],
+            forget=lambda context, key: context.instance(create).forget(key.subject),
             leader_only=True,
         )
 
 
-class _Idle(NamedTuple):
-    """A span of time in which one revision of a schedule needs nothing."""
-
-    revision: int
-    since: float
-    until: float
+def _keys(context: FeatureContext, subject: str) -> list[Key]:
+    return [Key(subject)] if subject == CLOCK or context.view().reader.get(subject) else []
 
 
 class Scheduler(Generic[S]):
@@ -80,29 +83,21 @@ class Scheduler(Generic[S]):
         self._slots = asyncio.Semaphore(SCHEDULES_AT_ONCE)
         self._retries: dict[str, tuple[float, float]] = {}  # By key: when, and the last delay.
         self._waited: dict[str, str] = {}  # By key: the latest obstacle of the run that is due.
-        self._idle: dict[str, _Idle] = {}
+        self._clock_offset_s = time.time() - time.monotonic()
 
-    async def reconcile(self) -> float | None:
-        items, now = dict(self._context.view().reader.list(self._work.prefix)), time.time()
-        self._retries = {key: retry for key, retry in self._retries.items() if key in items}
-        self._waited = {key: why for key, why in self._waited.items() if key in items}
-        # Every volume may have a schedule, and a change of one must not cost the work of all.
-        self._idle = {
-            key: idle
-            for key, idle in self._idle.items()
-            if key in items
-            and idle.revision == items[key].modified
-            and idle.since <= now < idle.until
-        }
-        keys = [key for key in items if key not in self._idle]
-        # A failure of one schedule must not leave the commands of the others running unobserved.
-        results = await asyncio.gather(*map(self._tend, keys), return_exceptions=True)
-        delays = []
-        for result in (*results, *(idle.until - time.time() for idle in self._idle.values())):
-            if isinstance(result, BaseException):
-                raise result
-            delays.append(min(max(result, 0.1), SLEEP_MAX_S))
-        return min(delays, default=None)
+    async def reconcile(self, key: str) -> float:
+        return self._watch_clock() if key == CLOCK else max(await self._tend(key), 0.1)
+
+    def forget(self, key: str) -> None:
+        self._retries.pop(key, None)
+        self._waited.pop(key, None)
+
+    def _watch_clock(self) -> float:
+        offset_s = time.time() - time.monotonic()
+        if abs(offset_s - self._clock_offset_s) > CLOCK_SET_S:
+            self._clock_offset_s = offset_s
+            self._context.wake(self._work.name)
+        return SLEEP_MAX_S
 
     def _read(self, key: str) -> S | None:
         return model.read(self._context.view().reader, key, self._work.type)
@@ -121,8 +116,7 @@ class Scheduler(Generic[S]):
             delay_s = min(2 * delay_s, RETRY_MAX_S)
             self._retries[key] = time.monotonic() + delay_s, delay_s
             return delay_s
-        self._retries.pop(key, None)
-        self._waited.pop(key, None)
+        self.forget(key)
         return self._rest(key)
 
     def _must_wait(self, key: str) -> bool:
@@ -134,14 +128,14 @@ class Scheduler(Generic[S]):
         return bool(why)
 
     def _rest(self, key: str) -> float:
-        """Return the seconds until the next run, and skip the schedule until then if possible."""
-        if (item := self._context.view().reader.get(key)) is None:
+        """Return the seconds until the next run, or until there may be something to tidy."""
+        if (schedule := self._read(key)) is None:
             return SLEEP_MAX_S
         now = time.time()
-        until = schedules.next_run(model.load(key, item.value, self._work.type), now)
-        if self._work.tidy is None:
-            self._idle[key] = _Idle(item.modified, now, until)
-        return until - now
+        return min(
+            schedules.next_run(schedule, now) - now,
+            SLEEP_MAX_S if self._work.tidy else schedules.DAY_S,
+        )
 
     async def _tidy(self, key: str) -> bool:
         schedule, tidy = self._read(key), self._work.tidy

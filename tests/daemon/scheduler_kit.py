@@ -60,7 +60,8 @@ class SimulatedLeader:
         async def lead() -> None:
             own = scheduler.Scheduler(self, self.work)  # type: ignore[arg-type]
             while self.now < at(end):
-                self.now += await own.reconcile() or 1e9
+                keys = dict(self.view().reader.list(self.work.prefix))
+                self.now += min([await own.reconcile(key) for key in keys], default=1e9)
             self.now = at(end)
 
         asyncio.run(lead())

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from typing import Any
 
 import pytest
+from memory_store import MemoryStore
 from msgspec.structs import replace
 from pool_kit import Pool, peer_id
+from running_controllers import ControllerHost
 from scheduler_kit import SimulatedLeader, at
 from snapshot_kit import do, started, take, volume
+from waiting import until
 
 from gd2raft.core import model
 from gd2raft.core.plan import Request
 from gd2raft.core.volumes import schedules
+from gd2raft.extension import scheduler
 from gd2raft.features.check import default_schedule, monitoring, records
 from gd2raft.features.check.upkeep import CHECKS
 
@@ -124,3 +129,21 @@ def test_an_incomplete_check_is_reported_once_the_schedule_has_been_due(monkeypa
     assert codes(leader.pool) == []
     leader.lead_until("2026-03-09 00:00")
     assert codes(leader.pool) == ["CHECK_MISSED"]
+
+
+def test_a_schedule_runs_when_the_clock_is_set_forward(monkeypatch: pytest.MonkeyPatch) -> None:
+    leader, host, runs = Leader(monkeypatch), ControllerHost("p1", MemoryStore()), list[str]()
+    leader.clock.monotonic = lambda: 0.0
+    monkeypatch.setattr(scheduler, "SLEEP_MAX_S", 0.001)
+
+    async def run(context: object, schedule: schedules.Schedule, due: object) -> None:
+        runs.append(schedule.volume)
+
+    async def body() -> None:
+        await host.write({records.SCHEDULES + "v": records.all_schedules(leader.view())[0]})
+        async with host.running(replace(CHECKS, run=run).controller()):
+            assert runs == []
+            leader.now += 70 * schedules.DAY_S
+            await until(lambda: runs == ["v"])
+
+    asyncio.run(body())
