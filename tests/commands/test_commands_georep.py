@@ -197,7 +197,11 @@ def test_changelogs_expire_after_a_delete_and_only_then_a_new_session_resyncs(
         ),
     )
     asyncio.run(
-        ended_sessions.clean(context, ended_sessions.volumes(context), ended.at + days * 86400)
+        ended_sessions.clean(
+            context,
+            ended_sessions.volumes(context, context.started_volumes()[0].name),
+            ended.at + days * 86400,
+        )
     )
     assert (old.exists(), recent.exists()) == (not deleted, True)
     accept(pool)

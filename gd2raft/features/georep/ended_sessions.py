@@ -18,11 +18,11 @@ from gd2raft.features.georep import progress, records
 COMMIT_S = 10.0
 
 
-def volumes(context: FeatureContext) -> list[model.Volume]:
-    """Return this peer's started volumes that have a deleted session."""
-    ended = context.view().reader.list(records.ENDED)
-    names = {key.removeprefix(records.ENDED).partition("/")[0] for key, _ in ended}
-    return [volume for volume in context.started_volumes() if volume.name in names] if names else []
+def volumes(context: FeatureContext, name: str) -> list[model.Volume]:
+    """Return the volume of this name if it is started on this peer and has a deleted session."""
+    if not context.view().reader.list(f"{records.ENDED}{name}/", limit=1):
+        return []
+    return [volume for volume in context.started_volumes() if volume.name == name]
 
 
 async def clean(context: FeatureContext, ended: list[model.Volume], now: float) -> None:

@@ -73,6 +73,7 @@ FEATURE = Feature(
         mountbroker.CLEAN_UP,
         primary_leader.HEALTH,
         primary_leader.HEARTBEAT,
+        primary_peer.CHANGELOGS,
         primary_peer.FILES,
         primary_peer.WATCH,
         promotion.CONTROLLER,

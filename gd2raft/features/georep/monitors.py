@@ -18,6 +18,7 @@ import xxhash
 
 from gd2raft.core import model
 from gd2raft.core.glusterd.workdir import WORKDIR
+from gd2raft.core.kv import Event
 from gd2raft.core.volumes import jobs
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import link, records, tools
@@ -238,11 +239,28 @@ def socket_of(brick: str) -> str:
     return f"{GLUSTERD_RUN}/changelog-{xxhash.xxh64(brick.encode()).hexdigest()}.sock"
 
 
-def local(context: FeatureContext) -> list[Monitor]:
-    """Return the monitors of all sessions whose volume has a brick on this peer."""
+def local(context: FeatureContext, volume: str = "") -> list[Monitor]:
+    """Return the monitors of the sessions of one or all volumes that have a brick on this peer."""
     view = context.view()
-    found = ((view.volume(session.volume), session) for session in records.sessions(view))
+    found = ((view.volume(session.volume), session) for session in records.sessions(view, volume))
     return [Monitor(context, v, session) for v, session in found if v and context.bricks(v)]
+
+
+def runnable(context: FeatureContext, volume: str = "") -> list[Monitor]:
+    """Return the local monitors, unless another daemon owns the socket that gsyncd uses."""
+    return local(context, volume) if context.has_glusterd_socket else []
+
+
+def primaries(context: FeatureContext) -> set[str]:
+    """Return the names of the volumes that have a session."""
+    return {session.volume for session in records.sessions(context.view())}
+
+
+def volumes_of(context: FeatureContext, event: Event) -> list[str]:
+    """Return the volume whose record, session, mark or site check has changed."""
+    if event.key.startswith(records.CHECKS):  # It is deleted together with its session.
+        return [model.load(event.key, event.value, records.SiteCheck).volume] if event.value else []
+    return [event.key.removeprefix(records.PREFIX).split("/")[1]]
 
 
 def remove_others(state_dir: Path, kept: set[str]) -> None:

@@ -1,4 +1,4 @@
-"""The controllers on each peer of a primary: one writes gsyncd's files, one watches its workers."""
+"""The controllers on each peer of a primary, for gsyncd's files, its workers and old changelogs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from gd2raft.core import model
 from gd2raft.core.kv import Event
 from gd2raft.core.monitoring.exposition import head, sample
 from gd2raft.extension import expiry
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Controller, Key, KeyedController
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import (
     content_check,
@@ -28,7 +28,6 @@ from gd2raft.features.georep.status import Which
 from gd2raft.features.georep.workers import Workers, monitor_of
 from gd2raft.gluster.diagnostics.query import Answer, Query, QueryFailed
 from gd2raft.gluster.hooks import MARKER, VOLS
-from gd2raft.tasks import cancel_tasks
 
 WATCH_S, CLEAN_S, STOP_S = 3.0, 3600.0, 15.0
 DAY_S = 86400
@@ -40,58 +39,76 @@ class PrimaryPeer:
         self._context = context
         self._lock = asyncio.Lock()
         self._written: dict[str, object] = {}
-        self._checks: dict[tuple[str, str], asyncio.Task[None]] = {}
-        self._clean_at = 0.0
+        self._clean_at: dict[str, float] = {}
 
-    async def write_files(self) -> list[Monitor]:
-        """Bring the files of all sessions up to date, and return their monitors."""
+    async def write_files(self, volume: str = "") -> list[Monitor]:
+        """Update the files of the sessions of one or all volumes, and return their monitors."""
         context = self._context
         async with self._lock:
-            local = monitors.local(context) if context.has_glusterd_socket else []
+            local = monitors.runnable(context, volume)
             wanted = {m.session.id: (m.files(), m.session.hosts) for m in local}
             for monitor in local:
                 if (files := wanted[monitor.session.id]) != self._written.get(monitor.session.id):
                     await asyncio.to_thread(monitor.prepare, files[0])
-            await asyncio.to_thread(monitors.remove_others, context.state_dir, set(wanted))
-            self._written = dict(wanted)
+            if not volume:
+                await asyncio.to_thread(monitors.remove_others, context.state_dir, set(wanted))
+                self._written.clear()
+            self._written |= wanted
         return local
 
-    async def write_markers(self) -> None:
-        context, view = self._context, self._context.view()
-        for volume in context.started_volumes():
-            indexing = records.is_on(volume, records.INDEXING)
-            if indexing or records.INDEXING in volume.options:
-                path = context.state_dir / VOLS / volume.name / MARKER
-                mark = records.mark(view, volume.name)
-                await asyncio.to_thread(monitors.keep_marker, path, indexing, mark)
+    async def write_marker(self, volume: model.Volume) -> None:
+        indexing = records.is_on(volume, records.INDEXING)
+        if indexing or records.INDEXING in volume.options:
+            path = self._context.state_dir / VOLS / volume.name / MARKER
+            mark = records.mark(self._context.view(), volume.name)
+            await asyncio.to_thread(monitors.keep_marker, path, indexing, mark)
 
-    async def watch(self) -> float | None:
-        await self.write_markers()
-        local = await self.write_files()
-        await self._run_checks(local)
-        await asyncio.gather(*map(self._context.instance(Workers).watch, local))
-        ended = ended_sessions.volumes(self._context)
-        if (local or ended) and time.monotonic() > self._clean_at:
-            self._clean_at = time.monotonic() + CLEAN_S
-            if (now := await self._context.instance(expiry.Clock).trusted_now()) is not None:
-                removed = await asyncio.to_thread(remove_old_changelogs, local, now)
-                await expiry.record(self._context, "changelogs", removed)
-                await ended_sessions.clean(self._context, ended, now)
-        return WATCH_S if local else CLEAN_S if ended else None
+    async def watch(self, key: Key) -> float:
+        monitor = _session_keys(self._context, key.subject)[key]
+        if key.version:
+            await content_check.run(monitor)
+            return WATCH_S
+        if monitor.volume.state is model.VolumeState.STARTED:
+            await self.write_marker(monitor.volume)
+        for written in await self.write_files(key.subject):
+            if written.session.id == monitor.session.id:
+                await self._context.instance(Workers).watch(written)
+        return WATCH_S
 
-    async def _run_checks(self, local: list[Monitor]) -> None:
-        due = {(m.session.id, m.generation()): m for m in local if content_check.is_due(m)}
-        for key, task in list(self._checks.items()):
-            if task.done():
-                self._checks.pop(key).result()
-            elif key not in due:
-                await cancel_tasks(self._checks.pop(key))
-        for key in due.keys() - self._checks.keys():
-            self._checks[key] = asyncio.create_task(content_check.run(due[key]))
+    async def clean(self, name: str) -> float:
+        """Remove a volume's old changelogs, at most once in CLEAN_S."""
+        context = self._context
+        if (left_s := self._clean_at.get(name, 0.0) - time.monotonic()) > 0:
+            return left_s
+        self._clean_at[name] = time.monotonic() + CLEAN_S
+        if (now := await context.instance(expiry.Clock).trusted_now()) is not None:
+            local = monitors.runnable(context, name)
+            removed = await asyncio.to_thread(remove_old_changelogs, local, now)
+            await expiry.record(context, "changelogs", removed)
+            await ended_sessions.clean(context, ended_sessions.volumes(context, name), now)
+        return CLEAN_S
 
-    async def stop(self) -> None:
-        await cancel_tasks(*self._checks.values())
-        self._checks.clear()
+    def forget(self, name: str) -> None:
+        self._clean_at.pop(name, None)
+
+
+def _session_keys(context: FeatureContext, volume: str) -> dict[Key, Monitor]:
+    """Return a key for each session's workers, and a second one while its content check is due.
+
+    The first key polls, so the second also follows the clock and the peers that are online.
+    """
+    found = {}
+    for monitor in monitors.runnable(context, volume):
+        session = monitor.session
+        found[Key(volume, session.secondary_id)] = monitor
+        if content_check.is_due(monitor):
+            found[Key(volume, session.secondary_id, (session.id, monitor.generation()))] = monitor
+    return found
+
+
+def _changelog_keys(context: FeatureContext, volume: str) -> list[Key]:
+    has_changelogs = monitors.runnable(context, volume) or ended_sessions.volumes(context, volume)
+    return [Key(volume)] if has_changelogs else []
 
 
 def remove_old_changelogs(local: list[Monitor], now: float) -> list[Path | str]:
@@ -122,7 +139,8 @@ def _concerns_sessions(context: FeatureContext, event: Event) -> bool:
 
 async def _write(context: FeatureContext) -> None:
     peer = context.instance(PrimaryPeer)
-    await peer.write_markers()
+    for volume in context.started_volumes():
+        await peer.write_marker(volume)
     await peer.write_files()
 
 
@@ -175,11 +193,22 @@ FILES = Controller(
     watches_own_volumes=True,
     is_relevant=_concerns_sessions,
 )
-WATCH = Controller(
+WATCH = KeyedController(
     name="geo-replication workers",
-    reconcile=lambda context: context.instance(PrimaryPeer).watch(),
+    keys=_session_keys,
+    reconcile=lambda context, key: context.instance(PrimaryPeer).watch(key),
     watches=_WATCHES,
     watches_own_volumes=True,
-    is_relevant=_concerns_sessions,
-    stop=lambda context: context.instance(PrimaryPeer).stop(),
+    subjects=monitors.primaries,
+    subjects_of=monitors.volumes_of,
+)
+CHANGELOGS = KeyedController(
+    name="expiry of changelogs",
+    keys=_changelog_keys,
+    reconcile=lambda context, key: context.instance(PrimaryPeer).clean(key.subject),
+    watches=(records.SESSIONS,),
+    watches_own_volumes=True,
+    subjects=lambda context: context.view().bricks_of(context.peer_id).volumes,
+    subjects_of=monitors.volumes_of,
+    forget=lambda context, key: context.instance(PrimaryPeer).forget(key.subject),
 )

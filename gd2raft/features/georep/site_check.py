@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from gd2raft.core.plan import Change, CommandError
 from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.extension.controller import Controller
+from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.extension.scheduler import ScheduledWork
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import changes, monitors, records
@@ -46,41 +46,40 @@ async def learn(context: FeatureContext, session: Session, secondary: Enrolled |
     )
 
 
-class Runs:
-    def __init__(self, context: FeatureContext) -> None:
-        self._context = context
-        self._tasks: dict[tuple[str, float], asyncio.Task[None]] = {}
+def _keys(context: FeatureContext, volume: str) -> dict[Key, Monitor]:
+    """Return a key for each session, and a second one for a run that this peer performs.
 
-    async def reconcile(self) -> float | None:
-        context, due = self._context, {}
-        local = monitors.local(context) if context.has_glusterd_socket else []
-        for monitor in (each for each in local if each.runs_checks):
-            if (known := records.site_check(context.view(), monitor.session)) is None:
-                continue
-            if known.progress and known.is_running:
-                due[known.session_id, known.progress.started] = (monitor, known, known.progress)
-            elif (known.owes_repair or known.owes_check) and monitor.should_run:
-                await self._begin_owed(monitor.session, known)
-        for key, task in list(self._tasks.items()):
-            if task.done():
-                self._tasks.pop(key).result()
-            elif key not in due:
-                await cancel_tasks(self._tasks.pop(key))
-        for key in due.keys() - self._tasks.keys():
-            self._tasks[key] = asyncio.create_task(_perform(*due[key]))
-        return POLL_S if local else None
+    The first key polls, so the second also follows the peers that go offline and return.
+    """
+    found = {}
+    for monitor in monitors.runnable(context, volume):
+        session, known = monitor.session, records.site_check(context.view(), monitor.session)
+        found[Key(volume, session.secondary_id)] = monitor
+        if known and known.progress and known.is_running and monitor.runs_checks:
+            found[Key(volume, session.secondary_id, (session.id, known.progress.started))] = monitor
+    return found
 
-    async def _begin_owed(self, session: Session, known: SiteCheck) -> None:
-        # After a merge, either site may have the version that is wanted, so nothing is repaired.
-        action, begin = ("check", _check) if known.owes_check else ("repair", _repair)
-        last = known.progress
-        if not (last and last.action == action and time.time() < last.ended + RETRY_S):
-            with contextlib.suppress(CommandError):
-                await begin(self._context, session.volume, session.secondary_id, True)
 
-    async def stop(self) -> None:
-        await cancel_tasks(*self._tasks.values())
-        self._tasks.clear()
+async def _reconcile(context: FeatureContext, key: Key) -> float:
+    monitor = _keys(context, key.subject)[key]
+    known = records.site_check(context.view(), monitor.session)
+    if known and known.progress and known.is_running:
+        if key.version:
+            await _perform(monitor, known, known.progress)
+    elif known and monitor.runs_checks and monitor.should_run:
+        await _begin_owed(context, monitor.session, known)
+    return POLL_S
+
+
+async def _begin_owed(context: FeatureContext, session: Session, known: SiteCheck) -> None:
+    if not (known.owes_repair or known.owes_check):
+        return
+    # After a merge, either site may have the version that is wanted, so nothing is repaired.
+    action, begin = ("check", _check) if known.owes_check else ("repair", _repair)
+    last = known.progress
+    if not (last and last.action == action and time.time() < last.ended + RETRY_S):
+        with contextlib.suppress(CommandError):
+            await begin(context, session.volume, session.secondary_id, True)
 
 
 async def _perform(monitor: Monitor, known: SiteCheck, progress: CheckProgress) -> None:
@@ -165,11 +164,14 @@ async def _run_schedule(
     await begin(context, schedule.volume, schedule.secondary_id, schedule.deep in due)
 
 
-CONTROLLER = Controller(
+CONTROLLER = KeyedController(
     name="geo-replication checks",
-    reconcile=lambda context: context.instance(Runs).reconcile(),
-    watches=(records.CHECKS,),
-    stop=lambda context: context.instance(Runs).stop(),
+    keys=_keys,
+    reconcile=_reconcile,
+    watches=(records.CHECKS, records.SESSIONS),
+    watches_own_volumes=True,
+    subjects=monitors.primaries,
+    subjects_of=monitors.volumes_of,
 )
 SCHEDULER = ScheduledWork(
     name="geo-replication schedules",
