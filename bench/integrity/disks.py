@@ -16,7 +16,7 @@ from bench.georep import machine
 from bench.rig.namespaces import Host
 from bench.rig.sides import wait_for
 
-XFS, BTRFS = "xfs", "btrfs"
+XFS, XFS_WITHOUT_WSYNC, BTRFS = "xfs", "xfs without wsync", "btrfs"
 STATE, BRICKS = "/var/lib/gd2raft", machine.BRICKS
 SIZE = "2G"
 XFS_IOC_GOINGDOWN, NO_LOG_FLUSH = 0x8004587D, 2
@@ -38,20 +38,35 @@ class Disk:
             self.host,
             f"mountpoint -q {images} || mount --mkdir -t tmpfs tmpfs {images}",
             f"truncate -s {SIZE} {self.image}",
-            f"mkfs.{self.file_system} -q {self.image}",
+            f"mkfs.{BTRFS if self.file_system == BTRFS else XFS} -q {self.image}",
             self._mount_command(),
         )
 
     def cut_power(self) -> None:
-        """Discard everything that has not been written to the device. This needs XFS."""
+        """Discard everything that has not been written to the device."""
+        if self.file_system == BTRFS:
+            wait_for(f"{self.image} is idle", self._copy_image, every=0.1)
+            return
         fd = os.open(self.host.path(self.mount_point), os.O_RDONLY)
         try:
             fcntl.ioctl(fd, XFS_IOC_GOINGDOWN, struct.pack("I", NO_LOG_FLUSH))
         finally:
             os.close(fd)
 
+    def _copy_image(self) -> bool:
+        """Copy the device for the next mount, and return whether it stayed the same meanwhile.
+
+        Most kernels cannot shut btrfs down, so unmounting it writes everything to the old image.
+        """
+        image = self.host.path(self.image)
+        written_ns = image.stat().st_mtime_ns
+        _shell(self.host, f"cp --sparse=always {self.image} {self.image}.cut")
+        return image.stat().st_mtime_ns == written_ns
+
     def remount(self, *, from_backup: bool = False) -> None:
         restore = [f"mv {self.image}.backup {self.image}"] if from_backup else []
+        if self.host.path(f"{self.image}.cut").exists():
+            restore.insert(0, f"mv {self.image}.cut {self.image}")
         # A killed process leaves the list of processes before it has closed its files.
         wait_for(
             f"{self.mount_point} is unmounted",
@@ -61,7 +76,7 @@ class Disk:
         _shell(self.host, *restore, self._mount_command())
 
     def _mount_command(self) -> str:
-        options = "loop,nouuid" if self.file_system == XFS else "loop"
+        options = "loop" if self.file_system == BTRFS else "loop,nouuid"
         if (self.mount_point, self.file_system) == (BRICKS, XFS):
             options += ",wsync"  # The manual asks for it, and gd2raft mounts its own bricks so.
         return f"mount -o {options} {self.image} {self.mount_point}"
