@@ -54,26 +54,12 @@ def _succeeded(done: Done) -> Done:
     return done
 
 
-class Client:
-    """The machine that mounts the volumes and runs the workloads."""
+class Mounter:
+    """A machine that mounts volumes."""
 
     def __init__(self, host: Host) -> None:
         self.host = host
         self._numbers = itertools.count()
-        self._socket = "/run/workloads.socket"
-        serve = "from bench.integrity.workload import serve; serve()"
-        host.popen([sys.executable, "-c", serve, self._socket], log="workloads.log", cwd=ROOT)
-
-    def workload(
-        self, root: str, seed: str, kind: VolumeType, applications: Sequence[str]
-    ) -> Workload:
-        socket = self.host.path(self._socket)
-        wait_for("the client's process listens", socket.exists, every=0.05)
-        manager = Workloads(str(socket), AUTHKEY)
-        manager.connect()
-        journal = str(self.host.directory / f"{kind.name}.journal")
-        create = manager.Workload  # type: ignore[attr-defined]
-        return cast(Workload, create(root, seed, journal, kind, applications))
 
     def mount(self, servers: Sequence[Host], volume: str, *more: str) -> str:
         """Mount a volume or snapshot with a new client, and return its path on the machine."""
@@ -102,6 +88,27 @@ class Client:
         self.host.run(["umount", "--lazy", "--no-canonicalize", path], check=False)
 
 
+class Client(Mounter):
+    """The machine that mounts the volumes and runs the workloads."""
+
+    def __init__(self, host: Host) -> None:
+        super().__init__(host)
+        self._socket = "/run/workloads.socket"
+        serve = "from bench.integrity.workload import serve; serve()"
+        host.popen([sys.executable, "-c", serve, self._socket], log="workloads.log", cwd=ROOT)
+
+    def workload(
+        self, root: str, seed: str, kind: VolumeType, applications: Sequence[str]
+    ) -> Workload:
+        socket = self.host.path(self._socket)
+        wait_for("the client's process listens", socket.exists, every=0.05)
+        manager = Workloads(str(socket), AUTHKEY)
+        manager.connect()
+        journal = str(self.host.directory / f"{kind.name}.journal")
+        create = manager.Workload  # type: ignore[attr-defined]
+        return cast(Workload, create(root, seed, journal, kind, applications))
+
+
 class Pool(Site):
     """The last peer receives the commands. The operations disturb the others."""
 
@@ -110,6 +117,7 @@ class Pool(Site):
         self.clients = client
         self.state_disks: list[Disk] = []
         self.brick_disks: list[Disk] = []
+        self.fast_failover = False
         self.one_at_a_time = threading.Lock()
         # More commands at once can starve the daemon on a small machine until `gd2` gives up.
         self._commands = threading.Semaphore(2)
@@ -182,6 +190,8 @@ class Pool(Site):
         if kind.sharded:
             self.gluster("volume", "set", kind.name, "group", "virt")
             self.gluster("volume", "set", kind.name, "features.shard-block-size", "4MB")
+        if self.fast_failover and kind.width > 2:  # glusterd and older releases lack the group.
+            self.gd2("volume", "set", kind.name, "group", "fast-failover", check=False)
         self.gluster("volume", "start", kind.name)
 
     def stop_spinning(self, volume: str) -> None:

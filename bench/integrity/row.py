@@ -43,6 +43,7 @@ def run_row(
 
     with pools(directory, operation.pool_sizes, operation.file_system, daemon) as made:
         for pool in made:
+            pool.fast_failover = operation.has_outage
             operation.prepare(pool)
         for name in types:
             cell = Cell(TYPES[name], made, rendezvous, victim)

@@ -111,7 +111,7 @@ class Pool(abc.ABC):
 
 
 class Gd2raftPool(Pool):
-    label = ours.PROGRAM
+    label = f"{ours.PROGRAM} with fast-failover"
 
     def __init__(self, rig: Rig, volumes: Mapping[str, Sequence[str]] = VOLUMES) -> None:
         super().__init__(rig, volumes)
@@ -119,6 +119,11 @@ class Gd2raftPool(Pool):
 
     def start_daemon(self, host: Host) -> None:
         self.daemons[host].start()
+
+    def form(self) -> None:
+        super().form()
+        for volume in self.volumes:
+            self.manage("volume", "set", volume, "group", "fast-failover")
 
     def hanging_bricks(self) -> list[str]:
         with contextlib.closing(self.daemons[self.peers[0]]) as daemon:

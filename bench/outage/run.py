@@ -1,6 +1,7 @@
 """`./dev bench outage`: measure how long clients wait when a server, a client or a disk fails.
 
-Each side has one pool with a replica 3, an arbiter and a dispersed volume at their defaults. A dead
+Each side has one pool with a replica 3, an arbiter and a dispersed volume. gd2raft's volumes have
+`group fast-failover`, and glusterd's have the timeouts that are the default of both. A dead
 machine's packets are dropped. The sides run at the same time, because they mostly wait for timers.
 On gd2raft, one disk is then frozen, and later throttled under heavy writes.
 """

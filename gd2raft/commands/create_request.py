@@ -38,8 +38,8 @@ class VolumeCreate(Request, frozen=True, kw_only=True):
     mandatory. `snapshot` reserves `snapshot_reserve_factor` times the space. `device_tags`
     restricts placement to devices with these tags.
 
-    A volume with redundancy gets short TCP timeouts. With `glusterd_defaults`, it starts with only
-    the options that glusterd would give it.
+    A volume starts with the options that glusterd would give it. `glusterd_defaults` matters only
+    to a leader of release 1.0, which otherwise adds short TCP timeouts.
 
     Only the heketi endpoints can set `identity`, the UUID for the volume, and `gid`, the group that
     may write to its root.

@@ -35,9 +35,8 @@ from gd2raft.core.addresses import (
 )
 from gd2raft.core.kv import VALUE_BYTES_MAX
 from gd2raft.core.plan import Command, Conflict, Ids, Plan, Refused, Route, View
-from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.storage.placement import Spot
-from gd2raft.core.volumes import options, tcp_timeouts
+from gd2raft.core.volumes import options
 
 NAME_MAX = 255
 RESERVED = frozenset(
@@ -228,9 +227,6 @@ def options_of(
 ) -> dict[str, str]:
     """Return the defaults for a new volume, updated with the request's validated options."""
     stored = options.glusterd_defaults(shape.type.value)
-    useful = tcp_timeouts.are_useful(request.name, shape.type.value)
-    if useful and not request.glusterd_defaults and enabled(view, "tcp-timeouts"):
-        stored = options.defaults_on_create(shape.type.value)
     option_checks.check_one_family(b.host or b.peer.hostname for b in bricks)
     if any(only_ipv6(b.peer, b.host or b.peer.hostname, view.resolved) for b in bricks):
         stored[options.ADDRESS_FAMILY] = "inet6"  # The bricks then also listen on IPv4.

@@ -9,14 +9,13 @@ from gd2raft.core import model
 from gd2raft.core.plan import Command, Ids, Plan, Refused, Request, Route, View
 from gd2raft.core.security import removed_acls, volume_tls
 from gd2raft.core.security.inputs import VolumeText
-from gd2raft.core.volumes import options, tcp_timeouts
+from gd2raft.core.volumes import options
 
 
 class VolumeReset(Request, frozen=True, kw_only=True):
     """`options` names the options to reset. Alternatively, `all` resets every unprotected option.
 
     `force` includes protected options. Options that are marked never-reset are always kept.
-    The short TCP timeouts of a new volume are reset only by name.
 
     Naming a valid option that is not set is refused, as in GlusterD2. With `if_set` it is ignored,
     as in glusterd.
@@ -35,7 +34,7 @@ def plan_reset(view: View, request: VolumeReset, ids: Ids) -> Plan:
     chosen = [named(view, volume, name, request) for name in request.options]
     if request.all:
         chosen = [key for key in volume.options if resettable(view, key, request.force)]
-        kept = {*volume_tls.fixed_options(volume), *tcp_timeouts.in_use(volume.options)}
+        kept = volume_tls.fixed_options(volume)
         chosen = [key for key in chosen if key not in kept]
     updated = volume_tls.with_options(view, volume, without(volume, set(chosen)))
     option_checks.check_usable(view, volume.options, updated.options)

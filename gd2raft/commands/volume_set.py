@@ -56,9 +56,24 @@ def plan_set(view: View, request: VolumeSet, ids: Ids) -> Plan:
     if changed.get(ADDRESS_FAMILY) != volume.options.get(ADDRESS_FAMILY):
         option_checks.check_family(changed, filter(None, map(view.peer, volume.peer_ids())))
     updated = volume_tls.with_options(view, volume, changed)
+    if request.group == tcp_timeouts.GROUP:
+        _check_client_quorum(updated)
     given = {name: value for name, value in wanted.items() if value != HIDDEN}
     hook = msgspec.structs.replace(around("set", volume), options=pairs(given))
     return change_volume(view, removed_acls.noted(volume, updated), hook=hook)
+
+
+def _check_client_quorum(volume: model.Volume) -> None:
+    if tcp_timeouts.has_client_quorum(volume):
+        return
+    raise Refused(
+        f"group {tcp_timeouts.GROUP} needs a client quorum, and volume {volume.name} has none",
+        hint="without redundancy, short timeouts only turn a pause into errors; add copies first"
+        if volume.kind == "distribute"
+        else "a network break of a few seconds would cause a split-brain; use an arbiter or three "
+        "copies, with cluster.quorum-type auto",
+        code="no-client-quorum",
+    )
 
 
 def check_no_migration(view: View, volume: model.Volume) -> None:

@@ -111,6 +111,17 @@ class Validity:
         self.changes += 1
 
 
+def are_useful(volume_name: str, volume_type: model.VolumeType) -> bool:
+    """Return whether release 1.0 gave a new volume short TCP timeouts."""
+    return volume_type != "distribute" and volume_name != "gluster_shared_storage"
+
+
+def set_command(volume_name: str, options: Mapping[str, str] | None = None) -> str:
+    """Return the command that sets the options, by default the short TCP timeouts."""
+    pairs = [("group", "fast-failover")] if options is None else options.items()
+    return " ".join(("gd2", "volume", "set", volume_name, *map(" ".join, pairs)))
+
+
 RETIRED: Mapping[str, Mapping[str, object]] = {
     "gd2raft.commands.volume_clone": {"QUOTA": QUOTA, "check_no_quota": check_no_quota},
     "gd2raft.core.findings": {
@@ -130,6 +141,7 @@ RETIRED: Mapping[str, Mapping[str, object]] = {
     },
     "gd2raft.core.monitoring.exposition": {"Validity": Validity},
     "gd2raft.core.volumes.options": {"idle_nfs_options": idle_nfs_options},
+    "gd2raft.core.volumes.tcp_timeouts": {"are_useful": are_useful, "set_command": set_command},
     "gd2raft.core.transactions.command_events": {
         "NAMES": NAMES,
         "ARGUMENTS": ARGUMENTS,

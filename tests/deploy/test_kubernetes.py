@@ -67,6 +67,7 @@ def pool(lab: Cluster) -> Iterator[Pool]:
 
 @pytest.fixture(scope="module")
 def root(pool: Pool) -> Path:
+    pool[0].gd2_done("volume", "set", "gv0", "group", "fast-failover")
     return pool.mount("gv0", peer=1).path
 
 

@@ -31,7 +31,7 @@ FOLLOWED = """
 FOLLOWED += " KEPT_COPIES_FILL_BRICK ORPHANED_SHARDS_FILL_BRICK"  # See test_e2e_kept_pools.py.
 FOLLOWED += " BRICK_LINKS_BROKEN"  # See test_e2e_copied_bricks.py.
 FOLLOWED += " BRICK_HANGS"  # See test_e2e_hung_brick.py.
-FOLLOWED += " FAILOVER_SLOW"  # See test_e2e_timeouts.py.
+FOLLOWED += " TIMEOUTS_UNSAFE"  # See test_e2e_timeouts.py.
 ONLY_INSPECTS = re.compile(r"\b(status|info|list|show|get|schedule)\b|^ssh (?!.*systemctl)")
 
 

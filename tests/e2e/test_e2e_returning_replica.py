@@ -71,6 +71,7 @@ def test_a_brick_is_not_read_either_if_it_returns_after_a_failure_of_the_network
     pool = make_pool(3, "namespaces").start().form()
     options = {"cluster.self-heal-daemon": "off", **READS_THE_SECOND, **NO_SPINNING}
     pool.made("v", replica=3, options=options)
+    pool[0].gd2_done("volume", "set", "v", "group", "fast-failover")
     pool.online("v")
     mount = pool.mount("v")
     state = mount.path / ".meta/graphs/active/v-client-1/private"

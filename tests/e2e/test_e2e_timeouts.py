@@ -1,4 +1,4 @@
-"""Which volumes get short TCP timeouts, and what those do when a server dies."""
+"""What the group `fast-failover` says and does, and the warnings about unsafe timeouts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kit.pool import MakePool, Pool
 from gd2raft.core.volumes.tcp_timeouts import OPTIONS
 
 pytestmark = pytest.mark.real
-NOTICE = "FAILOVER_SLOW"
+UNSAFE = "TIMEOUTS_UNSAFE"
 
 
 def timers(pool: Pool, volume: str) -> dict[str, str]:
@@ -19,51 +19,42 @@ def timers(pool: Pool, volume: str) -> dict[str, str]:
     return {name: options[name] for name in OPTIONS if name in options}
 
 
-def create_with_gluster(pool: Pool, name: str) -> None:
-    bricks = [pool[0].brick(f"{name}{n}") for n in range(3)]
-    assert pool[0].gluster("volume", "create", name, "replica", 3, *bricks, "force").code == 0
+def test_the_group_states_its_price_and_survives_group_virt(pool: Pool) -> None:
+    pool.made("v", replica=3, started=False)
+    assert timers(pool, "v") == {}
+    assert "loses its locks" in pool[0].gd2_done("volume", "set", "v", "group", "fast-failover").err
+    assert "locks" not in pool[0].gd2_done("volume", "set", "v", "group", "virt").err
+    expanded = "features.shard on server.tcp-user-timeout 20 server.keepalive-time 10"
+    assert pool[0].gluster("volume", "set", "v", *expanded.split()).code == 0
+    assert timers(pool, "v") == OPTIONS
+    assert "split-brain" in pool[0].gd2_done("volume", "set", "v", "quorum-type", "none").err
+    pool[0].gd2_done("volume", "reset", "v")
+    assert timers(pool, "v") == {}
 
 
-def test_group_virt_and_reset_keep_the_short_timeouts_unless_they_are_named(pool: Pool) -> None:
-    pool.made("ours", replica=3, started=False)
-    pool.made("plain", started=False)
-    create_with_gluster(pool, "stock")
-    assert [timers(pool, name) for name in ("ours", "plain", "stock")] == [OPTIONS, {}, {}]
-    for name in ("ours", "stock"):
-        pool[0].gd2_done("volume", "set", name, "group", "virt")
-    virt = pool[0].volumes()["stock"]["options"]
-    assert virt["server.tcp-user-timeout"] == "20"
-    assert pool[0].volumes()["ours"]["options"] == virt | OPTIONS
-    expanded = [w for pair in virt.items() if pair[0].startswith(("server.", "feat")) for w in pair]
-    assert pool[0].gluster("volume", "set", "ours", *expanded).code == 0
-    assert timers(pool, "ours") == OPTIONS
-    for name in ("ours", "stock"):
-        pool[0].gd2_done("volume", "reset", name)
-    assert [timers(pool, name) for name in ("ours", "stock")] == [OPTIONS, {}]
-    pool[0].gd2_done("volume", "set", "ours", "server.tcp-user-timeout", "20")
-    assert timers(pool, "ours") == OPTIONS | {"server.tcp-user-timeout": "20"}
-    pool[0].gd2_done("volume", "reset", "ours", "client.keepalive-time")
-    assert "client.keepalive-time" not in timers(pool, "ours")
-
-
-@pytest.mark.parametrize("multiplex", ["off", "on"])
-def test_the_advised_command_leaves_open_files_and_bricks_alone(
-    make_pool: MakePool, multiplex: str
+def test_a_volume_that_loses_its_quorum_is_reported_and_the_advice_leaves_open_files_alone(
+    make_pool: MakePool,
 ) -> None:
     pool = make_pool(1).start().form()
-    pool[0].gd2_done("cluster", "set", "cluster.brick-multiplex", multiplex)
-    create_with_gluster(pool, "v")
-    pool[0].gd2_done("volume", "start", "v")
+    peer = pool[0]
+    bricks = [peer.brick(f"v{n}") for n in range(3)]
+    peer.gd2_done("volume", "create", "v", "replica", "3", *bricks, "force")
+    peer.gd2_done("volume", "start", "v")
+    assert "FAILOVER_SLOW" not in findings(peer)
+    assert "mount them again" in peer.gd2_done("volume", "set", "v", "group", "fast-failover").err
+    assert UNSAFE not in findings(peer)
+    remove = ("volume", "remove-brick", "v", "replica", "2", bricks[2], "force")
+    assert "no client quorum" in peer.gd2_done("--dry-run", *remove).out
+    assert "no client quorum" in peer.gd2_done(*remove).err
     pids, mount = pool.online("v"), pool.mount("v")
     graphs = os.listdir(mount.path / ".meta/graphs")
     with open(mount.path / "file", "wb", buffering=0) as file:
         file.write(b"before ")
-        done = pool[0].gd2_done(*findings(pool[0])[NOTICE]["command"].split()[1:])
+        done = peer.gd2_done(*findings(peer)[UNSAFE]["command"].split()[1:])
         assert "until you mount them again" in done.err
         file.write(b"after")
         os.fsync(file.fileno())
-    assert NOTICE not in findings(pool[0])
-    assert ("server.tcp-user-timeout" in timers(pool, "v")) == (multiplex == "off")
+    assert UNSAFE not in findings(peer) and timers(pool, "v") == {}
     assert (pool.mount("v").path / "file").read_bytes() == b"before after"
     assert (pool.online("v"), os.listdir(mount.path / ".meta/graphs")) == (pids, graphs)
 
@@ -73,6 +64,7 @@ def test_a_client_continues_without_a_dead_server_before_any_ping_times_out(
 ) -> None:
     pool = make_pool(3, "namespaces").start().form()
     pool.made("v", replica=3, options={"network.ping-timeout": "1000"})
+    pool[0].gd2_done("volume", "set", "v", "group", "fast-failover")
     mount = pool.mount("v")
     (mount.path / "file").write_text("before")
     pool[2].machine.unplug()

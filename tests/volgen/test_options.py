@@ -528,6 +528,7 @@ def test_every_option_in_a_group_exists_and_accepts_its_value() -> None:
         "nl-cache",
         "distributed-virt",
         "multi-client-locking",
+        "fast-failover",
     } == groups.keys()
     for options in groups.values():
         for name, value in options.items():

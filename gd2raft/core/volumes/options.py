@@ -16,7 +16,7 @@ import msgspec
 
 from gd2raft.core import retired
 from gd2raft.core.records import VolumeType
-from gd2raft.core.volumes import client_addresses, tcp_timeouts
+from gd2raft.core.volumes import client_addresses
 from gd2raft.core.volumes.option_values import (
     ValueRefused,
     as_meant,
@@ -227,18 +227,15 @@ def default_of(option: Option, volume_type: VolumeType | None = None, replicas: 
 ADDRESS_FAMILY = "transport.address-family"
 
 
-def defaults_on_create(volume_type: VolumeType) -> dict[str, str]:
-    """Return the options that a new volume of this type starts with."""
-    timers = {} if volume_type == "distribute" else tcp_timeouts.OPTIONS
-    return glusterd_defaults(volume_type) | timers
-
-
 def glusterd_defaults(volume_type: VolumeType) -> dict[str, str]:
     """Return the options that glusterd gives a new volume of this type."""
     options = {FIPS: "on", ADDRESS_FAMILY: "inet", "nfs.disable": "on"}
     if volume_type == "replicate":
         options |= {GRANULAR_HEAL: "on", "performance.client-io-threads": "off"}
     return options
+
+
+defaults_on_create = glusterd_defaults
 
 
 def restored_on_reset(volume_type: VolumeType, ever_started: bool) -> dict[str, str]:

@@ -1,16 +1,23 @@
-"""The TCP timers with which clients and bricks notice a dead machine within seconds.
+"""The option group `fast-failover`, and the rule for when short timeouts are unsafe.
 
-A short network.ping-timeout would also disconnect a brick that is merely busy. These timers expire
-only if the other machine's kernel stops accepting packets. They are stored as ordinary options, so
-every release of gd2raft, and glusterd too, generates the same volfiles from them.
+The group's TCP timers expire only if the other machine's kernel stops accepting packets, whereas a
+short network.ping-timeout would also disconnect a brick that is merely busy. No timer can tell a
+dead machine from a break in the network, so no volume has them by default.
 """
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Collection, Mapping
 
-from gd2raft.core.records import VolumeType
-from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.core import model, retired
+from gd2raft.core.volumes.availability import COUNT, TYPE
+from gd2raft.core.volumes.option_values import ValueRefused, seconds
+
+GROUP = "fast-failover"
+PING_TIMEOUT = "network.ping-timeout"
+SHORT_BELOW_S = 20
+"""The shortest timeout that one of GlusterFS's own groups sets."""
 
 # On a LAN, Linux retransmits about 3.3 s and 6.6 s after a loss, so a timeout of 7 s survives a
 # much longer break than one of 6 s. It ignores the keepalive count once there is a user timeout.
@@ -21,13 +28,71 @@ CLIENT_TIMEOUT = "client.tcp-user-timeout"
 _VIRT = {"features.shard": "on", "server.tcp-user-timeout": "20", "server.keepalive-time": "10"}
 
 
-def are_useful(volume_name: str, volume_type: VolumeType) -> bool:
-    """Return whether a volume should have the timers.
+def has_client_quorum(volume: model.Volume) -> bool:
+    """Return whether the volume is redundant, and only one side of a divided set can write."""
+    if volume.kind != "replicate":
+        return volume.kind == "disperse"
+    copies = len(volume.subvols[0].bricks)
+    kind = volume.options.get(TYPE, "none" if copies == 2 else "auto")
+    if kind == "fixed":
+        count = volume.options.get(COUNT, "")
+        return count.isdecimal() and 2 * int(count) > copies
+    return kind == "auto"
 
-    Without redundancy, they would only turn a pause into an error. Locks on the shared storage
-    volume elect geo-replication's workers, which do not notice when they lose one.
+
+def short_timeouts(stored: Mapping[str, str]) -> list[str]:
+    """Return the options that end a silent connection in less than SHORT_BELOW_S.
+
+    >>> short_timeouts({"network.ping-timeout": "5s", "server.tcp-user-timeout": "0"})
+    ['network.ping-timeout']
+    >>> short_timeouts({"client.keepalive-time": "2", "client.keepalive-interval": "1"})
+    ['client.keepalive-time']
     """
-    return volume_type != "distribute" and not is_for_peers_only(volume_name)
+
+    def value(name: str, default: int) -> int:
+        with contextlib.suppress(KeyError, ValueRefused):
+            return seconds(stored[name])
+        return default
+
+    limits_s = {}
+    for side, default_s in (("client", 0), ("server", 42)):
+        timeout, idle = f"{side}.tcp-user-timeout", f"{side}.keepalive-time"
+        limits_s[timeout] = value(timeout, default_s)
+        if limits_s[timeout] <= 0:
+            probes_s = value(f"{side}.keepalive-interval", 2) * value(f"{side}.keepalive-count", 9)
+            limits_s[idle] = value(idle, 20) + max(probes_s, 0)
+    limits_s[PING_TIMEOUT] = value(PING_TIMEOUT, 42)
+    return [name for name, limit_s in limits_s.items() if 0 < limit_s < SHORT_BELOW_S]
+
+
+def danger(volume: model.Volume) -> str:
+    """Describe what short timeouts without a client quorum can do to the volume, or return "".
+
+    A single copy cannot diverge, so it is reported only if it has kept the group's timers.
+    """
+    if has_client_quorum(volume) or not (short := short_timeouts(volume.options)):
+        return ""
+    if volume.kind == "distribute" and not in_use(volume.options):
+        return ""
+    harm = "a split-brain" if volume.kind == "replicate" else "errors"
+    return (
+        f"volume {volume.name} has a short {short[0]} but no client quorum, so a network break of "
+        f"a few seconds can cause {harm} and give one lock to two clients"
+    )
+
+
+def reset_command(volume: model.Volume) -> str:
+    """Return the command that removes the short timeout that `danger` names."""
+    is_ping = short_timeouts(volume.options) == [PING_TIMEOUT]
+    return f"gd2 volume reset {volume.name} {PING_TIMEOUT if is_ping else f'group {GROUP}'}"
+
+
+def price(volume_name: str) -> str:
+    return (
+        "with short timeouts, a network break of more than about 4 seconds no longer only pauses "
+        f"the mounts of volume {volume_name}: a client that is cut off gets errors and loses its "
+        "locks without notice, so two programs can hold one lock"
+    )
 
 
 def in_use(stored: Mapping[str, str]) -> set[str]:
@@ -51,6 +116,8 @@ def awaiting_remount(changed: Collection[str]) -> str:
     return warning if CLIENT_TIMEOUT in changed else ""
 
 
-def set_command(volume_name: str, options: Mapping[str, str] = OPTIONS) -> str:
-    pairs = (f"{name} {value}" for name, value in options.items())
-    return " ".join(("gd2", "volume", "set", volume_name, *pairs))
+are_useful = retired.are_useful
+
+
+def __getattr__(name: str) -> object:
+    return retired.lookup(__name__, name)

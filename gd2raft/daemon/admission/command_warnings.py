@@ -6,6 +6,7 @@ Warnings about the reachability of peers are in connectivity.py.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 
 from gd2raft.commands.cluster_rekey import ClusterRekey
 from gd2raft.commands.cluster_set import ClusterSet
@@ -14,6 +15,7 @@ from gd2raft.commands.peer_add import FoundPeer, PeerAdd
 from gd2raft.commands.peer_remove import PeerRemove
 from gd2raft.commands.peer_replace import PeerReplace
 from gd2raft.commands.peers_add import PeersAdd
+from gd2raft.commands.remove_brick_commit import RemoveBrickCommit
 from gd2raft.commands.remove_brick_start import RemoveBrickStart
 from gd2raft.commands.volume_create import VolumeCreate
 from gd2raft.commands.volume_expand import VolumeExpand
@@ -37,7 +39,7 @@ from gd2raft.core.volumes.option_effects import (
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
 from gd2raft.core.wording import misspellings
-from gd2raft.daemon.admission.volume_options import has_option
+from gd2raft.daemon.admission.volume_options import has_option, option_names
 from gd2raft.extension.admission import Admission
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence.open_files import survey
@@ -159,17 +161,17 @@ async def _after_create(context: FeatureContext, request: VolumeCreate) -> list[
 
 
 async def _after_option_change(
-    context: FeatureContext, request: VolumeSet | VolumeReset
+    context: FeatureContext, request: VolumeSet | VolumeReset, names: Collection[str]
 ) -> list[str]:
     if (volume := context.view().volume(request.volume)) is None:
         return []
     may_share = _is_started(volume) and bricks_per_process(context.view().global_options()) != 1
     return [
         removed_acls.still_in_effect(volume),
-        *(moving_bricks(option_table(), request.options) if may_share else ()),
+        *(moving_bricks(option_table(), names)[:1] if may_share else ()),
         *without_effect(option_table(), request.options, volume.options),
         *(awaiting_restart(option_table(), request.options) if _is_started(volume) else ()),
-        tcp_timeouts.awaiting_remount(request.options) if _is_started(volume) else "",
+        tcp_timeouts.awaiting_remount(names) if _is_started(volume) else "",
         volume_tls.pending(volume),
         _without_sharding(volume) if has_option(request, SHARD) and not _shards(volume) else "",
     ]
@@ -200,6 +202,16 @@ def _misspelled_guard(view: model.View, request: VolumeSet) -> list[str]:
     return misspellings(request.options, PROTECT)
 
 
+def _short_timeouts(view: model.View, name: str, given: Collection[str] = ()) -> list[str]:
+    """Warn about short timeouts without a quorum, or state their price if they were `given`."""
+    if (volume := view.volume(name)) is None:
+        return []
+    if danger := tcp_timeouts.danger(volume):
+        return [f"{danger}; run `{tcp_timeouts.reset_command(volume)}`, and mount it again"]
+    chosen = tcp_timeouts.GROUP in given or tcp_timeouts.CLIENT_TIMEOUT in given
+    return [tcp_timeouts.price(name)] if chosen and tcp_timeouts.in_use(volume.options) else []
+
+
 ENTRIES = (
     Admission(requests=(PeerAdd, PeerReplace), warnings=_after_probe),
     Admission(requests=(PeersAdd,), warnings=_after_probes),
@@ -209,10 +221,23 @@ ENTRIES = (
     Admission(requests=(HealthMute,), warnings=_after_mute),
     Admission(requests=(WebhookAdd,), warnings=_after_webhook_add),
     Admission(requests=(ClusterSet,), warnings=_after_cluster_set),
-    Admission(requests=(VolumeCreate,), warnings=_after_create),
+    Admission(
+        requests=(VolumeCreate,),
+        warnings=_after_create,
+        cautions=lambda v, r: _short_timeouts(v, r.name, r.options),
+    ),
     Admission(requests=(VolumeExpand,), warnings=_after_expand),
-    Admission(requests=(VolumeSet, VolumeReset), warnings=_after_option_change),
+    Admission(
+        requests=(VolumeSet,),
+        warnings=lambda c, r: _after_option_change(c, r, option_names(c, r)),
+        cautions=lambda v, r: _short_timeouts(v, r.volume, [r.group, *r.options]),
+    ),
+    Admission(requests=(VolumeReset,), warnings=lambda c, r: _after_option_change(c, r, r.options)),
     Admission(requests=(VolumeSet,), cautions=_misspelled_guard),
+    Admission(
+        requests=(VolumeReset, VolumeExpand, RemoveBrickCommit),
+        cautions=lambda v, r: _short_timeouts(v, r.volume),
+    ),
     Admission(requests=(RemoveBrickStart,), wait=_before_removal),
     Admission(requests=(VolumeReset,), wait=_before_reset),
 )

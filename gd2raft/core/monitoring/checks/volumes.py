@@ -15,12 +15,9 @@ from gd2raft.core.findings import (
 from gd2raft.core.monitoring import redundancy
 from gd2raft.core.monitoring.conditions import POOL, WRITES_INTERRUPTED
 from gd2raft.core.monitoring.observations import Facts
-from gd2raft.core.pool.feature_levels import enabled
 from gd2raft.core.volumes import heal_blockers, rating, stored_evidence, tcp_timeouts
 from gd2raft.core.volumes.availability import usable
 from gd2raft.core.volumes.option_conflicts import ORDERED, has_unordered_shards
-from gd2raft.core.volumes.option_effects import MULTIPLEX
-from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted
 
 VOLUME_OFFLINE = Code(
@@ -75,14 +72,21 @@ SHARD_WRITES_UNORDERED = Code(
     f"Turn on `{ORDERED}`. To accept the risk instead, set it to `off`.",
     f"gd2 volume set {{volume}} {ORDERED} on",
 )
+TIMEOUTS_UNSAFE = Code(
+    "TIMEOUTS_UNSAFE",
+    Severity.WARNING,
+    "A volume has short timeouts but no client quorum. In a network break of a few seconds, each "
+    "client continues with the copy that it still reaches, which causes a split-brain. Release 1.0 "
+    "created `replica 2` volumes this way ([short timeouts](../operate/failures.md#short-timeouts)).",
+    "Reset the timeouts, and then mount the volume again on every client. With brick "
+    "multiplexing, unmount it first, because its bricks move to another process.",
+    f"gd2 volume reset {{volume}} group {tcp_timeouts.GROUP}",
+)
 FAILOVER_SLOW = Code(
     "FAILOVER_SLOW",
     Severity.INFO,
-    "A volume with redundancy has GlusterFS's default timeouts. When a server loses power, its "
-    "clients wait for about a minute ([short timeouts](../operate/failures.md#short-timeouts)).",
-    "Set short TCP timeouts. Open files are not affected, and each client gets the timeouts when "
-    f"it next mounts the volume. To keep the defaults, set `{tcp_timeouts.CLIENT_TIMEOUT}` to 0.",
-    tcp_timeouts.set_command("{volume}"),
+    "Only release 1.0 reports this code, for a volume with GlusterFS's default timeouts.",
+    "No action is needed, because the default timeouts are the safer ones.",
 )
 
 
@@ -111,23 +115,15 @@ def find(view: model.View, facts: Facts) -> Iterator[Finding]:
             name = volume.name
             what = f"volume {name} is sharded, and its growing files can get a wrong size"
             yield Finding(SHARD_WRITES_UNORDERED.name, what, About.VOLUME, name, volume=name)
-        if enabled(view, "tcp-timeouts"):
-            yield from _of_timeouts(view, volume)
+        yield from _of_timeouts(volume)
     for volume in view.volumes():
         yield from redundancy.stale_bricks(view, volume)
 
 
-def _of_timeouts(view: model.View, volume: model.Volume) -> Iterator[Finding]:
-    name, chosen = volume.name, tcp_timeouts.CLIENT_TIMEOUT in volume.options
-    if chosen or not tcp_timeouts.are_useful(name, volume.kind):
-        return
-    what = f"clients of volume {name} wait for about a minute when a server loses power"
-    found = Finding(FAILOVER_SLOW.name, what, About.VOLUME, name, volume=name)
-    if truth(view.global_options().get(MULTIPLEX, "off")):
-        # The bricks' own timers would move them to new processes, which interrupts open files.
-        command = tcp_timeouts.set_command(name, tcp_timeouts.OF_CLIENTS)
-        found = found._replace(do=FAILOVER_SLOW.do, run=command)
-    yield found
+def _of_timeouts(volume: model.Volume) -> Iterator[Finding]:
+    if what := tcp_timeouts.danger(volume):
+        found = Finding(TIMEOUTS_UNSAFE.name, what, About.VOLUME, volume.name, volume=volume.name)
+        yield found._replace(do=TIMEOUTS_UNSAFE.do, run=tcp_timeouts.reset_command(volume))
 
 
 def _unavailable(volume: model.Volume, facts: Facts) -> Finding:
