@@ -11,6 +11,7 @@ from gd2raft.core.plan import Request
 from gd2raft.core.volumes.volume_services import VolumeService
 from gd2raft.membership import Membership
 from gd2raft.process import ProcessManager
+from gd2raft.process.disk_calls import DiskCalls
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.v1.health import Health
@@ -28,6 +29,8 @@ class FeatureContext(Membership, Protocol):
     """The bricks and services that run on this peer."""
     mounts: MountPlace
     """Mounts volumes for the daemon's own use."""
+    disks: DiskCalls
+    """Runs the blocking calls that touch a brick, a device or a mount."""
     state_dir: Path
     """The state directory of this peer (`localstatedir`)."""
     glusterd_workdir: Path

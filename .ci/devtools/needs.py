@@ -22,6 +22,7 @@ FOR_SYSTEM_TIER = {
     "make": "make",  # builds the example in C of the peer RPC
     "mkfs.xfs": "xfsprogs",  # bricks in files on loop devices
     "mkfs.btrfs": "btrfs-progs",  # snapshots of bricks on btrfs
+    "bindfs": "bindfs",  # a disk that hangs while this process is stopped
     "chromium": "chromium",  # tests of the dashboard
     "chromedriver": "chromium-driver",
     "gencat": "libc6-dev",  # what gcc needs to build with; chaos builds its faulty disk

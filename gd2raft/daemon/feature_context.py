@@ -17,6 +17,7 @@ from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountPlace
 from gd2raft.rest.backend import Answered
 from gd2raft.rest.v1.health import Health
@@ -41,6 +42,7 @@ class DaemonFeatureContext:
     ) -> None:
         self.processes = processes
         self.mounts = mounts
+        self.disks = DISKS
         self.state_dir = state_dir
         self.glusterd_workdir = glusterd_workdir
         self.bind_address = bind_address

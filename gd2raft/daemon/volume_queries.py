@@ -27,6 +27,7 @@ from gd2raft.gluster.reconciler import Reconciler
 from gd2raft.healing.marking import REPLICA_ROOT
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.peers.peer_client import PeerClient
+from gd2raft.process.disk_calls import DiskHangs
 from gd2raft.queries import built_in
 from gd2raft.queries.kind import UNSUPPORTED
 from gd2raft.rest.backend import Answered, BrickFacts
@@ -178,6 +179,8 @@ class VolumeQueries:
         except QueryFailed as error:
             hint = {"hint": error.hint} if error.hint else {}
             return Answered(value=hint, error=str(error))
+        except DiskHangs as error:
+            return Answered(error=f"cannot read {error.filename}: {error.strerror}")
 
     async def _volume(self, name: str) -> model.Volume:
         """Return the volume once this peer is ready to use it. Raises QueryFailed."""

@@ -14,6 +14,7 @@ import time
 
 from gd2raft.devices.run_command import ProvisionFailed, Words, system_environment
 from gd2raft.mount_table import is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 HOLD_S = 10
 """The longest freeze. glusterfsd exits if its health check cannot write a file for 20 s."""
@@ -76,7 +77,7 @@ async def freeze(mount: str) -> Hold:
 
     If the freeze completes only after the timeout, the file system is thawed immediately.
     """
-    descriptor = await asyncio.to_thread(_opened, mount)
+    descriptor = await DISKS.run(mount, _opened, mount)
     try:
         await _flush(descriptor, mount)
         until = time.monotonic() + HOLD_S  # The process starts its own timer later than this.
@@ -154,7 +155,7 @@ async def _flush(descriptor: int, mount: str) -> None:
     """Flush pending writes to the disk before the freeze."""
     try:
         async with asyncio.timeout(FLUSH_S):
-            await asyncio.to_thread(os.fsync, descriptor)
+            await DISKS.run(mount, os.fsync, descriptor)
             process = await asyncio.create_subprocess_exec(
                 "sync", "-f", f"/proc/self/fd/{descriptor}", pass_fds=(descriptor,)
             )

@@ -31,6 +31,7 @@ from gd2raft.devices import command_lines, mounts
 from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, run
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 MARK = ".gd2-device.json"
 SIZE_MIN = 1 << 30
@@ -65,26 +66,28 @@ class Loop:
         self._forbidden = tuple(forbidden)
 
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]:
-        return await asyncio.to_thread(self._set_up, wanted)
+        return await DISKS.run(wanted.path, self._set_up, wanted)
 
     async def undo_set_up(self, wanted: SetUpDevice) -> None:
-        await asyncio.to_thread(self._undo_set_up, wanted)
+        await DISKS.run(wanted.path, self._undo_set_up, wanted)
 
     async def measure(self, wanted: MeasureDevice) -> int:
-        return await asyncio.to_thread(self._measure, wanted)
+        return await DISKS.run(wanted.path, self._measure, wanted)
 
     async def drop(self, gone: DropDevice) -> None:
-        await asyncio.to_thread(self._unmark, gone.path, gone.device)
+        await DISKS.run(gone.path, self._unmark, gone.path, gone.device)
 
     async def make(self, part: MakeStorage) -> None:
         if is_mounted(part.mount):
             return
-        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
+        await DISKS.run(
+            part.device_path, check_mark, part.device_path, Mark(part.device, self._peer_id)
+        )
         await self.unmake(part)
         draft = f"{command_lines.image(part)}.new"
-        await asyncio.to_thread(make_sparse, draft, part.size)
+        await DISKS.run(part.device_path, make_sparse, draft, part.size)
         await run(command_lines.mkfs(draft, arbiter=part.arbiter))
-        await asyncio.to_thread(settle, draft, command_lines.image(part))
+        await DISKS.run(part.device_path, settle, draft, command_lines.image(part))
         await self.mount(part)
 
     async def mount(self, part: MakeStorage) -> None:
@@ -105,8 +108,10 @@ class Loop:
 
     async def unmake(self, part: MakeStorage) -> None:
         await mounts.unmount(part.mount)
-        await asyncio.to_thread(check_mark, part.device_path, Mark(part.device, self._peer_id))
-        await asyncio.to_thread(remove, command_lines.image(part))
+        await DISKS.run(
+            part.device_path, check_mark, part.device_path, Mark(part.device, self._peer_id)
+        )
+        await DISKS.run(part.device_path, remove, command_lines.image(part))
 
     async def undo_make(self, part: MakeStorage) -> None:
         await self.unmake(part)

@@ -7,7 +7,6 @@ the disk itself.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import stat
@@ -19,6 +18,7 @@ from gd2raft.devices import command_lines, lvm_report, mounts
 from gd2raft.devices.lvm_report import Disk
 from gd2raft.devices.run_command import DeviceAway, NotInstalled, ProvisionFailed, run, run_all
 from gd2raft.mount_table import is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 SIZE_MIN = 512 << 20
 """LVM's metadata takes 128 MiB, and the smallest brick, an arbiter, needs a little over 320 MiB."""
@@ -34,7 +34,7 @@ class Lvm:
     async def set_up(self, wanted: SetUpDevice) -> dict[str, int]:
         check_disk(wanted.path)
         if not await lvm_report.disks([wanted.device]):
-            await asyncio.to_thread(check_size, wanted.path)
+            await DISKS.run(wanted.path, check_size, wanted.path)
             try:
                 await run_all(command_lines.lvm_set_up(wanted.device, wanted.path))
             except ProvisionFailed as error:

@@ -35,6 +35,7 @@ from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.sunrpc.brick_access import Lock
 from gd2raft.sunrpc.brick_locks import BrickLocks, Rejected
 
@@ -115,7 +116,7 @@ class BrickDrain:
     async def _lock(self, patience_s: float) -> State:
         """Lock the inodes in the index, until it has no others."""
         until = time.monotonic() + TURN_S
-        while self._runs() and (gfids := await asyncio.to_thread(self._unlocked)):
+        while self._runs() and (gfids := await DISKS.run(self._brick.path, self._unlocked)):
             if time.monotonic() > until:
                 return "busy"
             await self._request(gfid for gfid in gfids if gfid not in self._requests)
@@ -124,7 +125,7 @@ class BrickDrain:
                 return "stuck"
             answered = [gfid for gfid, request in self._requests.items() if request in done]
             granted = [gfid for gfid in answered if self._requests.pop(gfid).result()]
-            self._held |= await asyncio.to_thread(self._counters, granted)
+            self._held |= await DISKS.run(self._brick.path, self._counters, granted)
         return "settled"
 
     async def _request(self, gfids: Iterable[str]) -> None:
@@ -145,7 +146,7 @@ class BrickDrain:
 
     async def _pause(self) -> State:
         await self._pauses.pause(self._key, self._brick.path)
-        state = await asyncio.to_thread(self._state) if self._runs() else "settled"
+        state = await DISKS.run(self._brick.path, self._state) if self._runs() else "settled"
         self._pauses.left_s(self._key)  # The result is worthless unless the pause has lasted.
         return state
 

@@ -16,6 +16,7 @@ import msgspec
 from gd2raft.core import model
 from gd2raft.core.volumes import option_values
 from gd2raft.process import ProcessManager
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
 DISK_TIMEOUT_S = 2.0
@@ -27,16 +28,15 @@ async def brick_facts(
 ) -> dict[str, BrickFacts]:
     """Return the status of the volume's bricks on this peer, by brick id."""
     mine = [b for b in volume.bricks() if b.peer_id == peer_id]
+    found = await asyncio.gather(*(_facts(brick, processes) for brick in mine))
+    return {brick.id: facts for brick, facts in zip(mine, found, strict=True)}
+
+
+async def _facts(brick: model.Brick, processes: ProcessManager) -> BrickFacts:
     try:
-        disks = await asyncio.wait_for(
-            asyncio.to_thread(lambda: {b.id: disk_of(b.path) for b in mine}), DISK_TIMEOUT_S
-        )
-    except TimeoutError:  # Report the processes even if a disk is dead.
-        disks = {}
-    return {b.id: _facts(b, processes, disks.get(b.id, BrickFacts())) for b in mine}
-
-
-def _facts(brick: model.Brick, processes: ProcessManager, disk: BrickFacts) -> BrickFacts:
+        disk = await DISKS.run(brick.path, disk_of, brick.path, timeout_s=DISK_TIMEOUT_S)
+    except TimeoutError:  # Report the process even if its disk is dead.
+        disk = BrickFacts()
     status = processes.status(brick.path)
     return msgspec.structs.replace(
         disk,

@@ -8,24 +8,20 @@ directory of their day, so they are deleted together with that day's changelogs.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import time
 from pathlib import Path
 
+from gd2raft.process.disk_calls import DISKS, Budget
+
 DISK_S, CLOCK_TICK_S = 2.0, 0.01
+IN_TURN = Budget("links to changelogs", 1)
 
 
-class ChangelogLinks:
-    def __init__(self) -> None:
-        self._running: dict[str, asyncio.Task[None]] = {}
-
-    async def make(self, brick: str) -> None:
-        """Call this before the brick receives a volfile. A disk that hangs occupies one thread."""
-        if (task := self._running.get(brick)) is None:
-            task = self._running[brick] = asyncio.create_task(asyncio.to_thread(link_latest, brick))
-            task.add_done_callback(lambda _: self._running.pop(brick))
-        await asyncio.wait([task], timeout=DISK_S)
+async def make(brick: str) -> None:
+    """Call this before the brick receives a volfile."""
+    with contextlib.suppress(TimeoutError):
+        await DISKS.run(brick, link_latest, brick, timeout_s=DISK_S, budget=IN_TURN)
 
 
 def link_latest(brick: str) -> None:

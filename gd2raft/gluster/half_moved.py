@@ -33,6 +33,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
 from gd2raft.gluster.scan.attributes import LINK_TO
+from gd2raft.process.disk_calls import DISKS
 
 CLIENT_PID = -4
 """Root squashing does not apply to this client."""
@@ -66,7 +67,7 @@ class HalfMoved:
         volume, found = self._context.view().volume(job.volume), set[Flagged]()
         for brick in self._context.bricks(volume) if volume else ():
             directories = _flagged(brick.path)
-            while (files := await asyncio.to_thread(next, directories, None)) is not None:
+            while (files := await DISKS.run(brick.path, next, directories, None)) is not None:
                 found.update(files)
         self._searched[job.volume] = job.id
         return found

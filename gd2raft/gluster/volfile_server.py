@@ -28,9 +28,8 @@ from gd2raft.core.volumes import jobs, open_files
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.shared_storage import is_for_peers_only
-from gd2raft.gluster import caller_version, multiplexing
+from gd2raft.gluster import caller_version, changelog_links, multiplexing
 from gd2raft.gluster.brick_names import BrickNames
-from gd2raft.gluster.changelog_links import ChangelogLinks
 from gd2raft.gluster.former_connections import FormerConnections
 from gd2raft.gluster.mount_readiness import MountReadiness
 from gd2raft.gluster.rebalance import Rebalances
@@ -77,7 +76,6 @@ class VolfileServer:
         self._certificates = certificates
         self._wake = wake
         self._mount_readiness = MountReadiness(membership)
-        self._changelog_links = ChangelogLinks()
         self.names = BrickNames(membership)
         self.before_port: Callable[[str], Awaitable[None]] | None = None
         """Is awaited with a brick's path before a client learns its port."""
@@ -214,7 +212,7 @@ class VolfileServer:
                 ):
                     return None
                 if truth(volume.options.get("changelog.changelog", "off")):
-                    await self._changelog_links.make(brick.path)
+                    await changelog_links.make(brick.path)
                 return GetspecReply(spec, {}, f"brick/{volume.name}")
         return None
 

@@ -23,6 +23,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.healing import half_created, marking, missing_links, passes, stalled_files
 from gd2raft.observe.brick_disk import Disk
 from gd2raft.observe.local_watch import LocalWatch
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_STATISTICS, Nothing
 
 NAME = "self-heal"
@@ -104,7 +105,7 @@ class Healing:
         passed = work.launched_at > since and (dispersed or await self._is_idle(volume, number))
         pid = self._context.processes.status(brick.path).pid
         async with asyncio.timeout(DISK_S):
-            reading = await asyncio.to_thread(stalled_files.read, volume, brick, pid)
+            reading = await DISKS.run(brick.path, stalled_files.read, volume, brick, pid)
             survivors = reading.files.keys() & work.progress.reading.files.keys()
             work.progress = heal_progress.advance(
                 work.progress, reading, passed=passed, sequential=dispersed
@@ -112,7 +113,7 @@ class Healing:
             await marking.mark_unrecorded(self._context, volume, brick, survivors)
             await half_created.remove_from_accused(self._context, volume, brick, reading.files)
             gfids = work.progress.stalled
-            work.stalled = await asyncio.to_thread(stalled_files.names, brick.path, gfids)
+            work.stalled = await DISKS.run(brick.path, stalled_files.names, brick.path, gfids)
             # A failure must not leave a search whose marks have already been subtracted.
             earlier, work.links = work.links, missing_links.Search()
             work.links = await missing_links.unblock(self._context, volume, brick, earlier)

@@ -9,7 +9,6 @@ Only the accusing replicas know which names have changed, so they send them to t
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import itertools
 import os
@@ -26,6 +25,7 @@ from gd2raft.core.volumes.brick_layout import NAME_INDEX, is_internal
 from gd2raft.core.volumes.volume_paths import Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.process.disk_calls import DISKS
 
 PER_DIRECTORY_MAX, NAMES_MAX = 20, 200
 """Self-heal takes names off the record in order, so the one that blocks it moves to the front."""
@@ -50,7 +50,7 @@ async def remove_from_accused(
 ) -> None:
     """Have the replicas that `source` accuses in these directories remove such files."""
     found = itertools.islice(_deleted(source.path, gfids), NAMES_MAX)
-    if volume.kind == "replicate" and (names := await asyncio.to_thread(list, found)):
+    if volume.kind == "replicate" and (names := await DISKS.run(source.path, lambda: list(found))):
         clients = {each.client for each in names}
         peers = {b.peer_id for b in volume.bricks() if volume.pending_name(b) in clients}
         await REMOVE.send(context, volume, Deletions(names), peers=sorted(peers))
@@ -74,7 +74,7 @@ async def _remove(context: FeatureContext, volume: model.Volume, wanted: Deletio
     for brick in context.bricks(volume):
         own = [each for each in wanted.names if each.client == volume.pending_name(brick)]
         since = context.processes.status(brick.path).since
-        removed += await asyncio.to_thread(list, _remove_from(brick.path, own, since))
+        removed += await DISKS.run(brick.path, list, _remove_from(brick.path, own, since))
     return Deletions(removed)
 
 

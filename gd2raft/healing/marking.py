@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import Iterable
 
@@ -16,6 +15,7 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
+from gd2raft.process.disk_calls import DISKS
 
 CONNECTION_S = 8.0
 DIRTY = {marks.EC_DIRTY: (2, 2)}
@@ -57,7 +57,7 @@ class Marking(msgspec.Struct, frozen=True, kw_only=True):
 async def _mark_replica(marking: Marking) -> dict[str, str]:
     change = pending_marks.unmark if marking.remove else pending_marks.mark
     try:
-        await asyncio.to_thread(change, marking.brick, marking.clients)
+        await DISKS.run(marking.brick, change, marking.brick, marking.clients)
     except OSError as error:
         raise QueryFailed(
             f"cannot mark brick {marking.brick} for self-heal: {error.strerror}; check its disk"
@@ -83,7 +83,7 @@ async def mark_unrecorded(
     if volume.kind != "replicate" or not truth(volume.options.get(GRANULAR_HEAL, "off")):
         return
     members = heal_index.members_of(volume, brick) - {volume.pending_name(brick)}
-    if found := await asyncio.to_thread(heal_index.behind_in, brick.path, gfids, members):
+    if found := await DISKS.run(brick.path, heal_index.behind_in, brick.path, gfids, members):
         peers = sorted({each.peer_id for each in _set_of(volume, brick.id)})
         await UNRECORDED.send(context, volume, Lacking(brick.id, found), peers=peers)
 
@@ -100,7 +100,7 @@ async def _mark_sources(context: FeatureContext, volume: model.Volume, wanted: L
         own = {
             g: them for g, them in wanted.accused.items() if volume.pending_name(brick) not in them
         }
-        if not (found := await asyncio.to_thread(heal_index.unrecorded, brick.path, own)):
+        if not (found := await DISKS.run(brick.path, heal_index.unrecorded, brick.path, own)):
             continue
         with contextlib.suppress(OSError):
             async with brick_connection.connected(context, volume, brick, CONNECTION_S) as link:

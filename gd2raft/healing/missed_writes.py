@@ -28,6 +28,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.process.disk_calls import DISKS
 
 RECONNECT_S = 3.5
 """A client asks for the port of an offline brick every three seconds."""
@@ -109,8 +110,8 @@ async def record(
             await partners.send(ACCUSE, missed)
 
 
-async def _on_disk(read: Callable[..., T], *arguments: object) -> T:
-    return await asyncio.wait_for(asyncio.to_thread(read, *arguments), QUERY_S)
+async def _on_disk(read: Callable[..., T], brick: str, *arguments: object) -> T:
+    return await DISKS.run(brick, read, brick, *arguments, timeout_s=QUERY_S)
 
 
 def _merged(parts: list[Written]) -> Written:
@@ -175,7 +176,7 @@ def _written_on(brick: str, accused: str, gfids: Iterable[str]) -> Written:
 
 async def _written(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
     found = [
-        await asyncio.to_thread(_written_on, b.path, accused, interrupted_writes.listed(b.path))
+        await _on_disk(_written_on, b.path, accused, interrupted_writes.listed(b.path))
         for b, accused in _own_sources(context, volume, wanted)
     ]
     return _merged(found)
@@ -184,7 +185,7 @@ async def _written(context: FeatureContext, volume: model.Volume, wanted: Return
 async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returning) -> Written:
     """Mark only the copies that are themselves being written."""
     for brick, accused in _own_sources(context, volume, wanted):
-        written = await asyncio.to_thread(_written_on, brick.path, accused, wanted.gfids)
+        written = await _on_disk(_written_on, brick.path, accused, wanted.gfids)
         with contextlib.suppress(OSError):
             async with brick_connection.connected(context, volume, brick, QUERY_S) as link:
                 counters = {marks.against(accused): DATA_MISSED}

@@ -29,6 +29,7 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.process.disk_calls import DISKS
 
 EXAMINED_MAX, LINKS_MAX = 20_000, 2000
 """The limits of one look at the index. The next one continues where it has ended."""
@@ -63,14 +64,14 @@ async def unblock(
     if volume.kind != "replicate":
         return earlier
     gfids = {copy.gfid for copy in earlier.counts}
-    counts = await asyncio.to_thread(dict, _marked_links(source.path, gfids))
+    counts = await DISKS.run(source.path, dict, _marked_links(source.path, gfids))
     if copies := [copy for copy, count in counts.items() if earlier.counts.get(copy) == count]:
         clients = {copy.client for copy in copies}
         peers = {b.peer_id for b in volume.bricks() if volume.pending_name(b) in clients}
         replies = await MISSING.send(context, volume, Copies(copies), peers=sorted(peers))
         missing = {copy for reply in replies.values.values() for copy in reply.copies}
         await _subtract(context, volume, source, {c: counts[c] for c in copies if c in missing})
-    return await asyncio.to_thread(_search, source.path, earlier.position)
+    return await DISKS.run(source.path, _search, source.path, earlier.position)
 
 
 async def _subtract(
@@ -123,7 +124,7 @@ async def _missing(context: FeatureContext, volume: model.Volume, wanted: Copies
     found = []
     for brick in context.bricks(volume):
         own = [copy for copy in wanted.copies if copy.client == volume.pending_name(brick)]
-        found += await asyncio.to_thread(_missing_on, brick.path, own)
+        found += await DISKS.run(brick.path, _missing_on, brick.path, own)
     return Copies(found)
 
 

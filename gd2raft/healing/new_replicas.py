@@ -29,6 +29,7 @@ from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_listing, open_files
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 CLIENT_PID = -4
@@ -45,7 +46,7 @@ async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Br
     # Without self-heal, the other replicas and their marks could be replaced before a heal.
     if not heal_blockers.disabling_option(volume) and await _is_accused(context, volume, brick):
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(asyncio.to_thread(_stop_merging, path), DISK_S)
+            await DISKS.run(path, _stop_merging, path, timeout_s=DISK_S)
     try:
         async with asyncio.timeout(PREPARE_S):
             if files := (await open_files.survey(context, volume)).open.files.values():
@@ -88,13 +89,13 @@ async def _create(
     async with context.mounts.mounted(
         volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
     ) as root:
-        await asyncio.to_thread(_look_up, root, paths)
+        await DISKS.run(root, _look_up, root, paths)
 
 
 async def _is_unfilled(path: str) -> bool:
     """Return whether the root still has the mark that a command gives to an empty copy."""
     with contextlib.suppress(OSError, TimeoutError):
-        return DIRTY in await asyncio.wait_for(asyncio.to_thread(marks.read, path), DISK_S)
+        return DIRTY in await DISKS.run(path, marks.read, path, timeout_s=DISK_S)
     return False
 
 

@@ -2,7 +2,8 @@
 
 The kernel reports writes to a disk and changes to a heal index or a certificate, and a timer fires
 when a certificate nears its expiry. Everything is also polled, in case kernel notifications are
-unavailable. All reads run in a thread. The task sleeps while there are no bricks.
+unavailable. Each brick is checked by itself, so a hung disk hides nothing about the others.
+The task sleeps while there are no bricks.
 """
 
 from __future__ import annotations
@@ -22,9 +23,10 @@ from gd2raft.observe.brick_disk import (
     look_at,
     percent_if_full,
 )
-from gd2raft.process.file_watch import DirectoryWatch, WriteWatch
+from gd2raft.process.disk_calls import DISKS, Budget
+from gd2raft.process.file_watch import NextChange, WriteWatch
 from gd2raft.rpc.methods import Notice
-from gd2raft.tasks import cancel_tasks, start_supervised, wait_event
+from gd2raft.tasks import KeyedQueue, cancel_tasks, start_supervised
 
 POLL_S = 20.0
 PAUSE_S = 0.2
@@ -32,6 +34,10 @@ WRITTEN_S = 0.5
 """Minimum interval between checks of a disk or index that is being written."""
 SHARE_MAX = 0.05
 """Maximum share of a core that is used while disks or indices change constantly."""
+CALL_CPU_S = 0.0002
+"""An allowance for the CPU time that it takes to pass one call to a thread."""
+WATCH = Budget("disk watch", 2)
+CERTIFICATES, NOTICES = "certificates", "notices"
 SOON_S = 21 * 86400.0
 CertificateEnds = Callable[[Mapping[str, str]], float]
 """Returns the expiry (epoch seconds, or 0) of the certificate for a volume's options. Blocks."""
@@ -48,103 +54,132 @@ class DiskWatch:
         self.disks: dict[str, Disk] = {}
         self.ending: dict[str, str] = {}  # An expiry text by volume, or "" if it is not near.
         self.notices: Sequence[Notice] = ()
-        self._bricks: list[WatchedBrick] = []
+        self._bricks: dict[str, WatchedBrick] = {}
         self._certificate_ends = certificate_ends
         self._ask_notices = notices
         self._on_change = on_change
         self._wake = asyncio.Event()
         self._written = asyncio.Event()
+        self._looks = KeyedQueue("disk watch", self._look)
+        self._spaces = KeyedQueue("disk space watch", self._look_at_space)
+        self._rest_until = 0.0
 
     def watch(self, bricks: list[WatchedBrick]) -> None:
-        if bricks != self._bricks:
-            self._bricks = bricks
+        if (by_path := {brick.path: brick for brick in bricks}) != self._bricks:
+            self._bricks = by_path
             self._wake.set()
             self._written.set()
 
     async def run(self) -> None:
         if not self._bricks:
             await self._wake.wait()
-        files, poll_at = DirectoryWatch(self._wake.set), 0.0
+        self._files, self._writes = NextChange(self._file_changed), WriteWatch(self._written.set)
         space = start_supervised("disk space watch", self._watch_space)
+        machine = KeyedQueue("watch for this machine's problems", self._look_at_machine)
+        known: dict[str, WatchedBrick] = {}
         try:
             while True:
                 self._wake.clear()
-                before, bricks = self._summary(), self._bricks
-                due, cpu_s = await asyncio.to_thread(self._look, files, bricks)
-                if not bricks:
-                    self.notices, poll_at = (), 0.0
-                elif time.monotonic() >= poll_at - PAUSE_S:
-                    self.notices = await self._ask_notices()
-                    poll_at = time.monotonic() + POLL_S
-                if self._summary() != before:
-                    self._on_change()
-                now = time.monotonic()
-                await wait_event(self._wake, min(due, poll_at) - now if bricks else None)
-                await asyncio.sleep(now + max(PAUSE_S, cpu_s / SHARE_MAX) - time.monotonic())
+                self._follow(known)
+                if bool(known) != bool(self._bricks):
+                    machine.wake(NOTICES)
+                machine.wake(CERTIFICATES)
+                known = self._bricks
+                await self._wake.wait()
         finally:
-            files.close()
+            self._files.close()
+            self._writes.close()
             await cancel_tasks(space)
+            await asyncio.gather(self._looks.close(), self._spaces.close(), machine.close())
+
+    def _follow(self, known: Mapping[str, WatchedBrick]) -> None:
+        for path in (known.keys() | self.disks.keys()) - self._bricks.keys():
+            self._looks.drop(path)
+            self._spaces.drop(path)
+            self.disks.pop(path, None)
+        for path, brick in self._bricks.items():
+            if brick != known.get(path):
+                self._looks.wake(path)
+
+    def _file_changed(self, key: str | None) -> None:
+        if key in (None, CERTIFICATES):
+            self._wake.set()
+        for path in self._bricks if key is None else self._bricks.keys() & {key}:
+            self._looks.wake(path)
+
+    async def _look(self, path: str) -> float | None:
+        await asyncio.sleep(self._rest_until - time.monotonic())
+        if (brick := self._bricks.get(path)) is None:
+            return None
+        before, began = self.disks.get(path), time.monotonic()
+        disk, cpu_s = await DISKS.run(path, self._read, brick, before or Disk(), budget=WATCH)
+        self._rest_until = max(self._rest_until, time.monotonic()) + cpu_s / SHARE_MAX
+        self.disks[path] = disk
+        if before is None or disk._replace(due={}) != before._replace(due={}):
+            self._on_change()
+        await asyncio.sleep(PAUSE_S)
+        return _next_look(brick, disk, began) - time.monotonic()
+
+    def _read(self, brick: WatchedBrick, before: Disk) -> tuple[Disk, float]:
+        """Return the state of a brick's disk, and the CPU time used. This blocks."""
+        began = time.thread_time()
+        for directory in filter(None, (f"{brick.path}/{INDEX}", brick.hidden)):
+            self._files.watch(directory, brick.path)
+        return look_at(brick, before, time.monotonic()), time.thread_time() - began
 
     async def _watch_space(self) -> None:
         """Run statvfs after writes, and trigger a full check only if a disk crosses the mark."""
-        writes, cpu_s = WriteWatch(self._written.set), 0.0
-        try:
-            while True:
-                await self._written.wait()
-                await asyncio.sleep(max(WRITTEN_S, cpu_s / SHARE_MAX))
-                self._written.clear()
-                crossed, cpu_s = await asyncio.to_thread(self._look_at_space, writes)
-                if crossed:
-                    self._wake.set()
-        finally:
-            writes.close()
+        while True:
+            await self._written.wait()
+            await asyncio.sleep(max(WRITTEN_S, len(self._bricks) * CALL_CPU_S / SHARE_MAX))
+            self._written.clear()
+            for path in self._bricks:
+                self._spaces.wake(path)
 
-    def _look_at_space(self, writes: WriteWatch) -> tuple[bool, float]:
-        """Return whether a disk has crossed the mark, and the CPU time used. This blocks."""
-        crossed, began = False, time.thread_time()
-        for brick in self._bricks:
+    async def _look_at_space(self, path: str) -> None:
+        before = self.disks.get(path, Disk())
+
+        def percent() -> int:
             # Ignore the health check file, which even an idle brick writes.
-            writes.watch_once(brick.path, ignored=f"{brick.path}/.glusterfs")
-            before = self.disks.get(brick.path, Disk())
-            with contextlib.suppress(OSError):
-                crossed |= _level(percent_if_full(brick.path, before)[0]) != _level(before.percent)
-        return crossed, time.thread_time() - began
+            self._writes.watch_once(path, ignored=f"{path}/.glusterfs")
+            return percent_if_full(path, before)[0]
 
-    def _summary(self) -> object:
-        disks = {path: d._replace(due={}) for path, d in self.disks.items()}
-        return disks, self.ending, self.notices
+        with contextlib.suppress(OSError):
+            if _level(await DISKS.run(path, percent, budget=WATCH)) != _level(before.percent):
+                self._looks.wake(path)
 
-    def _look(self, files: DirectoryWatch, bricks: Sequence[WatchedBrick]) -> tuple[float, float]:
-        """Check all bricks. Return when to check again, and the CPU time used. This blocks."""
-        disks, due, now, began = {}, math.inf, time.monotonic(), time.thread_time()
-        for brick in bricks:
-            before = self.disks.get(brick.path, Disk())
-            files.watch_once(f"{brick.path}/{INDEX}")
-            if brick.hidden:
-                files.watch_once(brick.hidden)
-            disk = disks[brick.path] = look_at(brick, before, now)
-            if disk.due and not disk.heals:  # A file's markers can change while the index does not.
-                due = min(due, now + WRITTEN_S, *disk.due.values())
-            elif disk.searches or disk.interrupted or (disk.due and brick.lists_writes):
-                due = min(due, now + WRITTEN_S)
-        self.disks = disks
-        cpu_s = time.thread_time() - began  # Excludes the slow import for the first certificate.
-        return min(due, self._look_at_certificates(files, bricks)), cpu_s
+    async def _look_at_machine(self, key: str) -> float | None:
+        before, next_s = (self.ending, self.notices), math.inf
+        if key == CERTIFICATES:
+            bricks = list(self._bricks.values())
+            self.ending, next_s = await DISKS.run(key, self._read_certificates, bricks)
+        else:
+            self.notices = await self._ask_notices() if self._bricks else ()
+        if (self.ending, self.notices) != before:
+            self._on_change()
+        await asyncio.sleep(PAUSE_S)
+        return min(next_s, POLL_S) if self._bricks else None
 
-    def _look_at_certificates(self, files: DirectoryWatch, bricks: Sequence[WatchedBrick]) -> float:
-        """Check the certificates. Return the monotonic time at which the next one nears expiry."""
+    def _read_certificates(self, bricks: Sequence[WatchedBrick]) -> tuple[dict[str, str], float]:
+        """Return the expiry texts, and the seconds until the next certificate nears its expiry."""
         ending, next_s = {}, math.inf
         for name, options in {brick.volume: brick.options for brick in bricks}.items():
             if path := options.get("ssl.own-cert"):
-                files.watch_once(path)
+                self._files.watch(path, CERTIFICATES)
             if not (ends := self._certificate_ends(options)):
                 continue
             if (left_s := ends - SOON_S - time.time()) > 0:
                 ending[name], next_s = "", min(next_s, left_s)
             else:
                 ending[name] = f"it expires on {time.strftime('%Y-%m-%d', time.gmtime(ends))}"
-        self.ending = ending
-        return time.monotonic() + next_s
+        return ending, next_s
+
+
+def _next_look(brick: WatchedBrick, disk: Disk, now: float) -> float:
+    if disk.due and not disk.heals:  # A file's markers can change while the index does not.
+        return min(now + WRITTEN_S, *disk.due.values())
+    is_busy = disk.searches or disk.interrupted or (disk.due and brick.lists_writes)
+    return now + (WRITTEN_S if is_busy else POLL_S)
 
 
 def _level(percent: int) -> tuple[bool, bool, bool]:

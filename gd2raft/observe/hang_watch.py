@@ -16,7 +16,7 @@ from typing import NamedTuple
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.process import procfs
-from gd2raft.process.disk_calls import DiskCalls
+from gd2raft.process.disk_calls import BRIEF, DISKS, DiskHangs
 from gd2raft.tasks import wait_event
 
 LOOK_S = 5.0
@@ -25,7 +25,7 @@ LOOKS = 5
 
 Looks are counted instead of seconds, so that a pause of the whole machine is not taken for a hang.
 """
-PROBE_S = 0.02
+PROBE_S = 0.1
 """Waiting briefly for each probe lets one thread serve all working disks."""
 SUSPENDED, DISK = "its process is suspended", "its disk does not respond"
 
@@ -61,7 +61,6 @@ class HangWatch:
         self.stalls: dict[str, Stall] = {}
         self._context, self._on_change = context, on_change
         self._paths: list[str] = []
-        self._probes: dict[str, asyncio.Future[None]] = {}
         self._wake = asyncio.Event()
 
     def watch(self, bricks: list[model.Brick]) -> None:
@@ -80,7 +79,6 @@ class HangWatch:
             await asyncio.gather(self._look(), asyncio.sleep(LOOK_S))
 
     async def _look(self) -> None:
-        self._probes = {path: probe for path, probe in self._probes.items() if not probe.done()}
         for path in self._paths:
             obstacle = await self._obstacle(path)
             if (before := self.stalls.get(path)) is not None:
@@ -89,15 +87,14 @@ class HangWatch:
                     self._on_change()
 
     async def _obstacle(self, path: str) -> object:
-        calls = self._context.instance(DiskCalls)
         if not (status := self._context.processes.status(path)).online:
             return None
         if procfs.is_suspended(status.pid):
             return SUSPENDED
-        if calls.oldest(path) is None and path not in self._probes:
-            self._probes[path] = calls.run(path, lambda: _probe(path))
-            await asyncio.wait([self._probes[path]], timeout=PROBE_S)
-        return calls.oldest(path)
+        if DISKS.oldest(path) is None:
+            with contextlib.suppress(DiskHangs):
+                await DISKS.run(path, _probe, path, timeout_s=PROBE_S, budget=BRIEF)
+        return DISKS.oldest(path)
 
 
 def _probe(path: str) -> None:

@@ -10,9 +10,12 @@ import time
 from collections.abc import Callable, Mapping
 
 from gd2raft.observe import link_sample
+from gd2raft.process.disk_calls import DISKS, Budget
 from gd2raft.tasks import loop_time, wait_event
 
-AGAIN_S = 1.0
+AGAIN_S, DISK_S = 1.0, 10.0
+ONE = Budget("samples of links", 1)
+"""A hung disk delays the other bricks' samples only once."""
 SHARE_MAX, PAUSE_MAX_S = 0.05, 0.5
 """Sampling takes this share of a core, so that it does not delay a boot with many bricks."""
 UNSURE_MAX = 3
@@ -52,7 +55,11 @@ class LinkWatch:
         left = self._due.pop(path)
         if not self._pids.get(path):  # An administrator may be copying a brick that does not run.
             return
-        sample, cpu_s = await asyncio.to_thread(_timed_sample, path)
+        try:
+            sample, cpu_s = await DISKS.run(path, _timed_sample, path, timeout_s=DISK_S, budget=ONE)
+        except TimeoutError:
+            self._due.setdefault(path, left)
+            return
         self._next_at = loop_time() + min(PAUSE_MAX_S, cpu_s / SHARE_MAX)
         if sample.example or (sample.unsure and left > 1):
             self._due.setdefault(path, UNSURE_MAX if sample.example else left - 1)

@@ -22,6 +22,7 @@ from gd2raft.core.monitoring.conditions import lost_bricks
 from gd2raft.core.volumes import suspect_copies
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.kind import QueryKind
 from gd2raft.tasks import wait_event
 
@@ -67,7 +68,9 @@ async def answer(context: FeatureContext, volume: model.Volume, wanted: Wanted) 
     names = {volume.pending_name(brick): brick.id for brick in bricks}
     return FileMarks(
         {
-            brick.id: await asyncio.to_thread(_read, brick.path, wanted.gfids, names)
+            brick.id: await DISKS.run(
+                brick.path, _read, brick.path, wanted.gfids, names, timeout_s=ASK_S
+            )
             for brick in bricks
             if brick.peer_id == context.peer_id
         }

@@ -20,6 +20,7 @@ _MASK = _CREATE | _DELETE | _MOVED | _GONE | _ONLY_DIRECTORIES
 _ATTRIBUTES, _WRITTEN, _ONCE = 0x4, 0x8, 0x80000000
 _ONCE_MASK = _CREATE | _DELETE | _MOVED | _GONE | _ATTRIBUTES | _WRITTEN | _ONCE
 _MOVED_HERE, _NO_LINKS, _IS_DIRECTORY = 0x80, 0x02000000, 0x40000000
+_REMOVED = 0x8000
 _CLOSED = 0x8 | 0x10
 _EVENT = struct.Struct("iIII")
 _MAX_WATCHES = Path("/proc/sys/fs/inotify/max_user_watches")
@@ -80,9 +81,33 @@ class DirectoryWatch(_Watch):
         ]
         return not refused
 
-    def watch_once(self, path: str) -> None:
-        """Watch for only the next change, so that a busy path costs one wakeup. Thread-safe."""
-        _libc.inotify_add_watch(self._fd, os.fsencode(path), ctypes.c_uint32(_ONCE_MASK))
+
+class NextChange(_Watch):
+    """Reports only the next change of each watched path, so that a busy path costs one wakeup.
+
+    `on_change` receives the key that was given with the path, or None if any path may have changed.
+    """
+
+    def __init__(self, on_change: Callable[[str | None], None]) -> None:
+        super().__init__(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), lambda: on_change(None))
+        self._on_key = on_change
+        self._keys: dict[int, str] = {}
+
+    def watch(self, path: str, key: str) -> None:
+        """This is thread-safe, and blocks if the disk hangs."""
+        mask = ctypes.c_uint32(_ONCE_MASK)
+        if (watch := _libc.inotify_add_watch(self._fd, os.fsencode(path), mask)) >= 0:
+            self._keys[watch] = key
+
+    def _readable(self) -> None:
+        with contextlib.suppress(BlockingIOError):
+            events, at = os.read(self._fd, _READ_BYTES), 0
+            while at < len(events):
+                watch, mask, _, length = _EVENT.unpack_from(events, at)
+                at += _EVENT.size + length
+                # The event can arrive before `watch` has stored its key.
+                if (key := self._keys.pop(watch, None)) is not None or mask != _REMOVED:
+                    self._on_key(key)
 
 
 class CloseWatch(_Watch):

@@ -17,6 +17,7 @@ from gd2raft.core.model import Volume
 from gd2raft.mount_table import is_mounted
 from gd2raft.process import log_errors
 from gd2raft.process.command_line import NO_LOG
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.shared_mount import SharedMount
 
 DIRECTORY = "mounts"
@@ -180,7 +181,7 @@ async def _until_mounted(
                     raise MountFailed(f"cannot mount volume {volume}: {why}", hint)
                 if is_mounted(directory):
                     try:
-                        await asyncio.to_thread(os.stat, directory)
+                        await DISKS.run(directory, os.stat, directory)
                         return
                     except OSError as error:
                         last = error.strerror or str(error)

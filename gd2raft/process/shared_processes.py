@@ -18,6 +18,7 @@ from weakref import WeakValueDictionary
 
 from gd2raft.process import log_errors, members
 from gd2raft.process.command_line import Launch, as_shared
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.members import Notes
 from gd2raft.process.pidfd import pidfd_send_signal
 from gd2raft.process.resources import Resources
@@ -55,8 +56,8 @@ class SharedProcesses:
         A new process prefers `port`. Raises Refusal or OSError.
         """
         assert launch.sharing is not None and self.attacher is not None
-        async with asyncio.timeout(self._resources.timing.spawn_s):
-            held = await self._resources.in_thread(lambda: _prepare(launch))
+        spawn_s = self._resources.timing.spawn_s
+        held = await DISKS.run(launch.key, _prepare, launch, timeout_s=spawn_s)
         self.attacher.forget(members.note_of(launch, held, "").volfile_id)
         # Members that start together must not each start a process.
         async with self._placing.setdefault(launch.sharing.kind(), asyncio.Lock()):

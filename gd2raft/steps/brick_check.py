@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import uuid
@@ -12,6 +11,7 @@ from gd2raft.commands.step_kinds import CHECK_BRICK, CheckBrick
 from gd2raft.core.volumes import options
 from gd2raft.gluster import tls_files, user_xlators
 from gd2raft.process import disk_errors
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_paths
 from gd2raft.steps.brick_prepare import INDICES
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
@@ -58,7 +58,7 @@ async def do(context: StepContext, arguments: CheckBrick) -> Facts:
             await in_thread(_check_xlators, volume.name, xlators)
         return {}
     with contextlib.suppress(TimeoutError):  # A hung disk must not keep the other bricks down.
-        await asyncio.wait_for(asyncio.to_thread(_check_mark, arguments), FORCED_S)
+        await DISKS.run(arguments.path, _check_mark, arguments, timeout_s=FORCED_S)
     return {}
 
 

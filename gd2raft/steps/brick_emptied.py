@@ -8,7 +8,6 @@ is lost with such debris, so it must not block the commit forever.
 
 from __future__ import annotations
 
-import asyncio
 import filecmp
 import os
 import stat
@@ -19,6 +18,7 @@ from pathlib import Path
 from gd2raft.commands.step_kinds import BRICK_EMPTIED, BrickEmptied
 from gd2raft.core import model
 from gd2raft.core.volumes import jobs
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 from gd2raft.steps.threads import in_thread
@@ -38,7 +38,7 @@ async def do(context: StepContext, arguments: BrickEmptied) -> Facts:
     cancelled = threading.Event()
     try:
         with explained(arguments.path):
-            found, half_moved = await asyncio.to_thread(search, arguments.path, cancelled)
+            found, half_moved = await DISKS.run(arguments.path, search, arguments.path, cancelled)
     finally:
         cancelled.set()
     if found is None and half_moved:

@@ -19,6 +19,7 @@ from gd2raft.commands.step_kinds import (
     StopJob,
 )
 from gd2raft.core import model
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps.brick_paths import explained
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed, nothing_to_undo
 
@@ -69,7 +70,7 @@ async def _unhealed(context: StepContext, arguments: BrickOnline) -> int:
     brick = next(
         b for b in volume.bricks() if (b.peer_id, b.path) == (context.peer_id, arguments.path)
     )
-    while waiting := await asyncio.to_thread(_listed, volume, brick):
+    while waiting := await DISKS.run(brick.path, _listed, volume, brick):
         if volume.kind == "disperse":  # Its index also lists files in use.
             return await context.pending_heals(volume)
         if asyncio.get_running_loop().time() > deadline:

@@ -24,6 +24,7 @@ from gd2raft.brick import pending_marks
 from gd2raft.commands.step_kinds import MARK_PENDING_HEAL, MarkPendingHeal
 from gd2raft.core.pool import feature_levels
 from gd2raft.healing import marking
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.steps import brick_contents
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 from gd2raft.steps.threads import in_thread
@@ -62,7 +63,7 @@ async def _others_serve(root: Path, arguments: MarkPendingHeal) -> None:
     try:
         async with asyncio.timeout(CONNECT_S):
             while True:
-                found = await asyncio.to_thread(_connected, root, arguments)
+                found = await DISKS.run(root, _connected, root, arguments)
                 if found >= arguments.others_min:
                     return
                 await asyncio.sleep(POLL_S)

@@ -25,6 +25,7 @@ from gd2raft.commands.step_kinds import (
     MarkReplica,
 )
 from gd2raft.core.volumes.option_values import truth
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import HEAL_MARKS, MarksWanted
 from gd2raft.steps.brick_paths import explained, volume_id_of
 from gd2raft.steps.step import DiskAway, Facts, StepCode, StepContext, StepFailed
@@ -78,7 +79,7 @@ async def fill(context: StepContext, arguments: MarkReplica) -> Facts:
     problem = "the self-heal daemon has not started to heal them"
     deadline = asyncio.get_running_loop().time() + FILL_REPLICA.timeout_s - 10
     while asyncio.get_running_loop().time() < deadline:
-        if await asyncio.to_thread(_begun, arguments):
+        if await DISKS.run(arguments.path, _begun, arguments):
             return {}
         await in_thread(pending_marks.index_root, arguments.path)
         try:

@@ -72,6 +72,8 @@ def test_a_step_leaves_no_thread_behind_that_may_still_write_while_its_undo_runs
         ):
             if ast.unparse(call.func) == "asyncio.to_thread":
                 left.add((path.name, ast.unparse(call.args[0])))
+            elif ast.unparse(call.func).lower().endswith("disks.run"):
+                left.add((path.name, ast.unparse(call.args[1])))
     assert left == ONLY_LOOK, "others use gd2raft.steps.threads.in_thread"
 
 

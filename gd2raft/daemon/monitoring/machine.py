@@ -20,6 +20,7 @@ from gd2raft.gluster import machine_notices as machine
 from gd2raft.gluster.server_quorum import ServerQuorum
 from gd2raft.peers.membership.pool_membership import PoolMembership
 from gd2raft.process import ProcessManager
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rpc import methods
 from gd2raft.rpc.fields import cut
 
@@ -101,8 +102,14 @@ class Machine:
     async def _look(self) -> list[machine.MachineNotice]:
         view = self._pool.view()
         peer = view.peer(self._pool.peer_id)
-        looking = asyncio.to_thread(
-            machine.look, view, peer, self._directories, self._serving(), self._hooksdir
+        looking = DISKS.run(
+            self._state_dir,
+            machine.look,
+            view,
+            peer,
+            self._directories,
+            self._serving(),
+            self._hooksdir,
         )
         try:
             found, crash = await asyncio.gather(looking, self._crash())
@@ -115,7 +122,7 @@ class Machine:
         """Report a crash from the daemon's first answer until the pool's state has it."""
         if not self._may_have_crashed:
             return []
-        note, crashed = await asyncio.to_thread(crash_note.read, self._state_dir)
+        note, crashed = await DISKS.run(self._state_dir, crash_note.read, self._state_dir)
         self._may_have_crashed = crashed or bool(note.due)
         view, me = self._pool.view(), self._pool.peer_id
         if not crash_note.unchecked(view, me, note, crashed):
@@ -127,8 +134,12 @@ class Machine:
         """Check cert-file and key-file. If that is slow, the previous result remains."""
         if not self._cert_file:
             return
-        checking = asyncio.to_thread(
-            own_certificate.problem, self._cert_file, self._key_file, datetime.now(UTC)
+        checking = DISKS.run(
+            self._cert_file,
+            own_certificate.problem,
+            self._cert_file,
+            self._key_file,
+            datetime.now(UTC),
         )
         with contextlib.suppress(TimeoutError):
             self._certificate_problem = await asyncio.wait_for(checking, LOOK_S)

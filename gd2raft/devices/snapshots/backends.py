@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 from collections.abc import Mapping
 
@@ -19,6 +18,7 @@ from gd2raft.devices.snapshots.btrfs import STORE, Btrfs
 from gd2raft.devices.snapshots.loop import Images
 from gd2raft.devices.snapshots.thin import Thin
 from gd2raft.mount_table import Mount
+from gd2raft.process.disk_calls import DISKS
 
 BTRFS, IMAGES, THIN = Btrfs(), Images(), Thin()
 BACKENDS: Mapping[str, Backend] = {"btrfs": BTRFS, "loop": IMAGES, "lvm": THIN}
@@ -54,7 +54,7 @@ async def remove(location: Location) -> None:
 async def detect(path: str) -> Site:
     """Find out where the brick directory is stored. Raises Unsuitable or ProvisionFailed."""
     try:
-        real = await asyncio.to_thread(os.path.realpath, path, strict=True)
+        real = await DISKS.run(path, lambda: os.path.realpath(path, strict=True))
     except OSError as error:
         raise Unsuitable(
             f"its directory cannot be read: {error.strerror}",
@@ -73,13 +73,13 @@ async def detect(path: str) -> Site:
     whole = next((each.point for each in mounts if not each.root), None)
     if whole is None and not mounts:  # A subvolume that is reached through its parent.
         whole = real.removesuffix(location.subdir)
-    alone = whole is not None and await asyncio.to_thread(_holds_only, whole, location.subdir)
+    alone = whole is not None and await DISKS.run(path, _holds_only, whole, location.subdir)
     return Site(location, mounts, alone)
 
 
 async def check_in_one_piece(path: str, location: Location | None) -> None:
     """Raise Unsuitable if the brick contains a subvolume or a mount, which no copy would include."""
-    real = await asyncio.to_thread(os.path.realpath, path)
+    real = await DISKS.run(path, os.path.realpath, path)
     found = [
         f"a mount at {m.point}" for m in mount_table.mounts() if m.point.startswith(f"{real}/")
     ]

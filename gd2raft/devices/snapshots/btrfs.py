@@ -7,7 +7,6 @@ which subvolume the administrator has mounted, and a crash leaves no mount behin
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import ctypes
 import fcntl
@@ -25,6 +24,7 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, TimedOut, W
 from gd2raft.devices.snapshots import btrfs_children
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.mount_table import Mount
+from gd2raft.process.disk_calls import DISKS
 
 T = TypeVar("T")
 
@@ -45,7 +45,7 @@ class Btrfs:
 
     async def locate(self, mount: Mount, inside: str) -> Location:
         """Find the subvolume that holds `inside`, which is a path from the top level."""
-        disk = await asyncio.to_thread(uuid_of, mount.point)
+        disk = await DISKS.run(mount.point, uuid_of, mount.point)
         whole = Location(backend="btrfs", disk=disk, name="", fstype="btrfs")
         name = await _at_top(whole, lambda top: _subvolume_of(top, inside))
         if not inside or (mount.point == "/" and name == mount.root.strip("/")):
@@ -129,7 +129,7 @@ async def _at_top(location: Location, work: Callable[[Path], T]) -> T:
             return work(Path(f"/proc/self/fd/{descriptor}"))
 
     try:
-        return await asyncio.to_thread(mounted)
+        return await DISKS.run(device, mounted)
     except OSError as error:
         raise ProvisionFailed(
             f"subvolume /{location.name} of the btrfs file system on {device} cannot be used: "

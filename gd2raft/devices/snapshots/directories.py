@@ -15,6 +15,7 @@ from gd2raft.devices.run_command import ProvisionFailed, run
 from gd2raft.devices.snapshots import inode_attributes
 from gd2raft.devices.snapshots.inode_attributes import Attributes, opened
 from gd2raft.devices.snapshots.loop import FICLONE
+from gd2raft.process.disk_calls import DISKS
 
 T = TypeVar("T")
 
@@ -114,8 +115,8 @@ async def _over_tree(
     root: str, work: Callable[[Iterator[os.DirEntry[str]]], T], timeout_s: float
 ) -> T:
     """Run `work` on the entries of a tree in a thread, which ends before this function does."""
-    stop, loop = threading.Event(), asyncio.get_running_loop()
-    thread = loop.run_in_executor(None, work, _entries(root, stop))
+    stop = threading.Event()
+    thread = asyncio.ensure_future(DISKS.run(root, work, _entries(root, stop)))
     try:
         await asyncio.wait([thread], timeout=timeout_s)
     finally:

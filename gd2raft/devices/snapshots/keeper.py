@@ -20,6 +20,7 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed
 from gd2raft.devices.snapshots import backends, mounting
 from gd2raft.devices.snapshots.watch import CopyWatch
 from gd2raft.membership import Membership
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.tasks import cancel_tasks, start_supervised
 
 GATHER_S = 3.0
@@ -178,4 +179,4 @@ class Keeper:
         if copy.space:
             return devices.find(view, copy.space.split("/")[1]) is None
         is_brick = copy.source in view.brick_claims(copy.peer_id)
-        return not is_brick or await asyncio.to_thread(os.path.isdir, copy.source)
+        return not is_brick or await DISKS.run(copy.source, os.path.isdir, copy.source)

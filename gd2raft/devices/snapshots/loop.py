@@ -22,6 +22,7 @@ from gd2raft.devices.run_command import DeviceAway, ProvisionFailed, Words, run
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, Usage, check_room, room_in
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount
+from gd2raft.process.disk_calls import DISKS
 
 FICLONE = 0x40049409
 SUFFIX = ".copy"
@@ -32,7 +33,7 @@ class Images:
 
     async def locate(self, mount: Mount, inside: str) -> Location | None:
         """Return the mounted image if it belongs to a loop device of gd2raft."""
-        return await asyncio.to_thread(_located, mount, inside)
+        return await DISKS.run(mount.point, _located, mount, inside)
 
     def beside(self, source: Location, name: str) -> Location:
         return replace(source, name=f"{os.path.dirname(source.name)}/{name}{SUFFIX}")
@@ -43,7 +44,7 @@ class Images:
 
     async def check(self, source: Location) -> None:
         directory = await _directory(source)
-        if not await asyncio.to_thread(_has_reflinks, directory):
+        if not await DISKS.run(directory, _has_reflinks, directory):
             raise Unsuitable(
                 f"the file system of its loop device {directory} has no reflinks",
                 hint="use a device whose directory is on XFS or btrfs",
@@ -53,16 +54,16 @@ class Images:
     async def room_below(self, location: Location) -> Room:
         directory = await _directory(location)
         what = f"the file system of its loop device {directory}"
-        return await asyncio.to_thread(room_in, what, directory)
+        return await DISKS.run(directory, room_in, what, directory)
 
     async def duplicate(
         self, source: Location, target: Location, mount: str, *, live: bool = False
     ) -> None:
         draft = f"{target.name}.new"
-        if await asyncio.to_thread(_has_reflinks, await _directory(source)):
+        if await DISKS.run(source.name, _has_reflinks, await _directory(source)):
             if mount:
                 await run(command_lines.flush(mount))
-            await asyncio.to_thread(_reflink, source.name, draft)
+            await DISKS.run(source.name, _reflink, source.name, draft)
             return
         hold = await freeze(mount)
         try:
@@ -74,19 +75,19 @@ class Images:
             await hold.release()
 
     async def settle(self, target: Location) -> None:
-        await asyncio.to_thread(loop_device.settle, f"{target.name}.new", target.name)
+        await DISKS.run(target.name, loop_device.settle, f"{target.name}.new", target.name)
 
     async def exists(self, location: Location) -> bool:
         await _directory(location)
-        return await asyncio.to_thread(os.path.exists, location.name)
+        return await DISKS.run(location.name, os.path.exists, location.name)
 
     async def rename(self, location: Location, target: Location) -> None:
-        await asyncio.to_thread(loop_device.settle, location.name, target.name)
+        await DISKS.run(target.name, loop_device.settle, location.name, target.name)
 
     async def remove(self, location: Location) -> None:
         directory = await _directory(location)
-        await asyncio.to_thread(loop_device.remove, location.name)
-        await asyncio.to_thread(sync_directory, Path(directory))
+        await DISKS.run(location.name, loop_device.remove, location.name)
+        await DISKS.run(directory, sync_directory, Path(directory))
 
     async def attach(self, location: Location) -> Words:
         await _directory(location)
@@ -99,7 +100,7 @@ class Images:
     async def usage(self, location: Location) -> Usage:
         directory = await _directory(location)
         try:
-            found = await asyncio.to_thread(os.stat, location.name)
+            found = await DISKS.run(location.name, os.stat, location.name)
         except OSError as error:
             raise ProvisionFailed(
                 f"the brick's image file {location.name} cannot be read: {error.strerror}",
@@ -109,7 +110,8 @@ class Images:
         return Usage(location.name, directory, found.st_size, min(100.0, percent))
 
     async def copies(self, near: Location) -> list[Location]:
-        names = await asyncio.to_thread(os.listdir, directory := await _directory(near))
+        directory = await _directory(near)
+        names = await DISKS.run(directory, os.listdir, directory)
         return [replace(near, name=f"{directory}/{name}") for name in names if SUFFIX in name]
 
 
@@ -126,7 +128,7 @@ def _located(mount: Mount, inside: str) -> Location | None:
 async def _directory(location: Location) -> str:
     """Return the device's directory. Raise DeviceAway unless its own disk is mounted there."""
     directory = os.path.dirname(location.name)
-    mark = await asyncio.to_thread(loop_device.read_mark, directory)
+    mark = await DISKS.run(directory, loop_device.read_mark, directory)
     if mark is None or mark.device != location.disk:
         raise DeviceAway(
             f"directory {directory} does not belong to device {location.disk}",

@@ -10,7 +10,6 @@ crash, it therefore shows that a logical volume may still be active.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import uuid
@@ -22,6 +21,7 @@ from gd2raft.devices import mounts
 from gd2raft.devices.run_command import DeviceAway
 from gd2raft.devices.snapshots import backends
 from gd2raft.mount_table import is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 HIDDEN = ".gd2-root"
 VOLUME_ID = "trusted.glusterfs.volume-id"
@@ -35,7 +35,7 @@ async def mount(copy: DiskCopy, location: Location) -> None:
         await mounts.mount((*await backends.of(location).attach(location), root), root)
     if copy.mark:
         brick = f"{root}/{location.subdir}"
-        await asyncio.to_thread(os.setxattr, brick, VOLUME_ID, uuid.UUID(copy.mark).bytes)
+        await DISKS.run(brick, os.setxattr, brick, VOLUME_ID, uuid.UUID(copy.mark).bytes)
     if not (direct or is_mounted(copy.path)):
         await mounts.mount(("mount", "--bind", f"{root}/{location.subdir}", copy.path), copy.path)
 

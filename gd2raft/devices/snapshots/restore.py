@@ -27,6 +27,7 @@ from gd2raft.devices.snapshots import backends, directories, mounting, room
 from gd2raft.devices.snapshots.backend import Unsuitable, room_in
 from gd2raft.durable_files import sync_directory
 from gd2raft.mount_table import Mount, is_mounted
+from gd2raft.process.disk_calls import DISKS
 
 GROW_S = 1800.0
 _ONE_COPY: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -68,8 +69,8 @@ async def prepare(
         live, backend = site.location, backends.of(site.location)
         fresh, old = backend.beside(live, f"{name}_new"), backend.beside(live, name)
         return Exchange(live, fresh, old, site.mounts)
-    real = await asyncio.to_thread(os.path.realpath, path)
-    if not await asyncio.to_thread(os.path.isdir, real) or is_mounted(real):
+    real = await DISKS.run(path, os.path.realpath, path)
+    if not await DISKS.run(path, os.path.isdir, real) or is_mounted(real):
         why = "is a mount point" if is_mounted(real) else "does not exist"
         raise ProvisionFailed(
             f"brick {path} cannot be restored in place, because its directory {why}",
@@ -128,7 +129,7 @@ async def _sizes(exchange: Exchange) -> dict[Mount, int]:
     whole = next((each for each in exchange.mounts if not each.root), None)
     if whole is None or exchange.live.backend != "lvm":
         return {}
-    return {whole: (await asyncio.to_thread(room_in, "", whole.point)).size}
+    return {whole: (await DISKS.run(whole.point, room_in, "", whole.point)).size}
 
 
 async def undo(exchange: Exchange) -> None:
@@ -147,14 +148,14 @@ async def undo(exchange: Exchange) -> None:
 
 async def _exists(location: Location) -> bool:
     if location.backend == "directory":
-        return await asyncio.to_thread(os.path.lexists, location.name)
+        return await DISKS.run(location.name, os.path.lexists, location.name)
     return await backends.of(location).exists(location)
 
 
 async def _rename(location: Location, target: Location) -> None:
     if location.backend == "directory":
-        await asyncio.to_thread(os.rename, location.name, target.name)
-        await asyncio.to_thread(sync_directory, Path(target.name).parent)
+        await DISKS.run(location.name, os.rename, location.name, target.name)
+        await DISKS.run(location.name, sync_directory, Path(target.name).parent)
     else:
         await backends.of(location).rename(location, target)
 

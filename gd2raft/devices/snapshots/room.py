@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 
 from gd2raft.core.storage.placement import shown
 from gd2raft.devices.run_command import ProvisionFailed
 from gd2raft.devices.snapshots import backends, directories
 from gd2raft.devices.snapshots.backend import Room, Unsuitable, room_in
+from gd2raft.process.disk_calls import DISKS
 
 MARGIN_SHARE = 0.05
 """A copy must leave this much of the disk free, or as much as it takes if that is less."""
@@ -29,7 +29,7 @@ async def check(source: str, brick: str, timeout_s: float = directories.TREE_S) 
 
 
 async def _rooms(brick: str) -> list[Room]:
-    rooms = [await asyncio.to_thread(room_in, "its file system", brick)]
+    rooms = [await DISKS.run(brick, room_in, "its file system", brick)]
     try:
         location = (await backends.detect(brick)).location
     except Unsuitable:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 import fcntl
 import re
 import struct
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 from gd2raft.devices.lvm_watch import FULL_PERCENT
+from gd2raft.process.disk_calls import DISKS
 
 CONTROL = "/dev/mapper/control"
 TABLE_STATUS, NO_FLUSH = 0xC138FD0C, 1 << 11
@@ -20,7 +19,7 @@ STATUS_S = 2.0
 
 # These are struct dm_ioctl with only its version, sizes, flags and name, and struct dm_target_spec.
 _HEADER, _TARGET = struct.Struct("=I8xII8xI16x128s136x"), struct.Struct("=QQ8x16s")
-_THREAD = ThreadPoolExecutor(1, thread_name_prefix="thin-pool")  # Only this thread can hang.
+
 _NAME = re.compile(r"((?:[^-]|--)+)-((?:[^-]|--)+)")
 _UUID = re.compile(r"LVM-(.{6})(.{4})(.{4})(.{4})(.{4})(.{4})(.{6}).{32}")
 _HEALTHY = re.compile(r"\d+ \d+ thin-pool \d+ (\d+)/(\d+) (\d+)/(\d+) \S+ rw \S+ \S+ -(?: .*)?")
@@ -56,9 +55,8 @@ def _identity(device: Path) -> tuple[str, str]:
 
 async def has_room(pool: str) -> bool:
     """Return whether the pool is known to be healthy and not close to full."""
-    status = asyncio.get_running_loop().run_in_executor(_THREAD, _status, pool)
     try:
-        return shows_room(await asyncio.wait_for(status, STATUS_S))
+        return shows_room(await DISKS.run(pool, _status, pool, timeout_s=STATUS_S))
     except OSError:  # This includes the timeout.
         return False
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable
-from typing import Any, TypeVar
 
 import msgspec
 
@@ -15,7 +13,6 @@ from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, space_of
 from gd2raft.gluster.diagnostics.query import PeerQuery
 from gd2raft.rest.backend import BrickFacts, SizeInfo
 
-T = TypeVar("T")
 BRICK_FILE_SYSTEMS = ("xfs", "ext4", "ext3", "btrfs", "zfs", "bcachefs")
 SYSTEM_DIRECTORIES = ("/boot/", "/run/", "/snap/", "/etc/", "/var/lib/docker/")
 
@@ -34,28 +31,6 @@ class Measured(msgspec.Struct, frozen=True, kw_only=True):
     file_systems: list[FileSystem] = []
 
 
-class Reads:
-    """Runs blocking reads in threads, with at most one for each key even if a disk hangs."""
-
-    def __init__(self, context: FeatureContext) -> None:
-        self._running: dict[str, asyncio.Future[Any]] = {}
-
-    async def read(self, key: str, function: Callable[[], T]) -> T | None:
-        """Return the result, or None if the read fails or takes too long."""
-        if key not in self._running:
-            self._running[key] = asyncio.ensure_future(asyncio.to_thread(_or_none, function))
-            self._running[key].add_done_callback(lambda _: self._running.pop(key))
-        done, _ = await asyncio.wait([self._running[key]], timeout=DISK_TIMEOUT_S)
-        return done.pop().result() if done else None
-
-
-def _or_none(function: Callable[[], T]) -> T | None:
-    try:
-        return function()
-    except OSError:
-        return None
-
-
 def own_volumes(context: FeatureContext) -> list[model.Volume]:
     """Return the volumes that have a brick on this peer, whether or not they are started."""
     view = context.view()
@@ -64,7 +39,10 @@ def own_volumes(context: FeatureContext) -> list[model.Volume]:
 
 
 async def _space(context: FeatureContext, path: str) -> BrickFacts:
-    return await context.instance(Reads).read(path, lambda: space_of(path)) or BrickFacts()
+    try:
+        return await context.disks.run(path, space_of, path, timeout_s=DISK_TIMEOUT_S)
+    except OSError:
+        return BrickFacts()
 
 
 async def measure(context: FeatureContext, bricks: list[model.Brick]) -> dict[str, BrickFacts]:

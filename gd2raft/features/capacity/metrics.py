@@ -7,6 +7,7 @@ imply for their subvolumes, and the recording rules in docs/deploy/prometheus ad
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Iterable
 
 from gd2raft.brick import heal_index
@@ -14,12 +15,15 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import throughput
 from gd2raft.core.monitoring.exposition import Families
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.capacity.disks import Reads, measure, own_volumes
-from gd2raft.gluster.brick_status import copy_sets, set_size, shares_of
+from gd2raft.features.capacity.disks import measure, own_volumes
+from gd2raft.gluster.brick_status import DISK_TIMEOUT_S, copy_sets, set_size, shares_of
+from gd2raft.process.disk_calls import Budget
 from gd2raft.queries.built_in import PROFILE, ProfileWanted
 from gd2raft.rest.backend import BrickFacts
 
 PROFILE_S = 2.0
+COUNTS = Budget("heal counts for metrics", 2)
+"""Slow counts of a large backlog must not take the threads that commands need."""
 HELP = {
     "brick_online": "1 if the brick's process is serving.",
     "brick_size_bytes": "Size of the brick's file system.",
@@ -82,8 +86,10 @@ async def _backlog(
     context: FeatureContext, volume: model.Volume, brick: model.Brick, found: Families
 ) -> None:
     if volume.kind != "distribute":
-        reads, key = context.instance(Reads), f"heal {brick.path}"
-        if (count := await reads.read(key, lambda: heal_index.count(volume, brick))) is not None:
+        with contextlib.suppress(OSError):
+            count = await context.disks.run(
+                brick.path, heal_index.count, volume, brick, timeout_s=DISK_TIMEOUT_S, budget=COUNTS
+            )
             found.add("brick_heal_pending", count, volume=volume.name, brick=brick.path)
 
 

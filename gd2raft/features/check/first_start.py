@@ -19,7 +19,7 @@ from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import commands, records
 
-SETTLE_S, COMMAND_S = 30.0, 60.0
+SETTLE_S, COMMAND_S, DISK_S = 30.0, 60.0, 30.0
 NAMES_MAX = 1000
 
 
@@ -40,10 +40,12 @@ class FirstStart:
         ]
         self._due = {volume.id: self._due.get(volume.id, now + SETTLE_S) for volume in unchecked}
         for volume in (each for each in unchecked if self._due[each.id] <= now):
-            with contextlib.suppress(CommandError):
-                if await asyncio.to_thread(
-                    _has_foreign_files, [b.path for b in context.bricks(volume)]
-                ):
+            with contextlib.suppress(CommandError, TimeoutError):
+                reads = (
+                    context.disks.run(b.path, _has_foreign_files, b.path, timeout_s=DISK_S)
+                    for b in context.bricks(volume)
+                )
+                if any(await asyncio.gather(*reads)):
                     await context.run_command(
                         commands.CHECK.name, commands.VolumeCheck(volume=volume.name), COMMAND_S
                     )
@@ -51,12 +53,10 @@ class FirstStart:
         return SETTLE_S if self._due.keys() - self._done else None
 
 
-def _has_foreign_files(bricks: list[str]) -> bool:
-    for brick in bricks:
-        with contextlib.suppress(OSError), os.scandir(brick) as found:
-            entries = (e for e in itertools.islice(found, NAMES_MAX) if not is_internal(e.name))
-            if not all(gfid_of(os.fsencode(entry.path)) for entry in entries):
-                return True
+def _has_foreign_files(brick: str) -> bool:
+    with contextlib.suppress(OSError), os.scandir(brick) as found:
+        entries = (e for e in itertools.islice(found, NAMES_MAX) if not is_internal(e.name))
+        return not all(gfid_of(os.fsencode(entry.path)) for entry in entries)
     return False
 
 

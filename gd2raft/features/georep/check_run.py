@@ -27,6 +27,7 @@ from gd2raft.features.georep.programs.brick_files import gfid_of
 from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.features.georep.programs.shards import last_shard_at, shard_path
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process.disk_calls import DISKS
 
 ROUNDS, POLL_S, IDLE_MAX_S = 3, 1.0, 60.0
 SELECTED_MAX = 2000
@@ -113,10 +114,10 @@ class Run:
         for _ in range(ROUNDS):
             if not suspects:
                 break
-            before = await asyncio.to_thread(self._versions, suspects)
+            before = await DISKS.run(self._root, self._versions, suspects)
             await self._catch_up(time.time())
             suspects = await self._compare(suspects)
-            after = await asyncio.to_thread(self._versions, suspects)
+            after = await DISKS.run(self._root, self._versions, suspects)
             confirmed |= {p: suspects.pop(p) for p in after if after[p] == before[p]}
         return confirmed, suspects
 

@@ -20,6 +20,7 @@ from gd2raft.features.georep.programs.attributes import SHARD_SIZE
 from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process.disk_calls import DISKS
 
 REPEAT_S = 86400.0
 RETRY_FIRST_S, RETRY_MAX_S = 0.2, 30.0
@@ -45,10 +46,12 @@ async def run(monitor: Monitor) -> None:
     name = prefix + secrets.token_hex(4)
     try:
         async with comparison.connected(monitor) as sites:
-            await asyncio.to_thread(_remove, sites.root, prefix)  # An interrupted check leaves one.
+            await DISKS.run(
+                sites.root, _remove, sites.root, prefix
+            )  # An interrupted check leaves one.
             await _write(monitor, sites, name)
             error = await _verdict(monitor, sites, name)
-            await asyncio.to_thread(_remove, sites.root, prefix)
+            await DISKS.run(sites.root, _remove, sites.root, prefix)
     except QueryFailed:
         return  # A volume is not available. The next round tries again.
     await _store(monitor.context, monitor.session, error)
@@ -67,7 +70,7 @@ async def _write(monitor: Monitor, sites: comparison.Sites, name: str) -> None:
             file.seek(offset)
             file.write(secrets.token_bytes(FILE_BYTES))
 
-    await asyncio.to_thread(write_at, 0)
+    await DISKS.run(sites.root, write_at, 0)
     if sites.connection.as_client and records.is_on(monitor.volume, records.SHARD):
         size = await through_mount(
             monitor.context,
@@ -76,7 +79,7 @@ async def _write(monitor: Monitor, sites: comparison.Sites, name: str) -> None:
             lambda root: os.getxattr(root / name, SHARD_SIZE),
         )
         if (offset := int.from_bytes(size, "big")) <= SHARD_BYTES_MAX:
-            await asyncio.to_thread(write_at, offset)
+            await DISKS.run(sites.root, write_at, offset)
 
 
 async def _verdict(monitor: Monitor, sites: comparison.Sites, name: str) -> str:

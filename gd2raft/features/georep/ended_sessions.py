@@ -6,14 +6,13 @@ session must not continue across deleted changelogs, so its reset is stored befo
 
 from __future__ import annotations
 
-import asyncio
-
 from gd2raft.core import model
 from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.volumes.schedules import DAY_S
 from gd2raft.extension import expiry
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.georep import progress, records
+from gd2raft.process.disk_calls import DISKS
 
 COMMIT_S = 10.0
 
@@ -30,7 +29,7 @@ async def clean(context: FeatureContext, ended: list[model.Volume], now: float) 
         await context.store.linearizable(timeout_s=COMMIT_S)  # A new session may exist.
         if before := await _release(context, volume.name, now):
             for brick in context.bricks(volume):
-                days = await asyncio.to_thread(progress.remove_changelogs, brick.path, before)
+                days = await DISKS.run(brick.path, progress.remove_changelogs, brick.path, before)
                 await expiry.record(context, "changelogs", days, volume.name)
 
 

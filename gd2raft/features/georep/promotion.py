@@ -26,6 +26,7 @@ from gd2raft.features.georep.commands import checks, common, create
 from gd2raft.features.georep.progress import Journal
 from gd2raft.features.georep.records import Position, Promotion, Secondary
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.process.disk_calls import DISKS
 
 POLL_S, RETRY_S, QUERY_S, COMMAND_S = 1.0, 5.0, 5.0, 60.0
 
@@ -36,7 +37,7 @@ class Journals(model.Record, frozen=True):
 
 async def _journals(context: FeatureContext, volume: model.Volume, _: object) -> Journals:
     running = [b.path for b in context.bricks(volume) if context.processes.status(b.path).online]
-    return Journals([await asyncio.to_thread(progress.journal, path) for path in running])
+    return Journals([await DISKS.run(path, progress.journal, path) for path in running])
 
 
 def common_start(journals: list[Journal], after: float) -> int:

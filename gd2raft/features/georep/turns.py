@@ -11,7 +11,6 @@ accounts for the latest start of its brick.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import math
 import os
@@ -28,6 +27,7 @@ from gd2raft.features.georep import monitors, progress, records, status, tools
 from gd2raft.features.georep.commands import settings
 from gd2raft.features.georep.monitors import Monitor
 from gd2raft.features.georep.status import Outage, Report
+from gd2raft.process.disk_calls import DISKS
 
 RECONNECT_S = 15
 """The time after a brick's start during which clients may still work without it."""
@@ -145,7 +145,7 @@ class Turns:
         finished = tuple(failure for each in others for failure in each.finished)
         turn = replace(turn, unfinished=status.unfinished(others), finished=finished)
         crossed = tuple(outage for each in others for outage in each.crossed)
-        await asyncio.to_thread(_store, monitor, own.path, turn, crossed)
+        await DISKS.run(own.path, _store, monitor, own.path, turn, crossed)
 
     def _with_role(
         self, monitor: Monitor, brick: str, turn: Turn, choice: Choice | None, lacks_copy: bool

@@ -21,10 +21,11 @@ from gd2raft.features.georep.programs.brick_files import ROOT, Brick
 from gd2raft.features.georep.records import Session
 from gd2raft.features.georep.status import Which
 from gd2raft.features.georep.workers import monitor_of, observe
-from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.queries.kind import Sender
 
 LISTED_MAX, QUERY_S = 1000, 20.0
+TOO_MANY = f"at most {LISTED_MAX} changes are listed"
 RECORD = re.compile(rf"([DME])({UUID.pattern})")
 ENTRY = re.compile(rf"(?P<parent>{UUID.pattern})/(?P<name>.+)", re.DOTALL)
 UNLINK, RMDIR, RENAME = "5", "6", "8"
@@ -72,22 +73,28 @@ def _changes(brick: str, since: int) -> Iterator[UnsentChange]:
                     yield UnsentChange(path, kind)
 
 
-def _of_peer(monitor: Monitor) -> Unsent:
-    found = Unsent()
-    for brick in monitor.bricks:
-        seen = observe(monitor, monitor.launch(), brick.path)
-        if not seen.synced:
-            found.incomplete.append(f"the first copy of {brick.path} was not finished")
-        elif seen.oldest:
-            found.changes.extend(islice(_changes(brick.path, seen.oldest - 2), LISTED_MAX + 1))
-    return found
+def _of_brick(monitor: Monitor, brick: str) -> Unsent:
+    seen = observe(monitor, monitor.launch(), brick)
+    if not seen.synced:
+        return Unsent(incomplete=[f"the first copy of {brick} was not finished"])
+    changes = list(islice(_changes(brick, seen.oldest - 2), LISTED_MAX + 1)) if seen.oldest else []
+    return Unsent(changes=changes, incomplete=[TOO_MANY] * (len(changes) > LISTED_MAX))
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, which: Which) -> Unsent:
-    try:
-        return await asyncio.to_thread(_of_peer, monitor_of(context, volume, which))
-    except OSError as error:
-        raise QueryFailed(f"cannot read {error.filename}: {error.strerror}") from error
+    monitor = monitor_of(context, volume, which)
+
+    async def read(brick: str) -> Unsent:
+        try:
+            return await context.disks.run(brick, _of_brick, monitor, brick, timeout_s=QUERY_S - 1)
+        except OSError as error:
+            return Unsent(incomplete=[f"cannot read {error.filename}: {error.strerror}"])
+
+    found = await asyncio.gather(*(read(brick.path) for brick in monitor.bricks))
+    return Unsent(
+        changes=[change for each in found for change in each.changes],
+        incomplete=[reason for each in found for reason in each.incomplete],
+    )
 
 
 async def gather(
@@ -101,8 +108,8 @@ async def gather(
     incomplete = [f"peer {view.host(peer)} did not answer" for peer in replies.failures]
     incomplete += [reason for each in found for reason in each.incomplete]
     if len(changes) > LISTED_MAX:
-        incomplete.append(f"at most {LISTED_MAX} changes are listed")
-    return Unsent(changes=listed[:LISTED_MAX], incomplete=incomplete)
+        incomplete.append(TOO_MANY)
+    return Unsent(changes=listed[:LISTED_MAX], incomplete=list(dict.fromkeys(incomplete)))
 
 
 QUERY = Query("georep-unsent", _answer, arguments=Which)

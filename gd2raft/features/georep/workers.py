@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import signal
@@ -25,6 +24,7 @@ from gd2raft.features.georep.programs.session_files import WorkerNotes
 from gd2raft.features.georep.progress import WorkerStatus
 from gd2raft.features.georep.status import Report, Which
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.process.disk_calls import DISKS
 
 STALL_S, DIAGNOSIS_S, READ_S = 20.0, 15.0, 5.0
 FULL_CRAWL = "Hybrid Crawl"
@@ -162,8 +162,9 @@ class Workers:
 
     async def _observe(self, monitor: Monitor, brick: model.Brick) -> Observation | None:
         try:
-            reading = asyncio.to_thread(observe, monitor, monitor.launch(), brick.path)
-            return await asyncio.wait_for(reading, READ_S)
+            return await DISKS.run(
+                brick.path, observe, monitor, monitor.launch(), brick.path, timeout_s=READ_S
+            )
         except OSError:
             return None
 

@@ -9,7 +9,6 @@ import asyncio
 import contextlib
 import os
 import uuid
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, TypeVar
 
@@ -18,10 +17,12 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.features.kept import brick_index, records, removal
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.brick_index import Found
+from gd2raft.process.disk_calls import Budget
 from gd2raft.steps.brick_paths import VOLUME_ID
 
 T = TypeVar("T")
 CACHE_S = 60.0
+IN_TURN = Budget("kept copies", 1)
 BUSY = "its disk is busy or does not respond"
 
 
@@ -51,7 +52,6 @@ class Shelves:
     def __init__(self, context: FeatureContext) -> None:
         self._context = context
         self._scans: dict[Shelf, Scan] = {}
-        self._turns: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def work(
         self, volume: model.Volume, brick: model.Brick, job: Callable[[Shelf], T], timeout_s: float
@@ -60,20 +60,17 @@ class Shelves:
 
         A job that has begun always runs to its end, so a hanging disk costs only one thread.
         """
-        turn, started = self._turns[brick.path], False
+        started = False
 
-        def finished(task: asyncio.Future[T]) -> None:
-            turn.release()
-            if not task.cancelled():
-                task.exception()  # Its caller may have stopped waiting.
+        def begin() -> T:
+            nonlocal started
+            started = True
+            return _checked(volume, brick, job)
 
         try:
+            # A long scan is no hang, so the next request must wait for it and not fail at once.
             async with asyncio.timeout(timeout_s):
-                await turn.acquire()
-                started = True
-                task = asyncio.ensure_future(asyncio.to_thread(_checked, volume, brick, job))
-                task.add_done_callback(finished)
-                return await asyncio.shield(task)
+                return await self._context.disks.run(brick.path, begin, budget=IN_TURN)
         except TimeoutError:
             raise Slow(started=started) from None
         except OSError as error:

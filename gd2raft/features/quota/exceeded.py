@@ -119,10 +119,14 @@ async def on_bricks(
     """Return the usage of the directories on each of this peer's bricks, by brick id and gfid."""
     name = f"{SIZE}.{volume.quota_version}" if volume.quota_version else SIZE
     found = {}
-    for brick in context.bricks(volume):
+
+    async def read(brick: model.Brick) -> None:
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(QUERY_S - 1):
-                found[brick.id] = await asyncio.to_thread(_read, brick.path, name, which.gfids)
+            found[brick.id] = await context.disks.run(
+                brick.path, _read, brick.path, name, which.gfids, timeout_s=QUERY_S - 1
+            )
+
+    await asyncio.gather(*map(read, context.bricks(volume)))
     return found
 
 

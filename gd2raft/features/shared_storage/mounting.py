@@ -22,6 +22,7 @@ from gd2raft.features.shared_storage import commands
 from gd2raft.features.shared_storage.commands import MOUNT_POINT
 from gd2raft.mount_table import is_mounted
 from gd2raft.process import log_errors
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 from gd2raft.steps.step import Facts, StepCode, StepContext, StepFailed
 
@@ -63,7 +64,7 @@ class SharedMount:
     async def _keep_mounted(self, volume: model.Volume) -> None:
         noted = NOTE.read_text() if NOTE.exists() else ""
         is_right = is_mounted(MOUNT_POINT) and noted in ("", volume.id)
-        if not (is_right and await asyncio.to_thread(self._client_runs)):
+        if not (is_right and await DISKS.run(MOUNT_POINT, self._client_runs)):
             await _unmount()
             await self._mount(volume)
         if noted != volume.id:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
@@ -10,6 +9,7 @@ from typing import TypeVar
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
 MOUNT_S = 12.0
@@ -37,7 +37,7 @@ async def through_mount(
     )
     try:
         async with mount as root:
-            return await asyncio.to_thread(look, root)
+            return await DISKS.run(root, look, root)
     except MountFailed as error:
         raise QueryFailed(str(error), error.hint) from error
     except OSError as error:

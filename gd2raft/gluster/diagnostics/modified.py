@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import stat
 import struct
@@ -11,6 +10,8 @@ from gd2raft.brick.inside_volume import inside
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.feature_context import FeatureContext
+from gd2raft.gluster.brick_status import DISK_TIMEOUT_S
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import FileWanted
 
 TIMES = "trusted.glusterfs.mdata"
@@ -23,7 +24,10 @@ async def times(
 ) -> dict[str, int]:
     """Return the mtime of `file` (a path or gfid:ID) by brick id, in ns since the epoch."""
     file = arguments["file"]
-    found = {b.id: await asyncio.to_thread(_mtime, b.path, file) for b in context.bricks(volume)}
+    found = {
+        b.id: await DISKS.run(b.path, _mtime, b.path, file, timeout_s=DISK_TIMEOUT_S)
+        for b in context.bricks(volume)
+    }
     return {brick: mtime for brick, mtime in found.items() if mtime is not None}
 
 

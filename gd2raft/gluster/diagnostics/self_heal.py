@@ -10,6 +10,7 @@ from gd2raft.core import model
 from gd2raft.core.volumes.heal_sets import healed_on
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import Crawls, EntryCount, HealLaunched, HealWanted, Nothing
 from gd2raft.sunrpc.brickop import HealOp
 from gd2raft.sunrpc.messages import BrickOpReply
@@ -26,17 +27,19 @@ async def count(
 
     The entries are counted in the brick's index on disk, so the brick may be down.
     """
-    found: dict[str, EntryCount] = {}
-    for brick in context.bricks(volume):
+
+    async def of_brick(brick: model.Brick) -> tuple[str, EntryCount]:
+        running = bool(context.processes.status(brick.path).pid)
         try:
-            async with asyncio.timeout(COUNT_TIMEOUT_S):
-                running = bool(context.processes.status(brick.path).pid)
-                found[brick.id] = await asyncio.to_thread(_count, volume, brick, running)
+            return brick.id, await DISKS.run(
+                brick.path, _count, volume, brick, running, timeout_s=COUNT_TIMEOUT_S
+            )
         except TimeoutError:
-            found[brick.id] = {"error": "its disk does not respond"}
+            return brick.id, {"error": "its disk does not respond"}
         except OSError as error:
-            found[brick.id] = {"error": f"{brick.path}: {error.strerror}"}
-    return found
+            return brick.id, {"error": f"{brick.path}: {error.strerror}"}
+
+    return dict(await asyncio.gather(*map(of_brick, context.bricks(volume))))
 
 
 def _count(volume: model.Volume, brick: model.Brick, running: bool) -> EntryCount:

@@ -17,6 +17,7 @@ from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.brick_status import DEFAULT_RESERVE, RESERVE, for_clients
 from gd2raft.gluster.diagnostics.query import Answer
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rest.backend import SizeInfo
 
 MEASURE_S = 20.0
@@ -36,11 +37,11 @@ class Measurements:
         deadline = time.monotonic() + MEASURE_S
         try:
             async with asyncio.timeout(MEASURE_S + GRACE_S), self._turn:
-                room = await asyncio.to_thread(_room, brick.path, self._reserves(brick))
+                room = await DISKS.run(brick.path, _room, brick.path, self._reserves(brick))
                 if block_bytes * blocks > room:
                     return {"room-bytes": room}
-                seconds = await asyncio.to_thread(
-                    _measure, brick.path, block_bytes, blocks, reads, deadline
+                seconds = await DISKS.run(
+                    brick.path, _measure, brick.path, block_bytes, blocks, reads, deadline
                 )
         except OSError as error:  # This includes TimeoutError.
             return {"failed": error.strerror or TOO_SLOW}

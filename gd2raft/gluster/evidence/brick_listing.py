@@ -6,7 +6,6 @@ as Latin-1 text.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import hashlib
 import os
@@ -23,6 +22,7 @@ from gd2raft.core.volumes.brick_layout import handle_of, is_internal
 from gd2raft.core.volumes.copy_comparison import Entry, Listing, position
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster.diagnostics.query import DiskQuery, QueryFailed
+from gd2raft.process.disk_calls import DISKS
 
 PAGE_ENTRIES_MAX = 2000
 PAGE_PATH_BYTES_MAX = 100_000
@@ -42,8 +42,8 @@ class Wanted(msgspec.Struct, frozen=True, kw_only=True):
 
 async def read(wanted: Wanted) -> Listing:
     try:
-        async with asyncio.timeout(DISK_S):
-            return await asyncio.to_thread(_chosen if wanted.paths else _page, wanted)
+        work = _chosen if wanted.paths else _page
+        return await DISKS.run(wanted.brick, work, wanted, timeout_s=DISK_S)
     except OSError as error:
         raise QueryFailed(
             f"cannot list the files of brick {wanted.brick}: {error.strerror or 'no response'}; "

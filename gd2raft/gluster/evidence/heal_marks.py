@@ -23,6 +23,7 @@ from gd2raft.core.volumes.heal_sources import Marks, Version
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations.gate import Gate
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.queries.built_in import MarksWanted
 
 SEARCH_S, DISK_S = 4.0, 8.0
@@ -41,9 +42,11 @@ async def read(
 
     async def one(brick: model.Brick) -> None:
         with contextlib.suppress(TimeoutError):
+            running = bool(context.processes.status(brick.path).pid)
+            seen = await DISKS.run(
+                brick.path, _marks, volume, subvol, brick.path, gfids, running, timeout_s=DISK_S
+            )
             async with asyncio.timeout(DISK_S):
-                running = bool(context.processes.status(brick.path).pid)
-                seen = await asyncio.to_thread(_marks, volume, subvol, brick.path, gfids, running)
                 own = brick.peer_id == context.peer_id
                 if own and not seen.lost and await context.instance(Gate).is_stale(volume, brick):
                     seen = Marks(lost=True, stale=True)

@@ -18,6 +18,7 @@ from gd2raft.core.volumes.volume_services import is_service
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import descriptors
 from gd2raft.gluster.diagnostics.query import Query, QueryFailed
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.sunrpc.brickop import StatusOf
 
 BRICK_S, SURVEY_S = 2.0, 5.0
@@ -85,7 +86,7 @@ async def _look_at(context: FeatureContext, volume: model.Volume, path: str) -> 
     if not pid or claim is None:
         return None
     try:
-        found = await asyncio.wait_for(asyncio.to_thread(descriptors.of_brick, pid, path), BRICK_S)
+        found = await DISKS.run(path, descriptors.of_brick, pid, path, timeout_s=BRICK_S)
         reply = await context.operate(
             path,
             lambda client: client.status(volume.name, claim.alias or path, StatusOf.CLIENTS),
@@ -118,11 +119,11 @@ async def named(context: FeatureContext, volume: model.Volume, uses: list[BrickU
     with contextlib.suppress(TimeoutError, OSError):
         async with asyncio.timeout(BRICK_S):
             for brick, links in list(waiting.items()):
-                paths |= await asyncio.to_thread(descriptors.paths_of, brick, links)
+                paths |= await DISKS.run(brick, descriptors.paths_of, brick, links)
                 del waiting[brick]
             if paths:
                 wanted = set(paths.values())
-                programs = await asyncio.to_thread(descriptors.programs_using, volume.name, wanted)
+                programs = await DISKS.run("/proc", descriptors.programs_using, volume.name, wanted)
     # A file is at risk even if a slow disk has not yielded its name.
     paths = {gfid: unnamed(gfid) for links in waiting.values() for gfid in links} | paths
     host = context.view().host(context.peer_id)

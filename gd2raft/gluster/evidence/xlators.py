@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import msgspec
 
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import user_xlators
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.process.disk_calls import DISKS
 
 
 class Options(msgspec.Struct, frozen=True):
@@ -23,7 +22,7 @@ class Missing(msgspec.Struct, frozen=True):
 
 
 async def _missing(context: FeatureContext, volume: model.Volume, wanted: Options) -> Missing:
-    return Missing(await asyncio.to_thread(user_xlators.trouble, wanted.options))
+    return Missing(await DISKS.run("/usr", user_xlators.trouble, wanted.options))
 
 
 MISSING = Query("missing-xlators", _missing, Options, members_only=True)

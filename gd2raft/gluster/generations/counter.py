@@ -19,6 +19,7 @@ from gd2raft.gluster.generations import stamp_file
 from gd2raft.gluster.generations.exchange import Exchange
 from gd2raft.gluster.generations.local_brick import LocalBrick, LocalBricks
 from gd2raft.gluster.generations.usage import Usage, Use
+from gd2raft.process.disk_calls import BRIEF, DISKS
 from gd2raft.tasks import Tasks, Worker, cancel_tasks, loop_time, wait_event
 
 LOOK_S = 0.25
@@ -111,7 +112,7 @@ class Counter(Worker):
             try:
                 if self._usage.is_new(path):
                     advance = True
-                    await self._bricks.calls.run(path, lambda: self._usage.watch(path))
+                    await DISKS.run(path, self._usage.watch, path, budget=BRIEF)
                 if await self._may_continue(local):
                     if not (advance or local.has_news):
                         await self._probe(local.brick)
@@ -131,7 +132,7 @@ class Counter(Worker):
     async def _probe(self, brick: model.Brick) -> None:
         if (now := loop_time()) - self._probed.get(brick.id, 0.0) >= PROBE_S:
             self._probed[brick.id] = now
-            await self._bricks.calls.run(brick.path, lambda: stamp_file.read_uncached(brick.path))
+            await DISKS.run(brick.path, stamp_file.read_uncached, brick.path, budget=BRIEF)
 
     async def _may_continue(self, local: LocalBrick) -> bool:
         """Check that the disk still has the brick's history, and stop the brick if it must."""

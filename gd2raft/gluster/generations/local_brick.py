@@ -18,7 +18,7 @@ from gd2raft.core.volumes import generations, suspect_copies
 from gd2raft.core.volumes.generations import Generation, Memory, Rollback, Stamp
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.generations import stamp_file
-from gd2raft.process.disk_calls import DiskCalls
+from gd2raft.process.disk_calls import BRIEF, DISKS
 
 T = TypeVar("T")
 DISK_S = 10.0
@@ -152,7 +152,7 @@ class LocalBrick:
             return stamp
 
         # This has no deadline, because an abandoned write could overtake a later one.
-        self.stamp = await self._bricks.calls.run(path, lambda: write(stamp))
+        self.stamp = await DISKS.run(path, write, stamp, budget=BRIEF)
         self._has_run = True
         self.seen = {brick: g for brick, g in self.seen.items() if news.get(brick) != g}
         if advance:
@@ -177,8 +177,7 @@ class LocalBrick:
         self._bricks.remember(self.brick.id, memory)
 
     async def _on_disk(self, work: Callable[[], T]) -> T:
-        async with asyncio.timeout(DISK_S):  # TimeoutError is an OSError.
-            return await self._bricks.calls.run(self.brick.path, work)
+        return await DISKS.run(self.brick.path, work, timeout_s=DISK_S, budget=BRIEF)
 
 
 class LocalBricks:
@@ -190,7 +189,6 @@ class LocalBricks:
         self.news = asyncio.Event()
         """Wakes the counter."""
         self.known: dict[str, LocalBrick] = {}
-        self.calls = context.instance(DiskCalls)
         self._memory_thread = ThreadPoolExecutor(1, thread_name_prefix="stamp-memory")
 
     def of(self, volume: model.Volume, brick: model.Brick) -> LocalBrick:
@@ -223,5 +221,4 @@ class LocalBricks:
         self._memory_thread.submit(stamp_file.remember, self.context.state_dir, brick_id, memory)
 
     async def close(self) -> None:
-        self.calls.close()
         self._memory_thread.shutdown(wait=False)

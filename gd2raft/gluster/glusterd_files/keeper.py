@@ -20,6 +20,7 @@ from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.glusterd_files import logs, peer_file, pid_files, service_files, volume_files
 from gd2raft.gluster.services import FeatureServices
 from gd2raft.process.command_line import GLUSTER_RUN
+from gd2raft.process.disk_calls import DISKS
 
 NAME = "glusterd's files"
 SMALL_POOL_PEERS, SMALL_POOL_VOLUMES = 16, 100
@@ -135,7 +136,7 @@ class GlusterdFiles:
         if command and (directory := self._logdir()) is not None:
             line = logs.history_line(datetime.datetime.now(datetime.UTC), command, failure)
             with contextlib.suppress(TimeoutError):
-                writing = asyncio.to_thread(logs.append_history, directory, line)
+                writing = DISKS.run(directory, logs.append_history, directory, line)
                 await asyncio.wait_for(self._attempt(logs.HISTORY, writing), SETTLE_S)
 
     # Writing

@@ -29,6 +29,7 @@ from gd2raft.core.kv import Commit, Expect, Put
 from gd2raft.core.security import invitations
 from gd2raft.core.security.invitations import Invitation
 from gd2raft.peers.membership.pool_membership import PoolMembership
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.rpc import methods
 from gd2raft.rpc.connection import Connection
 from gd2raft.rpc.errors import RpcRefusal
@@ -166,7 +167,7 @@ async def _arrival(store: Store, peer_id: str, own: Mapping[str, bytes]) -> Comm
     for key, claim in store.list(model.brick_prefix(peer_id)):
         old = model.load(key, claim.value, model.BrickClaim)
         path = key.removeprefix(model.brick_prefix(peer_id))
-        if (seen := await asyncio.to_thread(_seen, old, path)) != old:
+        if (seen := await DISKS.run(path, _seen, old, path)) != old:
             expect.append(Expect(key, claim.modified))
             puts[key] = model.dump(seen, claim.value)
     puts |= {guard: b"1" for key in puts if (guard := model.guard_of(key)) is not None}

@@ -24,6 +24,7 @@ from gd2raft.features.georep.programs.mount_options import GSYNCD_PID
 from gd2raft.features.georep.stock import names
 from gd2raft.gluster_cli.call import GlusterCall
 from gd2raft.gluster_cli.wire import Values
+from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed, MountPlace
 from gd2raft.process.packages import install_hint_for
 
@@ -194,7 +195,7 @@ async def _inspect(place: MountPlace, volume: str) -> tuple[int, bool]:
 
     try:
         async with place.mounted(volume, client_pid=GSYNCD_PID, timeout_s=MOUNT_S) as root:
-            return await asyncio.wait_for(asyncio.to_thread(look, root), MOUNT_S)
+            return await DISKS.run(root, look, root, timeout_s=MOUNT_S)
     except (MountFailed, OSError) as error:
         raise Refused(
             f"Unable to mount and fetch the details of volume {volume} from {place.host}: {error}",

@@ -1,7 +1,5 @@
 """What clients see of labels, over REST and through the `gluster` command."""
 
-import asyncio
-
 import msgspec
 
 from gd2_label import records
@@ -52,7 +50,9 @@ class BrickLabels(msgspec.Struct):
 async def read_bricks(context: FeatureContext, volume: model.Volume, _: object) -> BrickLabels:
     paths = [brick.path for brick in context.bricks(volume)]
     try:
-        return BrickLabels({path: await asyncio.to_thread(read_label, path) for path in paths})
+        return BrickLabels(
+            {path: await context.disks.run(path, read_label, path, timeout_s=4) for path in paths}
+        )
     except OSError as error:
         raise QueryFailed(f"cannot read {error.filename}: {error.strerror}") from error
 
