@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.repair import bricks, edits
-from bench.repair.bricks import GFID, LINK_TO, SHARDED_SIZE, SHARDS, Brick, Node
+from bench.repair.bricks import GFID, LINK_TO, SHARDED_SIZE, SHARDS, Brick, Node, read_node
 from bench.repair.content import CHUNK, Content
 from bench.repair.history import write
 from bench.repair.truth import Truth
@@ -286,6 +286,12 @@ def mismatched_link_file(hit: Hit) -> None:
     if os.path.lexists(across.file):
         remove(across)
     edits.put_back(across.brick, hit.place, _link_file(across, hit.draw.randbytes(16)))
+
+
+def remove_link_file(hit: Hit) -> None:
+    across = hit._replace(brick=_across(hit))
+    if read_node(across.file).is_pointer:
+        remove(across)
 
 
 def data_in_link_file(hit: Hit) -> None:

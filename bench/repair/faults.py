@@ -37,6 +37,11 @@ def user_data(truth: Truth) -> list[str]:
     return [place for place in small_data(truth) if place in truth.tree]
 
 
+def linked(truth: Truth) -> list[str]:
+    nodes = (item for image in truth.sound.values() for item in image.names.items())
+    return sorted({place for place, node in nodes if node.is_pointer and truth.original(place)})
+
+
 def parents(truth: Truth) -> list[str]:
     return ["/", *directories(truth)]
 
@@ -138,6 +143,7 @@ CATALOGUE = (
     Fault(damage.lose_layout, directories, OFTEN_ALL, distributed),
     Fault(damage.overlap_layout, directories, OFTEN_ALL, distributed),
     Fault(damage.stale_link_file, directories, OFTEN_ALL, distributed),
+    Fault(damage.remove_link_file, linked, (2, 2, 1), distributed, weight=6),
     Fault(damage.mismatched_link_file, user_data, OFTEN_ALL, distributed),
     Fault(damage.data_in_link_file, user_data, OFTEN_ALL, distributed, weight=2),
     Fault(damage.duplicate, user_data, OFTEN_ALL, distributed),

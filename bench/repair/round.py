@@ -6,8 +6,8 @@ import random
 import shutil
 from pathlib import Path
 
-from bench.repair import bricks, faults, results, verdicts
-from bench.repair.bricks import State
+from bench.repair import bricks, crashes, faults, results, verdicts
+from bench.repair.bricks import Brick, State
 from bench.repair.choices import choices
 from bench.repair.history import History
 from bench.repair.plans import Choice, Plan, Problem, Repairs, Stuck
@@ -36,7 +36,9 @@ class Round:
     def play(self, *, reuse: bool) -> bool:
         """Fill in the result, and return whether the volume can serve another round."""
         truth, volume, result = self._build(), self._volume, self._result
-        for blow in faults.choose(truth, self._draw, self._fault_names):
+        has_crash = results.CRASHED in result.counts
+        names = [name for name in self._fault_names if name in crashes.FAULTS or not has_crash]
+        for blow in (blows := faults.choose(truth, self._draw, names)):
             result.story.append(f"fault: {blow.strike(truth)}")
         volume.let_self_heal_act()
         session = Session(volume, truth, result)
@@ -44,6 +46,8 @@ class Round:
         for path, aspects in prospects.undecidable.items():
             result.story.append(f"undecidable: the {' and '.join(sorted(aspects))} of {path}")
             result.counts.add(results.UNDECIDABLE)
+        if has_crash:
+            session.wait_after_crash(crashes.choose(volume, self._draw, blows))
         if not session.run():
             result.counts |= set() if prospects.undecidable else {results.LEFT_OPEN}
             self._require_repair(prospects, "the volume did not become consistent")
@@ -104,7 +108,13 @@ class Round:
         self, truth: Truth, prospects: Prospects, state: State, mount: Path
     ) -> None:
         excused = [path for path in truth.tree if prospects.excuses(path, DATA)]
-        wrong = list(verdicts.mount_errors(truth, prospects, *read_mount(mount)))
+        known = {
+            n
+            for image in state.values()
+            for n in image.names
+            if image.entry(n) and truth.canonical(n) in truth.tree
+        }
+        wrong = list(verdicts.mount_errors(truth, prospects, *read_mount(mount, known)))
         wrong += verdicts.disagreements(truth, state, excused)
         self._result.complain(results.MISLED, [f"called consistent, but {each}" for each in wrong])
         if wrong:
@@ -141,8 +151,23 @@ class Session:
         self._volume, self._truth, self._result = volume, truth, result
         self._repairs = Repairs(volume.call, volume.name)
         self._done: list[Plan] = []
+        self._crashed: list[Brick] = []
         self.damaged = self.state = volume.state()
         self.prospects = assess(truth, self.damaged)
+
+    def wait_after_crash(self, crashed: list[Brick]) -> None:
+        """Judge what the pool does before the administrator arrives."""
+        self._crashed = crashed
+        self._say(f"crashed: {', '.join(map(str, crashed))}")
+        for text in (events := crashes.record(self._volume, crashed)):
+            self._say(f"event: {text}")
+        before, self.state = self.state, self._volume.state()
+        wrong = crashes.overreach(self._truth, self.prospects, before, self.state, crashed)
+        self._result.complain(results.WORSE, list(wrong))
+        if any(any(verdicts.changes(brick, before, self.state)) for brick in before):
+            self._result.counts.add(results.AUTOMATIC)
+            unreported = [] if events else ["bricks were changed unasked, and no event says so"]
+            self._result.complain(results.MISLED, unreported)
 
     def run(self) -> bool:
         """Return whether the volume is called consistent in the end."""
@@ -200,6 +225,8 @@ class Session:
 
     def _judge_demand(self, problem: Problem) -> None:
         self._say_problem("open", problem)
+        if crashes.lacks_witness(self._truth, self.damaged, problem.path, self._crashed):
+            return
         if not reason_for_choice(self._truth, self.damaged, self.prospects, problem.path):
             sentence = f"no rule requires a choice for {problem.path}"
             self._result.complain(results.NEEDLESS, [sentence])

@@ -21,7 +21,7 @@ from unittest import mock
 from bench.common import arguments, report
 from bench.common.ending import Ended, ended_by_signals
 from bench.peers.against import environment_of
-from bench.repair import faults, results
+from bench.repair import crashes, faults, results
 from bench.repair.layouts import LAYOUTS
 from bench.repair.results import Result
 from bench.repair.round import Round
@@ -47,6 +47,13 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add("--faults", type=arguments.some_of(faults.NAMES), help="use only these, with commas")
     add("--jobs", type=arguments.count, default=8, help="rounds at once (default: 8)")
     add("--peers", type=arguments.count, default=1, help="size of the pool (default: 1)")
+    add(
+        "--crash-every",
+        type=arguments.count,
+        default=4,
+        metavar="N",
+        help="record a crash in every Nth round (default: 4)",
+    )
     add("--against", metavar="VERSION", help="judge a release or a commit instead")
     add("--keep", action="store_true", help="keep the logs, and the bricks of bad or named rounds")
     add("--verbose", action="store_true", help="also show the faults and plans of good rounds")
@@ -79,11 +86,19 @@ class Runner:
         return sorted(found, key=lambda result: result.number)
 
     def _play(self, number: int) -> None:
-        options = self._options
         result = Result(number, self._layouts[(number - 1) % len(self._layouts)])
+        if number % self._options.crash_every or not LAYOUTS[result.layout].redundant:
+            self._play_in(self._pool, result, self._idle[result.layout])
+            return
+        result.counts.add(results.CRASHED)
+        directory = self._pool.hosts[0].directory.parent.parent
+        with ours.Gd2raft(crashes.PEERS, directory, keep=self._options.keep) as own:
+            self._play_in(own, result, [])
+
+    def _play_in(self, pool: ours.Gd2raft, result: Result, idle: list[Volume]) -> None:
+        options, layout = self._options, LAYOUTS[result.layout]
         with self._lock:
-            idle, layout = self._idle[result.layout], LAYOUTS[result.layout]
-            volume = idle.pop() if idle else Volume(self._pool, layout, next(self._numbers))
+            volume = idle.pop() if idle else Volume(pool, layout, next(self._numbers))
         try:
             if not volume.directory.exists():
                 volume.create()
@@ -152,6 +167,7 @@ def main(words: list[str]) -> int:
         given = {name: getattr(options, name) for name in ("seed", "layouts", "faults", "against")}
         same = " ".join(f"--{name} {value}" for name, value in given.items() if value is not None)
         same += f" --peers {options.peers}" if options.peers > 1 else ""
+        same += f" --crash-every {options.crash_every}"
         print(f"Repeat: ./dev bench repair {same} --keep --round {' '.join(map(str, bad))}")
     if options.json:
         measured = {"seconds": round(seconds), "cpu_s_per_round": round(cpu_s, 2)}

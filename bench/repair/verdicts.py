@@ -40,7 +40,7 @@ def unplanned_changes(
         # A change of a file also shows under its other hard links.
         gfids = {node.gfid for name, node in nodes if name in places}
         gfids |= {_gfid_in(name) for action in own for name in (action.place, action.path)}
-        for place, old, new in _changes(brick, before, after):
+        for place, old, new in changes(brick, before, after):
             linked = any(n.gfid and n.gfid in gfids and not n.is_directory for n in (old, new) if n)
             crawled = truth.is_crawled and old and new and not old.gfid
             if crawled and old and new and old.differences(new) == ["gfid"]:
@@ -60,7 +60,7 @@ def _covers(truth: Truth, action: Action, name: str) -> bool:
     return name in tops or (action.below and any(is_within(name, top) for top in tops))
 
 
-def _changes(
+def changes(
     brick: Brick, before: State, after: State
 ) -> Iterator[tuple[str, Node | None, Node | None]]:
     for place in sorted((before[brick].names.keys() | after[brick].names.keys()) - {SHARDS}):

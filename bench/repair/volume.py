@@ -7,7 +7,7 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 from bench.integrity.volume_types import VolumeType
@@ -27,6 +27,7 @@ ONE_COMMAND = threading.Lock()
 class Volume:
     def __init__(self, pool: ours.Gd2raft, layout: VolumeType, number: int) -> None:
         self.name, self.layout = f"v{number}-{layout.name}", layout
+        self.pool = pool
         self._hosts, self._peer = pool.hosts, pool.peers[number % len(pool.peers)]
         self.directory = self._peer.host.directory.parent / self.name
         self.bricks = [self._brick(at) for at in range(layout.width * layout.sets)]
@@ -195,10 +196,18 @@ def _is_connected(mount: Path) -> bool:
     return bool(states) and all("connected = 1" in state for state in states)
 
 
-def read_mount(root: Path) -> tuple[Tree, dict[str, str]]:
-    """Return what a client sees, and the error for each path that it cannot read."""
+def read_mount(root: Path, known: Iterable[str]) -> tuple[Tree, dict[str, str]]:
+    """Return what a client sees, and the error for each path that it cannot read.
+
+    It first opens the `known` paths, because a listing tells the client where each file is.
+    """
     seen: Tree = {}
     errors: dict[str, str] = {}
+    for path in sorted(known):
+        try:
+            bricks.read_node(f"{root}{path}", skip_holes=False)
+        except OSError as error:
+            errors[path] = f"{error.strerror}, before any listing"
     waiting = [""]
     while waiting:
         path = waiting.pop()

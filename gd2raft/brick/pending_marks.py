@@ -7,10 +7,13 @@ import errno
 import os
 import struct
 from collections.abc import Iterable
+from pathlib import Path
 
 from gd2raft.brick import heal_index
 from gd2raft.brick.marks import AFR_DIRTY, against
+from gd2raft.core.volumes.brick_layout import INDEX
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
+from gd2raft.durable_files import sync_directory
 
 PENDING = struct.pack(">III", 1, 1, 1)
 ENTRIES_DIRTY = struct.pack(">III", 0, 0, 1)
@@ -21,6 +24,9 @@ def mark(brick: str, clients: Iterable[str]) -> None:
     for client in clients:
         os.setxattr(brick, against(client), PENDING)
     index_root(brick)
+    # Without the marks, the empty copies would look complete after a power cut.
+    for directory in (brick, f"{brick}/{INDEX}"):
+        sync_directory(Path(directory))
 
 
 def unmark(brick: str, clients: Iterable[str]) -> None:
@@ -39,6 +45,7 @@ def mark_empty(brick: str) -> None:
     Raises OSError.
     """
     os.setxattr(brick, AFR_DIRTY, ENTRIES_DIRTY)
+    sync_directory(Path(brick))
 
 
 def unmark_empty(brick: str) -> None:

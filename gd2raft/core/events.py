@@ -81,6 +81,9 @@ KINDS: Mapping[str, Kind] = {
     "HEAL_DONE": Kind(_I, "self-heal finished on brick {peer}:{brick} of volume {volume}"),
     "VOLUME_REBALANCE_COMPLETE": Kind(_I, "the {kind} of volume {volume} is complete"),
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),
+    "REPAIR_FINISHED": Kind(
+        _I, "the {kind} of volume {volume} ended as {result} after {changed}: {changes}"
+    ),
     "KEPT_RESTORED": Kind(_I, "the kept copy of {path} in volume {volume} was restored as {to}"),
     "KEPT_RESTORE_FAILED": Kind(_W, "the kept copy of {path} in volume {volume} was not restored"),
     "KEPT_PURGED": Kind(_I, "kept copies of volume {volume} were purged: {items} ({size})"),

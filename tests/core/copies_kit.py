@@ -13,7 +13,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import contents, data
+from gd2raft.core.copies import comparisons, contents, data
 from gd2raft.core.copies.contents import Contents, Vote
 from gd2raft.core.copies.entries import Entry, Look, SetShape, Summed
 from gd2raft.core.copies.evidence import Evidence, File, SetEvidence, files_of, gfids_to_find
@@ -191,7 +191,7 @@ def in_set(
             )
             if with_sums and file.is_regular:
                 file = replace(
-                    file, sums={at: _summed(copies[at]) for at in data.holders(shape, file)}
+                    file, sums={at: _summed(copies[at]) for at in comparisons.holders(shape, file)}
                 )
         return file
 

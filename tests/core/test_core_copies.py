@@ -31,7 +31,7 @@ from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.data import CONTRADICTED
 from gd2raft.core.copies.entries import Entry, SetShape
 from gd2raft.core.copies.evidence import Evidence, Home
-from gd2raft.core.copies.gate import ONLY_COPY
+from gd2raft.core.copies.gate.losses import ONLY_COPY
 from gd2raft.core.copies.judge import judge
 from gd2raft.core.copies.plan import Wish
 from gd2raft.core.copies.sites import Site, options_of

@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 from kit import stale_copies as copies
 from kit.backups import findings, power_off
-from kit.peer import Peer
+from kit.crashes import automatic_result, crash, follow_advice, is_settled, repair_events
+from kit.disks import shell
 from kit.pool import MakePool
 from kit.repair import tree
 from kit.waiting import until
@@ -26,23 +27,6 @@ from gd2raft.gluster import crash_note
 from gd2raft.gluster.scan.attributes import LINK_TO
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
-
-
-def crash(peer: Peer) -> None:
-    note = peer.state / crash_note.FILE
-    until(note.exists, "the daemon has noted the machine's boot")
-    power_off(peer)
-    note.write_text(json.dumps({"boot": "the boot before the power cut"}))
-
-
-def shell(peer: Peer, script: str) -> None:
-    ran = peer.machine.run(["sh", "-ec", script])
-    assert ran.returncode == 0, ran.stderr
-
-
-def is_settled(brick: Path) -> bool:
-    listed = (brick / ".glusterfs/indices").glob("*/*")
-    return all(each.name.startswith(("xattrop-", "dirty-")) for each in listed)
 
 
 def test_a_name_that_a_power_cut_took_from_one_of_two_bricks_is_reported(
@@ -78,7 +62,7 @@ def test_a_name_that_a_power_cut_took_from_one_of_two_bricks_is_reported(
         pytest.param({"disperse": 3}, id="disperse21", marks=pytest.mark.long),
     ],
 )
-def test_the_names_that_one_of_three_peers_lost_are_right_before_the_pool_is_healthy(
+def test_a_crashed_brick_gets_the_names_that_it_lost_and_keeps_others_until_a_command(
     make_pool: MakePool, layout: dict[str, int]
 ) -> None:
     pool = make_pool(3).start().form()
@@ -100,17 +84,16 @@ def test_the_names_that_one_of_three_peers_lost_are_right_before_the_pool_is_hea
     shell(peer, f"rm -r {lost}; cd {brick}.synced; cp -a --parents * .glusterfs/?? {brick}")
     until(lambda: "PEER_OFFLINE" in findings(pool[0]), "the pool has noticed the crash")
     peer.start()
-    seen: set[str] = set()
-
-    def is_healthy() -> bool:
-        found = findings(pool[0])
-        seen.update(found)
-        return all(each["severity"] == "info" for each in found.values())
-
-    until(is_healthy, "the pool is healthy", 120)
-    report = pool[0].get("/v1/volumes/v/check")
-    assert "CHECK_PENDING" in seen
-    assert (report["cause"], report["result"], report["due"]) == ("crash", "consistent", "")
+    until(lambda: "CHECK_PENDING" in findings(pool[0]), "a check is pending")
+    report = automatic_result(pool[0], "v")
+    if "replica" in layout:
+        left = {problem["path"] for problem in report["problems"]}
+        assert left == {"/dir/db-journal", "/dir/master", "/dir/master.lock"}
+        assert "VOLUME_DAMAGED" in findings(pool[0]) and (brick / "dir/new").read_text() == "new"
+        (event,) = repair_events(pool[0], "v")
+        assert "automatic repair" in event and "1 change: /dir/new (copy created on" in event
+    follow_advice(pool[0], "v")
+    until(lambda: pool[0].get("/v1/health")["healthy"], "the pool is healthy")
     assert sorted(os.listdir(brick / "dir")) == ["changed", "deleted", "master", "new"]
     if "replica" in layout:  # The fragments of a directory have versions, which self-heal follows.
         assert "/dir/db-journal" in pool[0].gd2_done("volume", "kept", "v", "list").out
@@ -141,7 +124,7 @@ def test_a_check_follows_an_outage_during_which_files_have_changed(make_pool: Ma
         pytest.param({"replica": 3, "arbiter": 1}, id="arbiter", marks=pytest.mark.long),
     ],
 )
-def test_an_old_name_that_self_heal_leaves_of_a_hard_linked_file_is_removed(
+def test_an_old_name_that_self_heal_leaves_of_a_hard_linked_file_is_reported_with_its_remedy(
     make_pool: MakePool, layout: dict[str, int]
 ) -> None:
     pool = make_pool(1)
@@ -164,7 +147,8 @@ def test_an_old_name_that_self_heal_leaves_of_a_hard_linked_file_is_removed(
     peer.gd2_done("volume", "start", "v", "force")
     until(lambda: not peer.get("/v1/volumes/v/check")["due"], "the check has ended", 120)
     report = peer.get("/v1/volumes/v/check")
-    assert (report["action"], report["result"]) == ("repair", "consistent"), report
+    assert (report["action"], report["result"]) == ("check", "inconsistent"), report
+    follow_advice(peer, "v")
     for brick in (path.parent for path in peer.bricks.glob("**/.glusterfs")):
         assert sorted(os.listdir(brick / "dir")) == ["changed", "deleted", "renamed", "stays"]
     assert tree(pool.mount("v").path) == wanted
@@ -198,11 +182,9 @@ def test_a_commit_survives_the_shutdown_of_one_file_system_that_lacks_wsync(
     shell(peer, mount)
     until(lambda: "PEER_OFFLINE" in findings(pool[1]), "the pool has noticed the crash")
     peer.start()
-    try:
-        until(lambda: pool[1].get("/v1/health")["healthy"], "the pool is healthy", 120, every=0.2)
-    finally:
-        print(report := pool[1].get("/v1/volumes/v/check"))
-    assert (report["cause"], report["result"]) == ("crash", "consistent")
+    print(automatic_result(pool[1], "v"))
+    follow_advice(pool[1], "v")
+    until(lambda: pool[1].get("/v1/health")["healthy"], "the pool is healthy", 120, every=0.2)
     assert "without wsync" in findings(pool[1])["NAMES_NOT_DURABLE"]["what"]
     shell(peer, f"cd {pool.mount('v').target}; {verify}")
 

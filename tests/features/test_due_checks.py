@@ -12,8 +12,9 @@ from gd2raft.core import model
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes import jobs
 from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.features.check import monitoring
 from gd2raft.features.check.due_checks import DECIDE_S, after, disturbed, start_time, urgent_cause
-from gd2raft.features.check.records import DUE, Due, Run
+from gd2raft.features.check.records import DUE, RUNS, Due, Run
 
 pytestmark = pytest.mark.fast
 
@@ -74,3 +75,13 @@ def test_only_a_complete_check_that_began_after_the_crash_counts(flaw: dict[str,
 def test_a_check_that_met_unhealed_files_is_repeated_twice() -> None:
     left = [after(replace(CRASH, rounds=n), replace(RUN, healing=1)) for n in range(3)]
     assert [due and due.rounds for due in left] == [1, 2, None]
+
+
+def test_health_reports_what_the_check_after_a_crash_could_not_examine() -> None:
+    pool = Pool(1)
+    run = replace(RUN, cause="crash", crashed=("peer",))
+    pool.store(RUNS + "v", run)
+    assert not list(monitoring._missed(pool.view()))
+    pool.store(RUNS + "v", replace(run, progress=PROGRESS.with_gap("/f was not examined")))
+    (finding,) = monitoring._missed(pool.view())
+    assert finding.what.endswith("was incomplete: /f was not examined")

@@ -46,6 +46,7 @@ IMPURE_CALLS = {"open", "print", "input", "exec", "eval", "__import__", "uuid1",
 PLANTED = {
     "gd2raft/core/planted.py": "import gd2raft.commands",
     "gd2raft/core/planted_clock.py": "import time",
+    "gd2raft/core/copies/gate/planted.py": "import gd2raft.core.copies.names",
     "gd2raft/commands/planted.py": "import gd2raft.store",
     "gd2raft/rest/planted.py": "import gd2raft.rpc",
     "gd2raft/peers/planted.py": "import gd2raft.daemon",

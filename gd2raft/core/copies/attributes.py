@@ -55,7 +55,7 @@ def rule(found: SetEvidence, file: File, chosen: Collection[int] = ()) -> Ruling
             source = max(owning, key=lambda at: file.entries[at].placement)
             proof = ANY_RANGES if owning == values.keys() else majority(shape, len(owning))
             return Ruling(like(source), proof)
-        if not stale and (witness := crashes.witness(found, file, values)) is not None:
+        if not stale and (witness := crashes.witness(found, values)) is not None:
             return Ruling(like(witness), crashes.BEHIND)
         return Ruling()
     good = like(min(voters.keys() - wrong))

@@ -26,7 +26,8 @@ def covers(planned: Collection[Verdict], actions: Iterable[Verdict]) -> bool:
         any(brick in shown.bad and _includes(shown, action) for shown in planned)
         for action in actions
         for brick in action.bad
-        if action.remedy != "recount"  # It belongs to every change of a directory's contents.
+        # Quota's counts and link files belong to every change of a directory's contents.
+        if action.remedy != "recount" and (action.remedy, action.kind) != ("spread", "link-file")
     )
 
 

@@ -13,15 +13,13 @@ from typing import Any
 import msgspec
 
 from gd2raft.core.copies import crashes, marks
+from gd2raft.core.copies.comparisons import data_version, equal_to, holders, is_ahead
 from gd2raft.core.copies.contents import Contents
 from gd2raft.core.copies.entries import CHUNK_BYTES, DATA, Entry, SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
 from gd2raft.core.copies.names import majority
-from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
+from gd2raft.core.copies.verdicts import CHOSEN, UNVERIFIED, Remedy, Verdict, verdict
 
-UNVERIFIED = (
-    "The data could not be verified, because only as many fragments are left as a read needs."
-)
 IRREVERSIBLE = (
     "A wrong choice cannot be undone, because a kept fragment alone is not the file. "
     "Read the file from these bricks first."
@@ -41,11 +39,6 @@ class Ruling(msgspec.Struct, frozen=True):
     doubt: str = ""
 
 
-def holders(shape: SetShape, file: File) -> dict[int, Entry]:
-    """Return the copies that hold data. An arbiter has only the target of a symbolic link."""
-    return {at: e for at, e in file.entries.items() if at != shape.arbiter or not file.is_regular}
-
-
 def comparable(found: SetEvidence, file: File) -> frozenset[int]:
     """Return the copies whose contents must be compared. This can change once `sums` is known."""
     shape, entries = found.shape, holders(found.shape, file)
@@ -60,9 +53,9 @@ def comparable(found: SetEvidence, file: File) -> frozenset[int]:
     current = {
         at
         for at, entry in entries.items()
-        if _data_version(entry) == _data_version(usual)
-        or (is_ahead(entry, usual) and _data_version(entry)[1] == _data_version(usual)[1])
-        or (entry.size == usual.size and not entry.encoding and not _data_version(entry)[0])
+        if data_version(entry) == data_version(usual)
+        or (is_ahead(entry, usual) and data_version(entry)[1] == data_version(usual)[1])
+        or (entry.size == usual.size and not entry.encoding and not data_version(entry)[0])
     }
     current -= _unsigned(found, file)
     # Most of a damaged fragment is right, so it is a witness if nothing else verifies the others.
@@ -109,18 +102,6 @@ def _matching(found: SetEvidence, file: File) -> set[int]:
 def _holds(found: SetEvidence, file: File, at: int) -> bool:
     """Return whether a copy's signature is current. Bitrot detection does not see a punched hole."""
     return found.signatures_hold and not any(zeroed == at for zeroed, _ in file.vote.zeros)
-
-
-def equal_to(shape: SetShape, file: File, source: int) -> frozenset[int]:
-    """Return the readable replicas that have the same data as `source`."""
-    entries, vote = holders(shape, file), file.vote
-    own = entries[source]
-    return frozenset(
-        at
-        for at, entry in entries.items()
-        if entry.size == own.size and (file.is_regular or entry.digest == own.digest)
-        if (source, at) not in vote.differing and at not in vote.unreadable
-    )
 
 
 def _replicas(found: SetEvidence, file: File, source: int | None) -> Ruling:
@@ -180,7 +161,7 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
     shape, vote = found.shape, file.vote
     if (usual := _current_fragment(shape, file)) is None:
         return _of_mixed_versions(shape, file, chosen)
-    entries, witnesses = file.entries, comparable(found, file) - vote.unreadable
+    entries, compared = file.entries, comparable(found, file) - vote.unreadable
     size = fragment_size(shape, usual)
     if len({entry.size for entry in entries.values()}) == 1 and not usual.version:
         size = usual.size
@@ -188,18 +169,20 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
     whole = frozenset(at for at in current if entries[at].size == size)
     if len(chosen) == shape.fragments and chosen <= whole - vote.wrong:
         return Ruling(chosen, CHOSEN, IRREVERSIBLE)
-    good = whole & witnesses - vote.wrong
-    if vote.undecided or len(good) < shape.fragments:
+    good = whole & compared - vote.wrong
+    surviving = crashes.surviving_fragments(found, good)
+    good = surviving if vote.undecided else good
+    if len(good) < shape.fragments:
         return Ruling()
     matching = _matching(found, file)
     proof = SIGNED if _unsigned(found, file) else majority(shape, len(good))
-    if size and (len(witnesses) <= shape.fragments or vote.unverified) and not matching >= good:
+    unverified = len(compared) <= shape.fragments or vote.unverified or vote.undecided
+    if size and unverified and not matching >= good:
         if found.signatures_hold and any(
             file.sums[at].matches is False for at in good & file.sums.keys()
         ):
             return Ruling()
-        explained = crashes.are_cut_short(found, file, entries.keys() - good)
-        proof = crashes.BEHIND if explained else "no other fragments are intact"
+        proof = crashes.BEHIND if good == surviving else "no other fragments are intact"
         return Ruling(good, CHOSEN if chosen & good else proof, UNVERIFIED)
     return Ruling(good, CHOSEN if chosen & good else proof)
 
@@ -207,9 +190,9 @@ def _fragments(found: SetEvidence, file: File, chosen: frozenset[int]) -> Ruling
 def _same_size(shape: SetShape, file: File) -> frozenset[int]:
     """Return the whole fragments that record the largest size, if they suffice for a read."""
     entries = file.entries
-    longest = max(entries.values(), key=lambda entry: _data_version(entry)[1])
-    size = _data_version(longest)[1], fragment_size(shape, longest)
-    whole = {at for at, entry in entries.items() if (_data_version(entry)[1], entry.size) == size}
+    longest = max(entries.values(), key=lambda entry: data_version(entry)[1])
+    size = data_version(longest)[1], fragment_size(shape, longest)
+    whole = {at for at, entry in entries.items() if (data_version(entry)[1], entry.size) == size}
     whole -= marked_bad(file)
     return frozenset(whole if len(whole) >= shape.fragments else ())
 
@@ -231,20 +214,9 @@ def _current_fragment(shape: SetShape, file: File) -> Entry | None:
     return file.entries[min(current)] if len(current) >= shape.fragments else None
 
 
-def _data_version(entry: Entry) -> tuple[int, int]:
-    """Return the number of changes to the data that a fragment records, and the file's size."""
-    return int(entry.version[:16] or "0", 16), int(entry.version[32:] or "0", 16)
-
-
 def fragment_size(shape: SetShape, entry: Entry) -> int:
     """Return the size that a fragment must have, by the file's size that it records."""
-    return -(-_data_version(entry)[1] // (CHUNK_BYTES * shape.fragments)) * CHUNK_BYTES
-
-
-def is_ahead(entry: Entry, other: Entry) -> bool:
-    """Return whether a fragment records more changes or a larger file than another."""
-    pairs = zip(_data_version(entry), _data_version(other), strict=True)
-    return any(own > theirs for own, theirs in pairs)
+    return -(-data_version(entry)[1] // (CHUNK_BYTES * shape.fragments)) * CHUNK_BYTES
 
 
 def actions(found: SetEvidence, file: File, ruling: Ruling) -> Iterator[Verdict]:

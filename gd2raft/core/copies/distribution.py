@@ -96,5 +96,7 @@ def needs_look(subvolumes: Sequence[str], entries: Mapping[int, Entry]) -> bool:
         len(directories) < len(subvolumes) or len({e.gfid for e in directories}) > 1
     ):
         return True
+    if all(entry.needs_link for entry in entries.values()):
+        return True
     filled = [number for number, entry in entries.items() if entry.size]
     return judge(subvolumes, entries, filled) is not None

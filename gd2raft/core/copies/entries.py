@@ -43,6 +43,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     placement: The subvolume that a link file points to, or a directory's hash range in hex.
     accuses: Whether the copy has marked another one for self-heal.
     miscounted: In a listing, whether quota's counts of a directory look wrong.
+    needs_link: In a listing, whether clients find the file only through a link file in another set.
     encoding: How a fragment is encoded, or None for a replica and from a daemon before 1.0.0.
     """
 
@@ -58,6 +59,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     accuses: bool = False
     encoding: str | None = None
     miscounted: bool = False
+    needs_link: bool = False
 
     @property
     def identity(self) -> tuple[int, str]:
@@ -84,7 +86,6 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     read and write that one.
 
     parent: The gfid of the directory, or "" if the brick lacks it.
-    parent_changed_ns: When a client last changed the directory, by that client's clock, or 0.
     marks, parent_marks: The pending marks that are not zero, by client name or DIRTY.
     indexed, parent_indexed: Whether self-heal has the file or its directory on its list.
     served: Whether the file shows traces of GlusterFS, even if it has no gfid.
@@ -99,6 +100,8 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     former_gfid: The gfid under which a file with a wrong gfid is still linked.
     visible: A digest of the attributes of a directory or a moving file, without its placement.
     bypassed: Whether this is a link file in a set in which clients do not look for its name.
+    sought: Whether clients look for the name in this set. It is None if they search all sets for a
+        name that they do not find, or if that is unknown.
     twin: Whether the brick has the same directory under another name too, and if this one has files.
     name_is_newer: Whether a name that is separate from its link was written after the link.
     name_is_restored: Whether such a name has no gfid, and is not known to hold the link's data.
@@ -108,7 +111,6 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     entry: Entry | None = None
     parent: str = ""
     parent_version: str = ""
-    parent_changed_ns: int = 0
     marks: Marks = {}
     parent_marks: Marks = {}
     indexed: bool = False
@@ -128,6 +130,7 @@ class Look(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     former_gfid: str = ""
     visible: str = ""
     bypassed: bool = False
+    sought: bool | None = None
     twin: Twin = ""
     name_is_newer: bool = False
     name_is_restored: bool = False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import stat
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 import msgspec
 from msgspec.structs import replace
@@ -67,6 +67,11 @@ class File(msgspec.Struct, frozen=True, kw_only=True):
         """
         return self.is_pointer and any(look.bypassed for look in self.copies.values())
 
+    def points_to(self, targets: Collection[tuple[str, str]]) -> bool:
+        """Return whether it is a link file to one of these pairs of a subvolume and a gfid."""
+        links = ((entry.placement, self.gfid) for entry in self.entries.values())
+        return self.is_pointer and any(link in targets for link in links)
+
     @property
     def backers(self) -> frozenset[int]:
         """The bricks that vouch for the name. A client's deletion leaves no copy without a name."""
@@ -83,9 +88,8 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     signatures_hold: Whether bitrot detection has seen every write since it signed the files.
     unproven: The data that an earlier check has seen without a proof, as data.unproven() names it.
     awaited: The bricks on which self-heal has yet to create or replace a directory further up.
-    crashed: The bricks whose machines have crashed since the last check.
-    returned: The gfids of which an earlier check has proven that a crash brought them back.
-    behind: The gfids and bricks of which it has proven that they lost changes in a crash.
+    crashed: The bricks whose machines have crashed since the path was last known to be sound.
+    unfilled: The bricks that have not finished their first heal.
     """
 
     shape: SetShape
@@ -95,8 +99,12 @@ class SetEvidence(msgspec.Struct, frozen=True, kw_only=True):
     unproven: tuple[str, ...] = ()
     awaited: frozenset[int] = frozenset()
     crashed: frozenset[int] = frozenset()
-    returned: tuple[str, ...] = ()
-    behind: frozenset[tuple[str, int]] = frozenset()
+    unfilled: frozenset[int] = frozenset()
+
+    @property
+    def witnesses(self) -> frozenset[int]:
+        """The bricks that kept running, and that had finished their first heal."""
+        return frozenset(range(len(self.shape.clients))) - self.crashed - self.unfilled
 
     @property
     def is_whole(self) -> bool:

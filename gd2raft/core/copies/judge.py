@@ -11,15 +11,17 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import directories, distribution, gate, within_set
+from gd2raft.core.copies import directories, distribution, within_set
+from gd2raft.core.copies.comparisons import same_data
 from gd2raft.core.copies.distribution import Spread
 from gd2raft.core.copies.entries import Entry, shard_of
 from gd2raft.core.copies.evidence import Evidence, File, SetEvidence, holds_data
-from gd2raft.core.copies.names import Around, same_data
-from gd2raft.core.copies.verdicts import CHOSEN, Choice, Loss, Verdict, verdict
-from gd2raft.core.copies.within_set import INDEPENDENT, Outcome, withheld
+from gd2raft.core.copies.gate import clearance, losses
+from gd2raft.core.copies.names import Around
+from gd2raft.core.copies.verdicts import CHOSEN, Choice, Loss, Verdict, verdict, withheld
+from gd2raft.core.copies.within_set import INDEPENDENT, Outcome
 
-OFFLINE = "Bring all bricks of its set online, and check again."
+UNLINKED = "clients cannot open it by name, because its link file in another subvolume is missing"
 FULL = "A brick that is too full to keep it deletes it."
 FULL_BYTES = 1 << 20
 NOWHERE = Choice(frozenset({-1}))
@@ -43,6 +45,11 @@ class Judgement(msgspec.Struct, frozen=True):
 
 
 def judge(evidence: Evidence, choice: Choice = Choice()) -> Judgement:
+    proposed = _proposals(evidence, choice)
+    return replace(proposed, verdicts=clearance.clear(evidence, proposed.verdicts))
+
+
+def _proposals(evidence: Evidence, choice: Choice) -> Judgement:
     if evidence.ownerless:
         return Judgement(tuple(_numbered(evidence, _remnants(evidence))))
     width = evidence.width
@@ -79,7 +86,7 @@ def _outcomes(evidence: Evidence, holder: int | None, choice: Choice) -> dict[in
     for number, found in enumerate(evidence.sets):
         # A file belongs in one set, and a directory in all or none. So the choice settles the rest.
         surplus = (
-            all(f.is_directory for f in found.files)
+            all(f.is_directory or f.is_pointer for f in found.files)
             if kept is None
             else not (kept.is_directory or kept.is_pointer)
         )
@@ -97,6 +104,12 @@ def surroundings(evidence: Evidence) -> Around:
             for found, file in files
         ),
         has_file=any(not file.is_pointer for _, file in files),
+        targets={
+            (subvolume, file.gfid): len(file.backers) >= found.shape.quorum()
+            for subvolume, found in zip(evidence.subvolumes, evidence.sets, strict=True)
+            for file in found.files
+            if not file.is_pointer
+        },
         is_shard=shard_of(evidence.path) is not None,
     )
 
@@ -107,10 +120,7 @@ def _numbered(evidence: Evidence, verdicts: BySet) -> Iterator[Verdict]:
     for number, each in sorted(pairs, key=lambda pair: pair[1].remedy == "spread"):
         first = number * evidence.width
         bad, good = (tuple(first + at for at in bricks) for bricks in (each.bad, each.good))
-        if evidence.sets[number].is_whole:
-            yield replace(each, bad=bad, good=good)
-        else:
-            yield replace(withheld(each), bad=bad, good=good, doubt=OFFLINE, question="")
+        yield replace(each, bad=bad, good=good)
 
 
 def _remnants(evidence: Evidence) -> BySet:
@@ -152,6 +162,11 @@ def _across(
         for number in adopted:  # Clients look for a file only in the set that its name hashes to.
             about = verdicts[number][0]
             verdicts[number].append(verdict(about.kind, about.detail, everyone, "spread"))
+        if not adopted and all(
+            v.remedy not in ("", "import") for own in verdicts.values() for v in own
+        ):
+            for number in _lacking_link(evidence, files):
+                verdicts[number].append(verdict("link-file", UNLINKED, everyone, "spread"))
     elif spread.remedy == "spread" and not all(v.remedy for own in verdicts.values() for v in own):
         pass  # A lookup would let self-heal settle the open problem.
     elif spread.remedy == "spread":
@@ -172,6 +187,15 @@ def _across(
             spread, verdicts, files
         )
     return verdicts
+
+
+def _lacking_link(evidence: Evidence, files: Mapping[int, File]) -> list[int]:
+    """Return the only set in which clients look for a file, if they find nothing there."""
+    sought = [{look.sought for look in found.looks.values()} for found in evidence.sets]
+    homes = [number for number, each in enumerate(sought) if each != {False}]
+    is_certain = len(homes) == 1 and sought[homes[0]] == {True}
+    has_file = any(not (file.is_pointer or file.is_directory) for file in files.values())
+    return homes if is_certain and has_file and homes[0] not in files else []
 
 
 def _are_disused(evidence: Evidence, files: Iterable[File]) -> bool:
@@ -265,7 +289,9 @@ def _removals(
         for file in found.files:
             about: dict[str, Any] = {"proof": proof, "question": "sets", "gfid": file.gfid}
             removal = verdict(spread.kind, spread.detail, file.named, "remove", **about)
-            own += gate.admit(found, kept, replace(removal, directory=file.is_directory, loss=loss))
+            own += losses.admit(
+                found, kept, replace(removal, directory=file.is_directory, loss=loss)
+            )
         if spread.kind != "lost" and all(each.remedy for each in own):
             own.append(verdict(spread.kind, spread.detail, range(evidence.width), "spread"))
     return removals

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import SetShape
+from gd2raft.core.copies.gate.clearance import clear_nameless
 from gd2raft.core.copies.sites import Option
 from gd2raft.core.copies.verdicts import CHOSEN, Choice, Verdict, verdict
 
@@ -26,16 +27,19 @@ def judge(
     `free_name` is its recorded path, if that is free.
     """
     if len(holders) < shape.quorum() or not is_file:
-        return verdict("orphan", STUCK, holders, "remove", gfid=gfid, loss="remnant")
-    if free_name:
-        return verdict("orphan", UNNAMED, holders, "name", gfid=gfid, target=free_name)
-    return verdict("orphan", UNNAMED, holders, gfid=gfid, question="names")
+        proposed = verdict("orphan", STUCK, holders, "remove", gfid=gfid, loss="remnant")
+    elif free_name:
+        proposed = verdict("orphan", UNNAMED, holders, "name", gfid=gfid, target=free_name)
+    else:
+        proposed = verdict("orphan", UNNAMED, holders, gfid=gfid, question="names")
+    return clear_nameless(shape, proposed, is_file=is_file)
 
 
-def options(problem: Verdict, bricks: Iterable[int]) -> Iterator[Option]:
+def options(shape: SetShape, problem: Verdict, bricks: Iterable[int]) -> Iterator[Option]:
     """Yield the choices for a file whose name is taken. `bricks` are those of its set."""
     chosen = replace(problem, chosen=True, proof=CHOSEN)
     kept = replace(chosen, remedy="name", target=f"/found-{problem.gfid}")
     given_up = replace(chosen, remedy="remove", loss="file")
     for brick in bricks:
-        yield Option(Choice(frozenset({brick})), (kept if brick in problem.bad else given_up,))
+        action = clear_nameless(shape, kept if brick in problem.bad else given_up, is_file=True)
+        yield Option(Choice(frozenset({brick})), (action,))

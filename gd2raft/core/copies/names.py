@@ -7,10 +7,11 @@ from functools import partial
 
 import msgspec
 
-from gd2raft.core.copies import crashes, marks
+from gd2raft.core.copies import marks
+from gd2raft.core.copies.comparisons import same_data
 from gd2raft.core.copies.entries import SetShape
 from gd2raft.core.copies.evidence import File, SetEvidence
-from gd2raft.core.copies.verdicts import CHOSEN, DISUSED, LEFT_OVER, Remedy, Verdict, verdict
+from gd2raft.core.copies.verdicts import CHOSEN, Remedy, Verdict, verdict
 
 LINKS: dict[str, tuple[str, Remedy]] = {
     "no-handle": ("its link in .glusterfs is missing or wrong", "link"),
@@ -23,12 +24,14 @@ class Around(msgspec.Struct, frozen=True, kw_only=True):
 
     directory_gfid: The gfid that all directories at this path get.
     has_directory, has_file: Whether a set has the directory on a majority, or the real file at all.
+    targets: The subvolume and gfid of each real file, and whether a majority of its set has it.
     is_shard: Whether the path is a shard of a file that exists.
     """
 
     directory_gfid: str = ""
     has_directory: bool = False
     has_file: bool = False
+    targets: dict[tuple[str, str], bool] = {}
     is_shard: bool = False
 
 
@@ -56,12 +59,14 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
         and not shape.is_dispersed
     ):
         return Naming(files[0], "the marks of its directory say that the others have missed it")
-    if len(files) == 1 and is_left_over(found, files[0]):
-        return Naming(None, LEFT_OVER)
-    if len(files) == 1 and not around.is_shard and crashes.has_returned(found, files[0]):
-        return Naming(None, crashes.UNDONE)
     if all(file.is_disused for file in files):
-        return Naming(None, DISUSED)
+        return Naming(None, "the link file holds no data, and no client uses it")
+    usable = (file for file in files if len(file.named) >= shape.fragments)
+    if needed := next((file for file in usable if file.points_to(around.targets)), None):
+        settled = needed.points_to([target for target, sure in around.targets.items() if sure])
+        return (
+            Naming(needed, "clients find the file through this link file") if settled else Naming()
+        )
     if all(file.is_disused or (around.has_file and file.is_pointer) for file in files):
         return Naming(None, "the link file holds no data")
     if len(files) == 1 and files[0].is_directory and around.has_directory:
@@ -74,22 +79,6 @@ def by_proof(found: SetEvidence, around: Around) -> Naming:
     return Naming()
 
 
-def is_left_over(found: SetEvidence, file: File) -> bool:
-    """Return whether self-heal believes that it has removed this name of a hard-linked file.
-
-    It removes a name by renaming it to the file's gfid in a hidden directory. For a second name of
-    the same file, rename(2) then succeeds and does nothing. The brick still erases its record of
-    the name. All other bricks must have the file under recorded names only.
-    """
-    others = [look for at, look in file.copies.items() if at not in file.named]
-    return (
-        not found.shape.is_dispersed
-        and len(file.copies) == len(found.shape.clients) > len(file.named)
-        and all(file.copies[at].unrecorded for at in file.named)
-        and all(look.names and not look.unrecorded for look in others)
-    )
-
-
 def by_choice(found: SetEvidence, around: Around, source: int) -> Naming:
     file = found.named_at(source) or next((f for f in found.files if source in f.backers), None)
     if file is None and around.is_shard:  # Without the shard, its file would have a hole.
@@ -100,31 +89,6 @@ def by_choice(found: SetEvidence, around: Around, source: int) -> Naming:
 def _rank(file: File) -> tuple[object, ...]:
     linked = sum(not entry.fault for entry in file.entries.values())
     return not file.is_foreign, len(file.backers), linked, file.identity
-
-
-def same_data(shape: SetShape, one: File, other: File) -> bool:
-    """Return whether `other` has nothing that `one` lacks. The shards of a file belong to its gfid."""
-    has_shards = one.gfid != other.gfid and any(look.shards for look in other.copies.values())
-    same_length = len({look.length for f in (one, other) for look in f.copies.values()}) == 1
-    if one.identity[0] != other.identity[0] or (
-        has_shards and not (other.shardless and same_length)
-    ):
-        return False
-    own, theirs = _fingerprints(shape, one), _fingerprints(shape, other)
-    if not theirs or None in theirs.values():
-        return False
-    if shape.is_dispersed and one.is_regular:  # Only fragments of the same brick can be compared.
-        return theirs.items() <= own.items()
-    return set(theirs.values()) <= set(own.values())
-
-
-def _fingerprints(shape: SetShape, file: File) -> dict[int, tuple[object, ...] | None]:
-    return {
-        at: (entry.size, entry.is_link_file, digest) if digest or not entry.size else None
-        for at, entry in file.entries.items()
-        if not (at == shape.arbiter and file.is_regular)
-        for digest in [entry.digest or (file.sums[at].digest if at in file.sums else "")]
-    }
 
 
 def majority(shape: SetShape, agreeing: int, *, data: bool = False) -> str:

@@ -12,10 +12,9 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies.data import UNVERIFIED
 from gd2raft.core.copies.entries import is_within, position, readable
 from gd2raft.core.copies.sites import Option, Site
-from gd2raft.core.copies.verdicts import ADDITIVE, DISUSED, LEFT_OVER, Choice, Verdict
+from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
 
 NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
 AFTER_DIRECTORY = "Its directory must be repaired first."
@@ -32,27 +31,19 @@ NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
 class Wish(msgspec.Struct, frozen=True, kw_only=True):
     """The request. `whole` says whether the check has seen the whole volume.
 
-    An automatic repair changes files only on the bricks in `crashed`, and merely tidies the rest.
-    It needs a proof unless those bricks are `outvoted` by others that kept running.
+    `unasked` means that the daemon has started the repair on its own.
     """
 
     paths: tuple[str, ...] = ()
     source: frozenset[int] = frozenset()
     proven_only: bool = False
     whole: bool = False
-    crashed: frozenset[int] | None = None
-    outvoted: frozenset[int] = frozenset()
+    unasked: bool = False
 
     def permits(self, actions: Sequence[Verdict]) -> bool:
-        if self.crashed is None:
-            return not self.proven_only or all(action.is_proven for action in actions)
-        direct = [action for action in actions if action.remedy != "spread"]
-        return bool(direct) and all(
-            _tidies(action)
-            or (action.is_proven and self.crashed.issuperset(action.bad))
-            or (_follows_others(action) and self.outvoted.issuperset(action.bad))
-            for action in direct
-        )
+        if self.unasked:
+            return all(action.cleared == "unasked" for action in actions)
+        return not self.proven_only or all(action.is_proven for action in actions)
 
     def includes(self, path: str, place: str) -> bool:
         names = (path, readable(place))
@@ -60,19 +51,6 @@ class Wish(msgspec.Struct, frozen=True, kw_only=True):
 
     def names(self, site: Site) -> bool:
         return site.path in self.paths or readable(site.place) in self.paths
-
-
-def _tidies(action: Verdict) -> bool:
-    """Return whether an action only corrects quota's counts, or removes what GlusterFS has left."""
-    left = action.kind in ("link-file", "duplicate") or action.proof in (DISUSED, LEFT_OVER)
-    surplus = action.remedy == "remove" and left
-    return (surplus or action.remedy == "recount") and action.is_proven
-
-
-def _follows_others(action: Verdict) -> bool:
-    """Return whether an action only makes a brick agree with the rest of its set."""
-    judged = action.chosen or action.remedy in ("merge", "adopt", "import")
-    return not judged and action.doubt in ("", UNVERIFIED)
 
 
 class Step(msgspec.Struct, frozen=True):

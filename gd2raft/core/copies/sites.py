@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies.crashes import BEHIND, UNDONE
 from gd2raft.core.copies.evidence import Evidence
 from gd2raft.core.copies.judge import judge
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
@@ -34,6 +33,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     options: What it does with each choice that makes a difference.
     gfids: Those of the files that the bricks have at this path.
     unproven: What the next check must know about the data (see data.unproven).
+    crashed: The ids of the peers whose crashes may explain the problems.
     hides_shards: Whether this may be a sharded file that cannot be found by its gfid.
     failed: Whether a repair has already tried it in vain, or skipped it.
     """
@@ -45,22 +45,13 @@ class Site(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     options: tuple[Option, ...] = ()
     gfids: tuple[str, ...] = ()
     unproven: tuple[str, ...] = ()
+    crashed: tuple[str, ...] = ()
     hides_shards: bool = False
     failed: bool = False
 
     @property
     def merges(self) -> bool:
         return any(action.remedy == "merge" for action in self.actions)
-
-    @property
-    def returned(self) -> tuple[str, ...]:
-        """The gfids that a crash has brought back. The next change of the directory hides that."""
-        return tuple(action.gfid for action in self.actions if action.proof == UNDONE)
-
-    def behind(self, number: int, width: int) -> frozenset[tuple[str, int]]:
-        """Return the gfids and positions of the copies in one set that a crash has set back."""
-        pairs = ((a.gfid, brick) for a in self.actions if a.proof == BEHIND for brick in a.bad)
-        return frozenset((gfid, brick % width) for gfid, brick in pairs if brick // width == number)
 
     def kept(self) -> Site:
         """Return the site with the option that keeps everything, as in a merged directory."""

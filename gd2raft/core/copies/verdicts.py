@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 Remedy = Literal[
     "",
@@ -38,10 +39,13 @@ Question = Literal["", "names", "data", "attributes", "sets"]
 """What an administrator's choice would settle."""
 Loss = Literal["", "remnant", "name", "version", "file"]
 """What leaves the volume and exists nowhere else. No client can reach a remnant."""
+Clearance = Literal["", "asked", "unasked"]
+"""Whether an action may run in a repair that somebody has asked for, or also in an automatic one."""
 
 CHOSEN = "you chose it"
-DISUSED = "the link file holds no data, and no client uses it"
-LEFT_OVER = "a client has deleted or renamed it, and self-heal has left it there"
+UNVERIFIED = (
+    "The data could not be verified, because only as many fragments are left as a read needs."
+)
 
 
 class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -52,6 +56,7 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
     basis: Identifies what is given up, so that a choice never applies to anything newer. A
         deeper look only appends to it.
     target: See `paths`.
+    cleared: Only the gate sets this.
     """
 
     kind: str
@@ -68,6 +73,12 @@ class Verdict(msgspec.Struct, frozen=True, omit_defaults=True):
     gfid: str = ""
     directory: bool = False
     target: str = ""
+    cleared: Clearance = ""
+
+    def within_set(self, width: int) -> Verdict:
+        """Number the bricks by their positions in their set."""
+        bad, good = (tuple(brick % width for brick in each) for each in (self.bad, self.good))
+        return replace(self, bad=bad, good=good)
 
     @property
     def paths(self) -> list[str]:
@@ -99,3 +110,7 @@ def verdict(
     chosen = more.get("proof") == CHOSEN
     bricks = tuple(sorted(bad)), tuple(sorted(good))
     return Verdict(kind, detail, bricks[0], remedy, bricks[1], **{"chosen": chosen, **more})
+
+
+def withheld(action: Verdict) -> Verdict:
+    return replace(action, remedy="", loss="", basis="")

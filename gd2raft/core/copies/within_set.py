@@ -12,11 +12,21 @@ from typing import get_args
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import attributes, data, gate, marks, names
+from gd2raft.core.copies import attributes, data, marks, names
 from gd2raft.core.copies.entries import DATA, METADATA
 from gd2raft.core.copies.evidence import File, SetEvidence
+from gd2raft.core.copies.gate import losses
 from gd2raft.core.copies.names import Around, Naming
-from gd2raft.core.copies.verdicts import CHOSEN, Choice, Question, Remedy, Verdict, verdict
+from gd2raft.core.copies.verdicts import (
+    CHOSEN,
+    UNVERIFIED,
+    Choice,
+    Question,
+    Remedy,
+    Verdict,
+    verdict,
+    withheld,
+)
 
 INDEPENDENT = ("link", "relink", "label", "merge", "unprotect")
 """These are right whichever copy is the good one."""
@@ -70,9 +80,15 @@ def _judge(
         v if v.remedy == "remove" else replace(v, gfid=v.gfid or gfid, directory=directory)
         for v in proposed
     ]
-    admitted = tuple(each for v in verdicts for each in gate.admit(found, file, v))
+    admitted = tuple(each for v in verdicts for each in _admitted(found, file, v))
     decided = all(v.remedy or v.question != "names" for v in admitted)
     return Outcome(verdicts=admitted, file=file, decided=decided)
+
+
+def _admitted(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[Verdict]:
+    for each in losses.admit(found, file, proposed):
+        refused = proposed.remedy == "remove" and not each.remedy
+        yield replace(each, bad=names.problem(found).bad) if refused else each
 
 
 def _names_differ(found: SetEvidence) -> bool:
@@ -115,7 +131,7 @@ def _with_sources(
     doubt = ruling.doubt if good else ""
     if file.is_directory and not file.is_foreign and len(file.copies) == shape.fragments > 1:
         # With more redundancy, each file in it needs a choice of its own.
-        doubt = data.UNVERIFIED if len(shape.clients) == shape.fragments + 1 else ""
+        doubt = UNVERIFIED if len(shape.clients) == shape.fragments + 1 else ""
     for each in proposed:
         if each.remedy != "create":
             yield each
@@ -146,7 +162,7 @@ def _self_heal_guesses(found: SetEvidence, file: File, proposed: Collection[Verd
         return False
     if found.shape.is_dispersed:
         return file.is_directory
-    return not all(each.remedy for v in proposed for each in gate.admit(found, file, v))
+    return not all(each.remedy for v in proposed for each in losses.admit(found, file, v))
 
 
 def _left_to_self_heal(found: SetEvidence, file: File | None) -> Outcome:
@@ -165,7 +181,3 @@ def _all_or_nothing(outcome: Outcome) -> Outcome:
     # The first verdict of a kind describes the problem, so an open one stays in front.
     order = get_args(Remedy).index
     return replace(outcome, verdicts=tuple(sorted(verdicts, key=lambda v: order(v.remedy))))
-
-
-def withheld(action: Verdict) -> Verdict:
-    return replace(action, remedy="", loss="", basis="")

@@ -86,6 +86,7 @@ Feature = Literal[
     "brick-isolation",
     "wide-plans",
     "repair-plans",
+    "first-heals",
     "kept-copies",
     "shares",
 ]
@@ -168,6 +169,8 @@ FEATURES: Mapping[Feature, int] = {
     "wide-plans": 7,
     # A repair follows a stored plan. An older daemon would decide again, by rules that can lose data.
     "repair-plans": 7,
+    # An older daemon would trust a brick that is still being filled, and remove names unasked.
+    "first-heals": 8,
     # An older daemon would not carry out the restore of a kept copy.
     "kept-copies": 7,
     # An older daemon would neither serve shares nor protect their volumes.

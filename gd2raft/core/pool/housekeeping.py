@@ -22,6 +22,7 @@ HOUSEKEEPING = (
     jobs.RESULTS,
     f"{model.FEATURES}alerts/status/",
     f"{model.FEATURES}check/due/",
+    f"{model.FEATURES}check/filling/",
     f"{model.FEATURES}kept/usage/",
     f"{model.FEATURES}open_files/",
     f"{model.FEATURES}smart/",

@@ -9,9 +9,10 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-from gd2raft.core.copies import data, gate, marks
+from gd2raft.core.copies import data, marks
 from gd2raft.core.copies.entries import DATA, METADATA, NAMES, RANGE_BYTES
 from gd2raft.core.copies.evidence import File
+from gd2raft.core.copies.gate import losses
 from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import heal_marks
 from gd2raft.features.check.bricks import Bricks
@@ -44,7 +45,7 @@ class Actor:
         differing = sorted(self._exam.offsets.get(file.identity, ()))
         for at in (at for at in action.bad if at != self._shape.arbiter):
             whole = range(0, file.entries[at].size, RANGE_BYTES)
-            for offset in whole if gate.is_kept_whole(file, action, at) else differing:
+            for offset in whole if losses.is_kept_whole(file, action, at) else differing:
                 await self._change(
                     at, "keep-range", action, gfid=file.entries[at].gfid, offset=offset
                 )

@@ -47,6 +47,15 @@ class AfterCrash:
             await self._save(replace(note, due=tuple(left)))
         return RETRY_S if left else None
 
+    async def is_unreported(self, volume: model.Volume) -> bool:
+        """Return whether a check could take this peer's bricks for ones that kept running."""
+        context, note, crashed = self._context, self._note or Note(), False
+        if not feature_levels.enabled(context.view(), "first-heals"):
+            return False
+        if self._note is None:
+            note, crashed = await asyncio.to_thread(crash_note.read, context.state_dir)
+        return volume.name in crash_note.unchecked(context.view(), context.peer_id, note, crashed)
+
     async def stop(self) -> None:
         if self._note is not None:
             await self._save(replace(self._note, boot=""))

@@ -20,7 +20,7 @@ from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import local_bricks, signatures
 from gd2raft.features.check.commands import can_repair
-from gd2raft.features.check.records import Run
+from gd2raft.features.check.records import Run, unfilled
 from gd2raft.gluster.scan import requests, usage_counts, workers
 from gd2raft.gluster.scan.merge import all_of
 from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible, Reply
@@ -98,11 +98,18 @@ class Bricks:
             context.view(), volume
         )
         self.earlier: dict[str, Site] = {}
-        self.crashed = run.crashed
+        self.unfilled = unfilled(context.view(), volume.name)
         self._free_at: dict[str, float] = {}
 
     def name(self, brick: model.Brick) -> str:
         return brick_name(self.context.view(), brick)
+
+    def crashed_at(self, place: str) -> tuple[str, ...]:
+        """Return the peers whose crashes may explain a problem. They explain no older one."""
+        site = self.earlier.get(place)
+        if site is None:
+            return self._run.crashed
+        return tuple(sorted({*site.crashed, *self._run.crashed})) if site.crashed else ()
 
     async def ask(self, brick: model.Brick, request: requests.Request, type_: type[T]) -> T:
         text = await self._send(brick, msgspec.json.encode(request).decode(), QUERY_S)

@@ -11,6 +11,7 @@ from gd2raft.core.copies import data
 from gd2raft.core.copies.evidence import Evidence
 from gd2raft.core.copies.judge import Judgement
 from gd2raft.core.copies.sites import Option, Site, options_of
+from gd2raft.core.copies.suggestions import suggest
 from gd2raft.core.copies.verdicts import ADDITIVE, Verdict
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
 from gd2raft.features.check import explanations
@@ -81,9 +82,10 @@ def findings(
 
     `merged` means that it is in a directory that is merged, so that every name there is kept.
     """
-    site, verdicts = _site(case, path), case.judgement.verdicts
+    site, verdicts = _site(case, path, bricks.crashed_at(case.place)), case.judgement.verdicts
     if merged and not (site := site.kept()).is_open:
         verdicts = site.actions
+    likely = suggest(case.evidence, site.options) if case.evidence and site.is_open else None
     groups: dict[str, list[Verdict]] = {}
     for verdict in verdicts:
         groups.setdefault(verdict.kind, []).append(verdict)
@@ -98,14 +100,14 @@ def findings(
             detail=prefix + group[0].detail,
             plan=" ".join([*dict.fromkeys(plans), *_sizes(bricks, case)])
             if repairable
-            else explanations.advice(bricks.volume.name, site, verdicts, names),
+            else explanations.advice(bricks.volume.name, site, verdicts, names, likely),
             copies=() if repairable else tuple(_copies(bricks, case)),
         )
         damaged = tuple(bricks.all[brick].id for brick in _damaged(case, kind, group, bricks.width))
         yield Finding(case.place, problem, case.stamp, damaged, None if number else site)
 
 
-def _site(case: Case, path: str) -> Site:
+def _site(case: Case, path: str, crashed: tuple[str, ...]) -> Site:
     looks = case.evidence.looks.values() if case.evidence else ()
     return Site(
         place=case.place,
@@ -119,6 +121,7 @@ def _site(case: Case, path: str) -> Site:
         unproven=tuple(dict.fromkeys(u for e in case.exams for u in data.unproven(e.found)))[
             -UNPROVEN_MAX:
         ],
+        crashed=crashed,
         hides_shards=any(
             k.shards and k.entry and (k.entry.fault or not k.entry.gfid) for k in looks
         ),

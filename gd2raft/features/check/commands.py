@@ -20,7 +20,7 @@ from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.transactions.requests import ADDED
 from gd2raft.core.volumes import heal_blockers, jobs, schedules
 from gd2raft.core.volumes.check_results import CheckProgress
-from gd2raft.features.check import default_schedule, records
+from gd2raft.features.check import default_schedule, due_checks, records
 from gd2raft.features.check.records import DEFAULT_RATE, Run, Schedule
 
 PATHS_MAX, ALL_PATHS_BYTES_MAX = 200, 32 << 10
@@ -108,7 +108,7 @@ def _as_automatic(view: View, volume: model.Volume, run: Run) -> Run:
     return replace(
         run,
         cause=due.cause,
-        then_repair=not heal_blockers.disabling_option(volume),
+        then_repair=due_checks.may_repair(view, volume),
         rate=schedule.rate if schedule else run.rate,
     )
 

@@ -9,10 +9,13 @@ from msgspec.structs import replace
 from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, health_checks
-from gd2raft.core.volumes import jobs
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import heal_blockers, jobs
+from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.wording import counted, listed
 from gd2raft.features.check.records import Cause, Due, Run, due_of
 
+AUTOMATIC_REPAIR = "user.automatic-repair"
 ROUNDS_MAX = 3
 QUIET_S = 60.0
 """How long a volume must be undisturbed before a check that is not urgent."""
@@ -57,6 +60,13 @@ def obstacle(view: model.View, volume: model.Volume) -> str:
     return "files are being moved between its bricks" if jobs.under_way(view, volume) else ""
 
 
+def may_repair(view: model.View, volume: model.Volume) -> bool:
+    """Return whether a repair may follow an automatic check. A misspelled value forbids it."""
+    wanted = truth(volume.options.get(AUTOMATIC_REPAIR, "on")) is True
+    possible = not heal_blockers.disabling_option(volume)
+    return wanted and possible and feature_levels.enabled(view, "first-heals")
+
+
 def reason_to_wait(view: model.View, volume: model.Volume, due: Due) -> str:
     """The first check after a crash does not wait for self-heal, as clients spread old names."""
     patient = due.rounds or not due.crashed
@@ -66,6 +76,8 @@ def reason_to_wait(view: model.View, volume: model.Volume, due: Due) -> str:
 
 def reason_to_stop(view: model.View, volume: model.Volume, run: Run) -> str:
     """Return why an automatic run should end now, because it has to be repeated anyway."""
+    if run.stage == "repair" and not may_repair(view, volume):
+        return "automatic repairs are turned off"
     due = due_of(view, volume.name)
     outdated = run.absent or due is None or due.id != run.due
     return obstacle(view, volume) or ("a brick or a peer failed meanwhile" if outdated else "")

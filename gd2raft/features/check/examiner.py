@@ -162,7 +162,9 @@ class Examiner:
             place=f"<gfid:{gfid}>",
             judgement=Judgement(tuple(verdicts)),
             stamp=_stamp(verdicts, gfid),
-            options=() if verdicts[0].remedy else tuple(nameless.options(verdicts[0], bricks)),
+            options=()
+            if verdicts[0].remedy
+            else tuple(nameless.options(self.bricks.sets[0].shape, verdicts[0], bricks)),
         )
 
     async def _free_name(self, subvol: BrickSet, copies: Iterable[Resolved]) -> str:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Sequence
 
-from gd2raft.core.copies import gate
 from gd2raft.core.copies.entries import readable
-from gd2raft.core.copies.judge import OFFLINE
+from gd2raft.core.copies.gate import losses
+from gd2raft.core.copies.gate.clearance import OFFLINE
 from gd2raft.core.copies.sites import Site
+from gd2raft.core.copies.suggestions import Suggestion
 from gd2raft.core.copies.verdicts import Verdict
 
 ACTIONS = {
@@ -35,6 +36,21 @@ ACTIONS = {
     "spread": "Let the distribute layer create the directories, hash ranges or link files for it.",
     "recount": "Count the directory's contents again on {bad}.",
 }
+CHANGES = {
+    "remove": "moved aside",
+    "move": "renamed",
+    "name": "name restored",
+    "create": "copy created",
+    "data": "data replaced",
+    "rebuild": "copy replaced",
+    "attributes": "attributes replaced",
+    "index": "listed for self-heal",
+    "spread": "link file or hash range created",
+    "recount": "quota recounted",
+    "link": "link in .glusterfs restored",
+    "relink": "link in .glusterfs restored",
+    "label": "gfid restored",
+}
 REMNANT = "Move it aside on {bad}, because no client can reach it."
 LOSSES = {
     "name": "This name leaves the volume, but the file has another one.",
@@ -46,6 +62,8 @@ CHOOSE = f"No copy is provably good. Choose one with {COMMAND}."
 KEEP_OR_NOT = (
     f"Choose with {COMMAND}. A brick that lacks it gives it up, and one that has it keeps it."
 )
+FOLLOW = f"Take that brick's copy with {COMMAND}."
+FOLLOW_LACKING = f"Remove the name with {COMMAND}, or keep it by choosing a brick that has it."
 KEEP = f"Keep it with {COMMAND}."
 GIVE_UP = f"Restore it from a backup, or give it up with {COMMAND}."
 ACCEPT = f"Restore it from a backup, or accept the remaining data with {COMMAND}."
@@ -88,17 +106,32 @@ def of_action(action: Verdict, names: Sequence[str]) -> str:
     return " ".join(filter(None, (text, action.doubt, LOSSES.get(action.loss, ""))))
 
 
-def advice(volume: str, site: Site, verdicts: Collection[Verdict], names: Sequence[str]) -> str:
+def of_change(place: str, action: Verdict, bricks: Sequence[str]) -> str:
+    """Say in a few words what an action has done on these bricks."""
+    return f"{quoted(place)} ({CHANGES.get(action.remedy, 'repaired')} on {', '.join(bricks)})"
+
+
+def advice(
+    volume: str,
+    site: Site,
+    verdicts: Collection[Verdict],
+    names: Sequence[str],
+    likely: Suggestion | None,
+) -> str:
     doubts = dict.fromkeys(v.doubt for v in verdicts if v.doubt and not v.remedy)
     if OFFLINE in doubts:
         return OFFLINE
     source = "BRICK"
     effects = {tuple((a.remedy, a.bad) for a in option.actions) for option in site.options}
     removals = [o for o in site.options if all(a.remedy == "remove" for a in o.actions)]
-    if gate.NO_ROOM in doubts:
+    if losses.NO_ROOM in doubts:
         text = MAKE_ROOM
     elif not site.options:
         text = RESTORE
+    elif likely:
+        doubts[likely.reason.format(brick=names[likely.brick])] = None
+        gives_up = any(likely.brick in option.choice.bricks for option in removals)
+        text, source = FOLLOW_LACKING if gives_up else FOLLOW, shlex.quote(names[likely.brick])
     elif all(len(option.choice.bricks) > 1 for option in site.options):
         text, source = CHOOSE_FRAGMENTS, ",".join(["BRICK"] * len(site.options[0].choice.bricks))
     elif len(effects) > 1:
@@ -107,7 +140,7 @@ def advice(volume: str, site: Site, verdicts: Collection[Verdict], names: Sequen
         text = (
             GIVE_UP if removals else KEEP if site.options[0].is_additive and not doubts else ACCEPT
         )
-        text = UNDO if gate.RESTORED in doubts else text
+        text = UNDO if losses.RESTORED in doubts else text
         changed = {brick for action in site.options[0].actions for brick in action.bad}
         fitting = min((min(o.choice.bricks) for o in site.options), key=lambda b: b in changed)
         source = shlex.quote(names[fitting])

@@ -14,7 +14,7 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import data, judge, within_set
+from gd2raft.core.copies import comparisons, data, judge, within_set
 from gd2raft.core.copies.contents import Contents, Piece, Vote, agree, piece_ends, vote
 from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE, Look, Summed
 from gd2raft.core.copies.evidence import (
@@ -63,14 +63,15 @@ class FileExam:
     async def run(self, *, contents: bool = True) -> FileExam:
         looks = await self._bricks.look(self.subvol, self.path, deep=self._options.deep)
         awaited = await self._bricks.awaited(self.subvol, self.path, looks)
-        found = replace(self.found, awaited=awaited, signatures_hold=self._bricks.signatures_hold)
-        if site := self._bricks.earlier.get(self.path):  # A crash explains no older problem.
-            behind = site.behind(self.subvol.number, self._bricks.width)
-            self.found = replace(
-                found, unproven=site.unproven, returned=site.returned, behind=behind
-            )
-        else:
-            self.found = replace(found, crashed=self.subvol.on_peers(self._bricks.crashed))
+        site, members = self._bricks.earlier.get(self.path), enumerate(self.subvol.bricks)
+        self.found = replace(
+            self.found,
+            awaited=awaited,
+            signatures_hold=self._bricks.signatures_hold,
+            unproven=site.unproven if site else (),
+            crashed=self.subvol.on_peers(self._bricks.crashed_at(self.path)),
+            unfilled=frozenset(at for at, brick in members if brick.index in self._bricks.unfilled),
+        )
         await self._take(looks)
         # A replica accuses another one only after a failure, so that needs no second look.
         certain = self.outcome.healing and self._is_accused()
@@ -176,7 +177,7 @@ class FileExam:
                 await self._add_sums(file)
 
     async def _add_sums(self, file: File) -> None:
-        copies = sorted(data.holders(self.subvol.shape, file).keys() - file.vote.unreadable)
+        copies = sorted(comparisons.holders(self.subvol.shape, file).keys() - file.vote.unreadable)
         sums = await all_of(self._sum(file, at) for at in copies)
         self._sums[file.identity] = dict(zip(copies, sums, strict=True))
         self._judge()

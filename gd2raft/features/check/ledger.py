@@ -6,14 +6,19 @@ import itertools
 from collections.abc import Iterable
 from typing import Any
 
+import structlog
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import readable
+from gd2raft.core.events import VALUE_CHARS_MAX
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.records import Run
 
 HEALING_MAX, HEALING_BYTES_MAX = 200, 16 << 10
+CHANGES_CHARS_MAX = VALUE_CHARS_MAX - 50
+
+log = structlog.get_logger("check")
 
 
 class Ledger:
@@ -34,6 +39,14 @@ class Ledger:
 
     def note_gap(self, reason: str) -> None:
         self.run = replace(self.run, progress=self.run.progress.with_gap(reason))
+
+    def note_change(self, text: str) -> None:
+        """Log a change, and keep it for the repair's event if it fits."""
+        run = self.run
+        log.info("a repair has changed a brick", volume=run.volume, change=text)
+        changes = (*run.changes, text[:CHANGES_CHARS_MAX])
+        fits = len("; ".join(changes)) <= CHANGES_CHARS_MAX
+        self.run = replace(run, changed=run.changed + 1, changes=changes if fits else run.changes)
 
     def skip(self, path: str, why: str) -> None:
         self.skipped.add(path)

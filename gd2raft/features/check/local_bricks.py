@@ -5,12 +5,16 @@ from __future__ import annotations
 import msgspec
 
 from gd2raft.core import model
+from gd2raft.core.volumes.jobs import LOOKUP_OPTIMIZE
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check.after_crash import AfterCrash
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.scan import usage_counts, workers
 from gd2raft.gluster.scan.requests import Setup
+
+HASH_OPTIONS = {"cluster.rsync-hash-regex", "cluster.extra-hash-regex"}
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -44,6 +48,8 @@ class LocalBricks:
         if not usable or brick is None or status is None:
             return WorkerReply(workers.refusal("it is offline"))
         if key not in self._workers:
+            if await self._context.instance(AfterCrash).is_unreported(volume):
+                return WorkerReply(workers.refusal("its peer has yet to report a crash"))
             setup = Setup(
                 path=brick.path,
                 dispersed=volume.kind == "disperse",
@@ -51,9 +57,16 @@ class LocalBricks:
                 pid=status.pid,
                 granular=bool(truth(volume.options.get("cluster.granular-entry-heal", "off"))),
                 usage_version=usage_counts.version_of(volume),
+                usual_hashes=not volume.options.keys() & HASH_OPTIONS,
+                trusts_layouts=_trusts_layouts(volume),
             )
             self._workers.setdefault(key, workers.Worker(setup, self._spares))
         return WorkerReply(await self._workers[key].ask(question.request))
+
+
+def _trusts_layouts(volume: model.Volume) -> bool:
+    sets = list(volume.bricks()) if volume.kind == "distribute" else volume.subvols
+    return len(sets) > 1 and bool(truth(volume.options.get(LOOKUP_OPTIMIZE, "on")))
 
 
 async def _answer(context: FeatureContext, volume: model.Volume, question: Question) -> WorkerReply:

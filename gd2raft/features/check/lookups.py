@@ -11,7 +11,7 @@ import errno
 import os
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable, Sequence
 
 from gd2raft.brick.marks import EC
 from gd2raft.core import model
@@ -24,30 +24,48 @@ PREFIX = "gd2-repair/"
 MOUNT_S, NAME_HEAL_S, PAUSE_S = 20.0, 5.0, 0.1
 TRUSTED_CLIENT = -4
 """The client pid that GlusterFS exempts from root squashing, without any other privilege."""
-OPTIONS = (
-    "--attribute-timeout=0",
-    "--entry-timeout=0",
-    "--xlator-option=*-dht.lookup-optimize=off",
-)
+OPTIONS = ("--attribute-timeout=0", "--entry-timeout=0")
+SEARCHING = "--xlator-option=*-dht.lookup-optimize=off"
 
 
 async def look_up(
     context: FeatureContext, volume: model.Volume, xlator: str, paths: Iterable[str]
 ) -> None:
+    dispersed = volume.kind == "disperse" and not xlator.endswith("-dht")
+    async with _mounted(context, volume, xlator, SEARCHING) as root:
+        for path in paths:
+            await asyncio.to_thread(_touch, root + path.encode("latin-1"), dispersed)
+
+
+async def unreachable(
+    context: FeatureContext, volume: model.Volume, paths: Sequence[str]
+) -> dict[str, str]:
+    """Return the error for each path that a client with the volume's own options cannot find."""
+    errors = {}
+    if paths:
+        async with _mounted(context, volume, f"{volume.name}-dht") as root:
+            for path in paths:
+                try:
+                    await asyncio.to_thread(os.lstat, root + path.encode("latin-1"))
+                except OSError as error:
+                    errors[path] = str(error.strerror)
+    return errors
+
+
+@contextlib.asynccontextmanager
+async def _mounted(
+    context: FeatureContext, volume: model.Volume, xlator: str, *options: str
+) -> AsyncIterator[bytes]:
     mount = context.mounts.mounted(
         volume.name,
         client_pid=TRUSTED_CLIENT,
         timeout_s=MOUNT_S,
         volfile_id=f"{PREFIX}{volume.name}/{xlator}",
-        options=OPTIONS,
+        options=(*OPTIONS, *options),
     )
-    dispersed = volume.kind == "disperse" and not xlator.endswith("-dht")
     try:
         async with mount as root:
-            for path in paths:
-                await asyncio.to_thread(
-                    _touch, os.fsencode(root) + path.encode("latin-1"), dispersed
-                )
+            yield os.fsencode(root)
     except MountFailed as error:
         raise Impossible(str(error)) from error
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from gd2raft.commands.volume_set import VolumeSet
+from gd2raft.core import model
+from gd2raft.core.wording import misspellings
 from gd2raft.extension.admission import Admission
 from gd2raft.extension.feature import Feature
 from gd2raft.feature_context import FeatureContext
@@ -10,6 +13,8 @@ from gd2raft.features.check import (
     automatic,
     commands,
     damaged_bricks,
+    due_checks,
+    first_heals,
     first_start,
     local_bricks,
     lookups,
@@ -29,13 +34,20 @@ async def _refuse_older_peers(context: FeatureContext, request: commands.VolumeR
         commands.require_planning_peers(view, volume)
 
 
+def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
+    return misspellings(request.options, due_checks.AUTOMATIC_REPAIR)
+
+
 FEATURE = Feature(
     name="check",
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
-    amend={"volume-delete": commands.delete_volume},
+    amend={"volume-delete": commands.delete_volume, **first_heals.AMENDMENTS},
     follow_ups=commands.FOLLOW_UPS,
-    admission=(Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),),
+    admission=(
+        Admission(requests=(commands.VolumeRepair,), prepare=_refuse_older_peers),
+        Admission(requests=(VolumeSet,), cautions=_misspelled_switch),
+    ),
     health=monitoring.CHECKS,
     damage=(damaged_bricks.SOURCE,),
     pool_file=(pool_file.SECTION,),
@@ -49,6 +61,7 @@ FEATURE = Feature(
         upkeep.EXPIRY,
         after_crash.CONTROLLER,
         automatic.CONTROLLER,
+        first_heals.CONTROLLER,
         first_start.CONTROLLER,
     ),
     metrics=(monitoring.collect,),

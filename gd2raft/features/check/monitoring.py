@@ -28,8 +28,8 @@ DAMAGED = Code(
 MISSED = Code(
     "CHECK_MISSED",
     Severity.WARNING,
-    "A scheduled check did not start on time, or could not compare everything. The finding's time "
-    "is that of the last complete check, if there was one.",
+    "A scheduled check did not start on time, or a scheduled or automatic one could not compare "
+    "everything. The finding's time is that of the last complete check, if there was one.",
     "Fix the cause that the finding names, and check the volume again.",
     "gd2 volume check {volume} --wait",
     caused_by=("VOLUME_DEGRADED", "VOLUME_OFFLINE", "VOLUME_UNKNOWN"),
@@ -39,8 +39,8 @@ PENDING = Code(
     Severity.WARNING,
     "A peer has crashed or lost power, or a rebalance has failed to move a file. Until the "
     "automatic check has finished, deleted or replaced files can reappear or be unreadable. See [automatic checks](../operate/check.md#automatic-checks).",
-    "Bring all bricks online, and wait for the check before you start applications. "
-    "`gd2 volume check VOLUME status` shows its progress.",
+    "Applications can keep running. The check starts once all bricks are online, so bring a missing "
+    "peer back or replace it. `gd2 volume check VOLUME status` shows its progress.",
     remark="check pending",
 )
 NEVER = Code(
@@ -72,6 +72,26 @@ def _damaged(view: model.View) -> Iterator[Finding]:
 
 
 def _missed(view: model.View) -> Iterator[Finding]:
+    found = (*_missed_schedules(view), *_left_unknown(view))
+    yield from {finding.volume: finding for finding in found}.values()
+
+
+def _left_unknown(view: model.View) -> Iterator[Finding]:
+    """Report what the last run after a crash, or an automatic repair, could not examine."""
+    for run in records.all_runs(view):
+        name, progress = run.volume, run.progress
+        matters = (
+            run.cause and (run.crashed or run.changed) and not (run.is_running or run.stopping)
+        )
+        gaps = [gap for gap in progress.incomplete if gap != run.heal_gap]
+        if matters and gaps and records.due_of(view, name) is None:
+            what = f"the automatic {progress.action} of volume {name} was incomplete: {gaps[0]}"
+            yield Finding(
+                MISSED.name, what, About.VOLUME, name, "", name, run.checked or progress.ended
+            )
+
+
+def _missed_schedules(view: model.View) -> Iterator[Finding]:
     for schedule in records.all_schedules(view):
         name, run = schedule.volume, records.run_of(view, schedule.volume)
         checked = run.checked if run else 0.0

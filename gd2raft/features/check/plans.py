@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.copies import crashes, plan
+from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import readable
 from gd2raft.core.copies.judge import FULL
 from gd2raft.core.copies.plan import Step, Wish
@@ -16,7 +16,6 @@ from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
-from gd2raft.features.check.bricks import sets_of
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.records import Earlier, Run
 from gd2raft.rest.schemas import Shape
@@ -79,17 +78,10 @@ def wish(
 
 
 def wish_of(volume: model.Volume, repair: Run) -> Wish:
-    """Return what a repair may do. An automatic one is limited by the peers that have crashed."""
+    """Return what a repair may do."""
     assert repair.earlier is not None
     wanted = wish(volume, repair.earlier, repair.paths, repair.source, repair.proven_only)
-    crashed = frozenset(n for n, b in enumerate(volume.bricks()) if b.peer_id in repair.crashed)
-    outvoted = frozenset(
-        subvol.number * len(subvol.bricks) + at
-        for subvol in sets_of(volume, ())
-        if crashes.is_outvoted(subvol.shape, own := subvol.on_peers(repair.crashed))
-        for at in own
-    )
-    return replace(wanted, crashed=crashed, outvoted=outvoted) if repair.cause else wanted
+    return replace(wanted, unasked=bool(repair.cause))
 
 
 def is_current(

@@ -4,6 +4,7 @@ Keys, below features/check/:
     runs/VOLUME         Run, the latest check or repair
     schedules/VOLUME    Schedule
     due/VOLUME          Due, until an automatic check has finished
+    filling/VOLUME      Filling, until new bricks have finished their first heal
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from gd2raft.features.check.damage_records import DamageSummary
 RUNS = f"{model.FEATURES}check/runs/"
 SCHEDULES = f"{model.FEATURES}check/schedules/"
 DUE = f"{model.FEATURES}check/due/"
+FILLING = f"{model.FEATURES}check/filling/"
 
 DEFAULT_RATE = 64 << 20
 """The bytes per second that a check reads from each brick."""
@@ -67,6 +69,7 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     offsets: How far large files have been found equal, by path.
     healing, healing_path: The number of files that were left to self-heal, and the first of them.
     healing_places: The first of those files, as paths on the bricks.
+    changed, changes: The number of actions that a repair has carried out, and the first of them.
     checked, deep_checked: When the last complete check and the last complete deep check ended.
     """
 
@@ -95,6 +98,8 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     healing_path: str = ""
     healing_places: tuple[str, ...] = ()
     heal_gap: str = ""  # The entry of `progress.incomplete` about those files.
+    changed: int = 0
+    changes: tuple[str, ...] = ()
     earlier: Earlier | None = None
     checked: float = 0.0
     deep_checked: float = 0.0
@@ -168,7 +173,24 @@ class Due(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     rounds: int = 0
 
 
-KEY_SPACES = (KeySpace(RUNS, Run), KeySpace(SCHEDULES, Schedule), KeySpace(DUE, Due))
+class Filling(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`bricks` has the client indices of the bricks that have not finished their first heal."""
+
+    volume: str
+    bricks: tuple[int, ...]
+
+
+KEY_SPACES = (
+    KeySpace(RUNS, Run),
+    KeySpace(SCHEDULES, Schedule),
+    KeySpace(DUE, Due),
+    KeySpace(FILLING, Filling),
+)
+
+
+def unfilled(view: model.View, volume: str) -> tuple[int, ...]:
+    filling = model.read(view.reader, FILLING + volume, Filling)
+    return filling.bricks if filling else ()
 
 
 def due_of(view: model.View, volume: str) -> Due | None:

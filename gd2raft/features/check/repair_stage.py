@@ -1,7 +1,8 @@
-"""The stage of a run that repairs. It has three phases, and a restart continues within a phase.
+"""The stage of a run that repairs. It has four phases, and a restart continues within a phase.
 
 The first carries out the plan. The second tries once more what has failed, because a later step may
 have cleared the way, and lists what is left. The third examines what the check could not see.
+The fourth opens the names whose link files have changed, as a new client would.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from msgspec.structs import replace
 from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import is_within, readable
 from gd2raft.core.copies.plan import Step
-from gd2raft.features.check import cases, plans
+from gd2raft.features.check import cases, lookups, plans
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -42,11 +43,8 @@ class RepairStage:
         self._healer = Healer(
             examiner, (g[0].place for g in ledger.earlier if g[0].place not in self._steps)
         )
-        kept, listed = (
-            f"{int(run.progress.started)}-{run.id[:8]}",
-            {g[0].place for g in ledger.earlier},
-        )
-        self._repairer = Repairer(examiner, self._healer, kept, listed)
+        kept = f"{int(run.progress.started)}-{run.id[:8]}"
+        self._repairer = Repairer(examiner, self._healer, kept, ledger)
         self._succeeded: set[int] = set()
         for step in self._plan.steps:
             examiner.merged.update(
@@ -54,7 +52,7 @@ class RepairStage:
             )
 
     async def proceed(self) -> None:
-        phases = (self._carry_out, self._list_what_is_left, self._look_behind)
+        phases = (self._carry_out, self._list_what_is_left, self._look_behind, self._open_names)
         while (phase := self._ledger.run.phase) < len(phases):
             await phases[phase]()
             self._ledger.run = replace(self._ledger.run, phase=phase + 1, item=0, after="")
@@ -137,6 +135,20 @@ class RepairStage:
                     await self._healer.until_healed(case.exams, deadline - time.monotonic())
                 await ledger.record(examiner, await examiner.lasting([probe]) if case else [])
 
+    async def _open_names(self) -> None:
+        """A lookup lets self-heal act, so this leaves out whatever lies below an open problem."""
+        ledger, bricks, paths = self._ledger, self._examiner.bricks, []
+        for step in self._plan.steps if len(bricks.sets) > 1 and bricks.is_whole else ():
+            place = step.site.place
+            settled = place[0] == "/" and ledger.places.isdisjoint((place, *plan.ancestors(place)))
+            if settled and step.does("remove", "spread") and await _has_file(bricks, place):
+                paths.append(place)
+        for path, why in (await lookups.unreachable(bricks.context, bricks.volume, paths)).items():
+            if await _has_file(bricks, path):  # A client may have deleted it meanwhile.
+                ledger.note_gap(
+                    f"a new mount cannot open {readable(path)} after the repair ({why})"
+                )
+
     async def _is_reachable(self, place: str) -> bool:
         """Return whether a path exists only in sets that have all their bricks online."""
         bricks = self._examiner.bricks
@@ -152,6 +164,11 @@ def _uncovered(step: Step) -> Iterator[tuple[str, bool]]:
             yield action.paths[-1], True
         elif action.directory and action.remedy in ("create", "adopt", "merge", "index", "spread"):
             yield step.site.place, False
+
+
+async def _has_file(bricks: Bricks, path: str) -> bool:
+    looks = [await bricks.look(subvol, path, deep=False) for subvol in bricks.sets]
+    return any(k.entry and not k.entry.is_link_file for each in looks for k in each.values())
 
 
 async def sets_with(bricks: Bricks, path: str) -> list[BrickSet]:

@@ -21,12 +21,13 @@ from gd2raft.core.copies.judge import Judgement, judge
 from gd2raft.core.copies.plan import Step
 from gd2raft.core.copies.sites import Site
 from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
-from gd2raft.features.check import importing
+from gd2raft.features.check import explanations, importing
 from gd2raft.features.check.actions import Actor
 from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import FileExam, Options
 from gd2raft.features.check.healer import Healer
+from gd2raft.features.check.ledger import Ledger
 from gd2raft.features.check.walk import Walk
 from gd2raft.gluster.scan import requests
 from gd2raft.gluster.scan.requests import Busy, Impossible
@@ -42,15 +43,14 @@ DEEP = Options(deep=True)
 class Repairer:
     """`kept` names the directory on the bricks that receives whatever is replaced.
 
-    `listed` has the places of all problems of the check, whether or not the plan includes them.
-    `sound` has those that were found without any problem after their step.
+    `sound` has the places that were found without any problem after their step.
     """
 
-    def __init__(
-        self, examiner: Examiner, healer: Healer, kept: str, listed: Collection[str]
-    ) -> None:
+    def __init__(self, examiner: Examiner, healer: Healer, kept: str, ledger: Ledger) -> None:
         self._examiner, self._bricks, self._healer = examiner, examiner.bricks, healer
-        self._kept, self._listed = kept, listed
+        self._kept, self._ledger = kept, ledger
+        self._listed = {group[0].place for group in ledger.earlier}
+        self._clearances = ("unasked",) if ledger.run.cause else ("asked", "unasked")
         self.sound: set[str] = set()
 
     async def carry_out(self, step: Step) -> str:
@@ -62,7 +62,7 @@ class Repairer:
         await self._healer.create_link_files()
         return failure
 
-    async def recount(self, steps: Iterable[Step]) -> None:
+    async def recount(self, steps: Collection[Step]) -> None:
         """Correct quota's counts of the directories that these steps concern, from the bottom up."""
         places = {pair for step in steps if self._bricks.has_quota for pair in _counted_in(step)}
         for path, brick in sorted(places, key=lambda pair: position(pair[0]), reverse=True):
@@ -70,6 +70,9 @@ class Repairer:
                 await self._bricks.ask(
                     self._bricks.all[brick], requests.Count(path=path, correct=True), str
                 )
+        for step in steps:
+            for action in (action for action in step.actions if action.remedy == "recount"):
+                self._note(step.site.place, action)
 
     async def _rounds(self, step: Step, *, fills: bool, waits: bool = True) -> str:
         failure, done = "", list[tuple[Verdict, ...]]()
@@ -88,6 +91,8 @@ class Repairer:
                 if case is None or not actions or not covers(step.actions, actions):
                     changed = case and not done and _is_different(case, step, actions)
                     return SKIPPED if changed else ""
+                if not self._are_cleared(actions):
+                    return SKIPPED
                 if done.count(actions) > 1:
                     break
                 await self._perform(case, step, choice, actions, fills=fills)
@@ -101,23 +106,32 @@ class Repairer:
                 break
         return f"the repair did not succeed ({failure})"
 
+    def _are_cleared(self, actions: Iterable[Verdict]) -> bool:
+        return all(action.cleared in self._clearances for action in actions)
+
+    def _note(self, place: str, action: Verdict, first: int = 0) -> None:
+        names = [self._bricks.names[first + brick] for brick in action.bad]
+        self._ledger.note_change(explanations.of_change(readable(place), action, names))
+
     async def _perform(
         self, case: Case, step: Step, choice: Choice, actions: Sequence[Verdict], *, fills: bool
     ) -> None:
         if case.evidence is None or actions[0].remedy == "move":
             for action in actions:
                 await self._outside(case, action)
+                self._note(case.place, action)
                 await self._refresh(action)
             return
         width, path = self._bricks.width, case.place
         owner = step.site.path if step.site.path != readable(path) else ""
         direct = [action for action in actions if action.remedy != "spread"]
         for number, group in itertools.groupby(direct, lambda action: action.bad[0] // width):
-            exam, own = case.exams[number], [_within_set(action, width) for action in group]
+            exam, own = case.exams[number], [action.within_set(width) for action in group]
             actor = Actor(self._bricks, exam, self._kept, owner, fills=fills)
             await self._in_set(case, exam, actor, choice, own)
         if not direct:  # A lookup lets self-heal act, so the sets must agree with themselves first.
             await self._healer.spread(path)
+            self._note(path, actions[0])
         elif len(direct) < len(actions) and any(a.remedy in ("remove", "adopt") for a in direct):
             self._healer.owes_lookup.add(path)
 
@@ -140,6 +154,7 @@ class Repairer:
                 await actor.act(
                     replace(action, remedy="remove") if action.remedy == "import" else action
                 )
+                self._note(exam.path, action, exam.subvol.number * self._bricks.width)
 
     async def _require_same(
         self, case: Case, exam: FileExam, choice: Choice, actions: list[Verdict]
@@ -148,8 +163,9 @@ class Repairer:
         evidence, _ = await self._examiner.evidence(case.place, case.exams)
         width, number = self._bricks.width, exam.subvol.number
         own = (a for a in judge(evidence, choice).actions if a.bad[0] // width == number)
-        now = [_within_set(action, width) for action in own]
-        if not covers(now, actions) or {a.good for a in actions} - {a.good for a in now}:
+        now = [action.within_set(width) for action in own]
+        other_sources = {a.good for a in actions} - {a.good for a in now}
+        if other_sources or not (covers(now, actions) and self._are_cleared(now)):
             raise Busy("clients kept changing the file")
 
     async def _outside(self, case: Case, action: Verdict) -> None:
@@ -258,11 +274,6 @@ def _counted_in(step: Step) -> Iterator[tuple[str, int]]:
         own = paths if action.directory or action.remedy == "recount" else []
         parents = [posixpath.dirname(path) for path in paths if action.remedy != "recount"]
         yield from itertools.product(filter(None, [*own, *parents]), action.bad)
-
-
-def _within_set(action: Verdict, width: int) -> Verdict:
-    bad, good = (tuple(brick % width for brick in each) for each in (action.bad, action.good))
-    return replace(action, bad=bad, good=good)
 
 
 def _imported(action: Verdict, choice: Choice, width: int) -> int:

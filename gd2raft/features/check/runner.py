@@ -16,9 +16,17 @@ from gd2raft.core.copies.plan import make as make_plan
 from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
+from gd2raft.extension import journal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.check import commands, due_checks, plans, problem_lists, records
+from gd2raft.features.check import (
+    commands,
+    due_checks,
+    plans,
+    problem_lists,
+    records,
+    repair_events,
+)
 from gd2raft.features.check.bricks import Bricks, Unavailable
 from gd2raft.features.check.damaged_bricks import Tally
 from gd2raft.features.check.records import Run
@@ -186,6 +194,10 @@ class Execution:
             successor = _repair_after(run)
             if run.cause and not await asyncio.to_thread(self._has_steps, successor):
                 successor = None
+        if run.changed or (run.cause and run.stage == "repair"):
+            await journal.record(self._context, repair_events.finished(run))
+        if successor and run.cause and not run.stopping:
+            await journal.record(self._context, repair_events.started(successor))
         pause_s = 0.01
         while not await self._save(run, successor):
             await asyncio.sleep(pause_s)

@@ -248,7 +248,7 @@ def sort_out(sets: list[BrickSet], listed: Mapping[model.Brick, list[Entry]], de
         if path.startswith("/.shard/") and (shard := shard_of(path)):
             triage.shards.setdefault(shard[0], []).append(path)
         ordinary = len(entries) == 1 and not any(
-            e.placement or e.is_directory for e in entries.values()
+            e.placement or e.is_directory or e.needs_link for e in entries.values()
         )
         if len(sets) > 1 and not ordinary and distribution.needs_look(xlators, entries):
             triage.spread.append(path)

@@ -7,14 +7,13 @@ import functools
 import itertools
 import os
 import stat
-import struct
 import time
 from collections.abc import Generator, Iterator
 
 import xxhash
 from msgspec.structs import replace
 
-from gd2raft.brick import marks, name_hash
+from gd2raft.brick import marks
 from gd2raft.brick.marks import AFR, EC, EC_CONFIG, EC_VERSION
 from gd2raft.brick.tree import (
     GONE,
@@ -41,6 +40,7 @@ from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.gluster.scan import digests, flags, handles, usage_counts
 from gd2raft.gluster.scan.attributes import LAYOUT, LINK_TO, is_compared
+from gd2raft.gluster.scan.placement import Placement, of_directory
 from gd2raft.gluster.scan.requests import CHANGED, Busy, ListPage, Page, Setup
 
 PAGE_ENTRIES_MAX = 1000
@@ -97,7 +97,9 @@ class Reader:
                 return
             entry = self._entry(wanted.top, name, gfid_of(directory), wanted.deep)
             if entry is not None and not wanted.after:
-                yield self._with_counts(entry)
+                yield self._for_listing(
+                    entry, name, of_directory(self._tree, self._setup, directory)
+                )
             if entry is not None and entry.is_directory:
                 top = wanted.top.rstrip("/")
                 after = wanted.after[len(top) :].split("/")[1:]
@@ -123,6 +125,7 @@ class Reader:
                     yield from self._below(
                         directory, name, f"{path}/{first}", after[1:], deep, inner
                     )
+                placed = of_directory(self._tree, self._setup, directory)
                 for text, place, share in sorted_names(directory, first):
                     if not path and is_hidden(text):
                         continue
@@ -133,14 +136,16 @@ class Reader:
                     if entry.path == "/lost+found" and not entry.gfid:  # It is the file system's.
                         continue
                     inner = (self._fraction, span[1] * share)
-                    yield self._with_counts(entry)
+                    yield self._for_listing(entry, name, placed)
                     if entry.is_directory:
                         yield from self._below(directory, name, entry.path, [], deep, inner)
         except OSError as error:
             if error.errno not in GONE:
                 self._errors.append(f"{readable(path or '/')}: {error.strerror}")
 
-    def _with_counts(self, entry: Entry) -> Entry:
+    def _for_listing(self, entry: Entry, name: bytes, placed: Placement) -> Entry:
+        if not entry.is_directory and placed.seeks(name) is False:
+            return replace(entry, needs_link=True)
         version = self._setup.usage_version if entry.is_directory else 0
         if version and usage_counts.miscount(self._tree, entry.path, version):
             return replace(entry, miscounted=True)
@@ -222,14 +227,15 @@ class Reader:
                 with contextlib.suppress(FileNotFoundError):
                     found = self._named(name, entry, parent, deep)
             os.fchdir(directory)
+            placed = of_directory(self._tree, self._setup, directory)
             return replace(
                 found,
                 parent=parent,
                 bypassed=bool(entry and entry.is_link_file)
-                and name_hash.is_elsewhere(os.path.basename(name), attribute(directory, LAYOUT)),
+                and placed.bypasses(os.path.basename(name)),
+                sought=placed.seeks(os.path.basename(name)),
                 immutable=bool(flags.protecting(name if found.entry else b".")),
                 parent_version=attribute(directory, EC_VERSION)[:8].hex().lstrip("0"),
-                parent_changed_ns=_changed_by_client_ns(directory),
                 parent_marks=marks.read(b"."),
                 parent_indexed=self._is_listed(b".", parent),
                 free=self._free(),
@@ -375,10 +381,3 @@ class Reader:
 def _visible(name: bytes, keys: list[str]) -> str:
     values = [(key, attribute(name, key)) for key in sorted(keys) if is_compared(key)]
     return xxhash.xxh3_64_hexdigest(repr(values).encode())
-
-
-def _changed_by_client_ns(directory: int) -> int:
-    """Return the ctime that GlusterFS has recorded, which a change made on the brick leaves alone."""
-    times = attribute(directory, "trusted.glusterfs.mdata").ljust(25, b"\0")
-    seconds, nanoseconds = struct.unpack_from(">9xqq", times)
-    return int(seconds * 10**9 + nanoseconds) if 0 < seconds < 1 << 33 else 0

@@ -14,6 +14,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     """The brick that a worker serves. `login` and `pid` describe its process, if it has one.
 
     `granular` means that self-heal heals only those names of a directory that it has on record.
+    `usual_hashes` means that no option changes the hash of a name, and `trusts_layouts` that the
+    volume has several sets and uses `cluster.lookup-optimize`.
     """
 
     path: str
@@ -22,6 +24,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     pid: int = 0
     usage_version: int = 0
     granular: bool = False
+    usual_hashes: bool = True
+    trusts_layouts: bool = False
 
 
 class Request(msgspec.Struct, frozen=True, kw_only=True, tag=True):

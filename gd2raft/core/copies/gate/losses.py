@@ -1,9 +1,4 @@
-"""The gate through which every action passes. It states what an action takes out of the volume.
-
-The rules propose actions from whatever evidence they have. The gate looks only at what an action
-would replace and at what would remain, so a rule that is wrong cannot lose a file. An action that
-gives something up needs an administrator's choice, or proof that a client has deleted it.
-"""
+"""States what an action takes out of the volume. Giving something up needs an administrator's choice."""
 
 from __future__ import annotations
 
@@ -12,16 +7,17 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import crashes, data, names
+from gd2raft.core.copies import comparisons
 from gd2raft.core.copies.entries import RANGE_BYTES, Look
 from gd2raft.core.copies.evidence import File, SetEvidence
-from gd2raft.core.copies.verdicts import Loss, Verdict
+from gd2raft.core.copies.verdicts import UNVERIFIED, Loss, Verdict
 
 SHORTER = "A repair would shorten the file, and a power cut can shorten several copies alike."
 ZEROS = "A repair would replace data with zeros, which a power cut can leave in several copies."
 ONLY_COPY = "A repair would remove something that exists nowhere else."
 NEWER = "A repair would replace a copy that was written later than the others."
 RESTORED = "It was restored into the brick, and may differ from the file that it replaced."
+UNWITNESSED = "The copies that agree are all on bricks that have crashed or are still being filled."
 NO_ROOM = "A brick has too little free space for the repair."
 NO_SOURCE = "The copy cannot serve as the file."
 RISKS: dict[Loss, str] = {"name": ONLY_COPY, "file": ONLY_COPY}
@@ -35,13 +31,11 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
     if not proposed.remedy:
         yield proposed
         return
-    loss, risk, basis = _loss(found, file, proposed)
+    loss, _, basis = _loss(found, file, proposed)
     if loss:
         proposed = replace(proposed, loss=loss, basis=_digest(basis) + _read(found, proposed))
-    if risk and not proposed.chosen and _repeats_a_deletion(found, proposed):
-        proposed, risk = replace(proposed, proof=crashes.UNDONE), ""
-    if refusal := _refusal(found, file, proposed) or ("" if proposed.chosen else risk):
-        yield _withdrawn(found, file, proposed, refusal)
+    if refusal := objection(found, file, proposed):
+        yield _withdrawn(file, proposed, refusal)
     elif file is None or _has_room(found, file, proposed):
         yield proposed
     elif proposed.remedy == "rebuild" and proposed.kind == "bad-file":
@@ -50,16 +44,39 @@ def admit(found: SetEvidence, file: File | None, proposed: Verdict) -> Iterator[
         yield replace(proposed, remedy="", doubt=NO_ROOM, question="")
 
 
-def _repeats_a_deletion(found: SetEvidence, action: Verdict) -> bool:
-    removed = found.named_at(action.bad[0]) if action.remedy == "remove" else None
-    return removed is not None and crashes.has_returned(found, removed)
+def objection(found: SetEvidence, file: File | None, action: Verdict) -> str:
+    """Return why an action must not run, or "" if it may."""
+    if (refusal := _refusal(found, file, action)) or action.chosen:
+        return refusal
+    unwitnessed = file is not None and _is_unwitnessed(found, file, action)
+    return _loss(found, file, action)[1] or UNWITNESSED * unwitnessed
 
 
-def _withdrawn(found: SetEvidence, file: File | None, proposed: Verdict, why: str) -> Verdict:
+def _is_unwitnessed(found: SetEvidence, file: File, action: Verdict) -> bool:
+    """Return whether bricks that may all have lost the same change would undo it on another one."""
+    if not action.good or not found.witnesses.isdisjoint(action.good):
+        return False
+    source, losers = action.good[0], file.copies.keys() & set(action.bad)
+    if action.remedy == "attributes":
+        entries, copies = file.entries, file.copies
+        return any(
+            (entries[at].mode, entries[at].attributes)
+            != (entries[source].mode, entries[source].attributes)
+            and (
+                copies[at].owner != copies[source].owner
+                or copies[at].length >= copies[source].length
+            )
+            for at in losers
+        )
+    overwritten = file.vote.conflicting - file.vote.zeros
+    return action.remedy in ("data", "rebuild") and any(
+        (at, source) in overwritten for at in losers
+    )
+
+
+def _withdrawn(file: File | None, proposed: Verdict, why: str) -> Verdict:
     bad = proposed.bad
-    if proposed.remedy == "remove" and proposed.question == "names":
-        bad = names.problem(found).bad
-    elif why in (SHORTER, ZEROS, NEWER) and file is not None:
+    if why in (SHORTER, ZEROS, NEWER, UNWITNESSED) and file is not None:
         bad = tuple(sorted({*proposed.bad, *proposed.good}))
     return replace(proposed, bad=bad, remedy="", doubt=why, loss="", basis="")
 
@@ -76,9 +93,10 @@ def _refusal(found: SetEvidence, file: File | None, proposed: Verdict) -> str:
         return NO_SOURCE if in_pieces or several else ""
     # With redundancy 1, no lost fragment could ever be rebuilt from verified data. A crash that
     # explains the damage casts no doubt on the other bricks.
-    avoidable = len(shape.clients) > shape.fragments + 1 and proposed.proof != crashes.BEHIND
-    unverified = proposed.doubt == data.UNVERIFIED and avoidable and not proposed.chosen
-    return data.UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
+    explained = found.crashed.issuperset(proposed.bad) and found.witnesses == set(proposed.good)
+    avoidable = len(shape.clients) > shape.fragments + 1 and not explained
+    unverified = proposed.doubt == UNVERIFIED and avoidable and not proposed.chosen
+    return UNVERIFIED if unverified and proposed.kind != "unhealed" else ""
 
 
 def _loss(found: SetEvidence, file: File | None, action: Verdict) -> tuple[Loss, str, object]:
@@ -91,15 +109,15 @@ def _loss(found: SetEvidence, file: File | None, action: Verdict) -> tuple[Loss,
         return "", "", None
     if action.remedy in ("data", "rebuild"):
         risk = _overwriting(found, file, action)
-        differs = found.shape.is_dispersed or not data.equal_to(
+        differs = found.shape.is_dispersed or not comparisons.equal_to(
             found.shape, file, action.good[0]
         ).issuperset(set(action.bad) - {found.shape.arbiter})
         basis = file.contents and sorted(file.contents.digests.items()), sorted(file.vote.differing)
         return "version" if risk or (action.chosen and differs) else "", risk, basis
     if action.remedy == "attributes" and _hides_data(found, file, action):
         return "version", SHORTER, [file.copies[at].length for at in action.bad]
-    unwitnessed = data.holders(found.shape, file).keys() <= set(action.bad)
-    if action.remedy == "relink" and unwitnessed:
+    everywhere = comparisons.holders(found.shape, file).keys() <= set(action.bad)
+    if action.remedy == "relink" and everywhere:
         looks = [file.copies[at] for at in action.bad]
         if any(look.name_is_restored for look in looks):
             return "version", RESTORED, list(map(_state, looks))
@@ -112,26 +130,26 @@ def _removal(found: SetEvidence, kept: File | None, at: int) -> Loss:
     """Return what is lost if a brick's entry goes, while the name leads to `kept` or to nothing."""
     shape, look, file = found.shape, found.looks[at], found.named_at(at)
     assert file is not None and look.entry is not None
-    if file.is_pointer or names.is_left_over(found, file):
+    if file.is_pointer:
         return ""
     if file.is_directory:
         return "file"
     lives_on = look.names > 1 or any(k.names for n, k in file.copies.items() if n not in file.named)
     if kept is None:
         return "name" if lives_on else "file"
-    if lives_on or names.same_data(shape, kept, file):
+    if lives_on or comparisons.same_data(shape, kept, file):
         return ""
     raw = file.is_foreign and look.entry.size and not look.entry.encoding
-    readable = len(data.holders(shape, file)) >= shape.fragments
+    readable = len(comparisons.holders(shape, file)) >= shape.fragments
     return "file" if raw or readable or not file.is_regular else ""
 
 
 def _overwriting(found: SetEvidence, file: File, action: Verdict) -> str:
-    entries, source = data.holders(found.shape, file), action.good[0]
+    entries, source = comparisons.holders(found.shape, file), action.good[0]
     losers = [at for at in action.bad if at in entries]
     if found.shape.is_dispersed:
-        fitting = data.comparable(found, file) - file.vote.wrong
-        if any(data.is_ahead(entries[at], entries[source]) for at in set(losers) - fitting):
+        fitting = (file.contents.compared if file.contents else frozenset()) - file.vote.wrong
+        if any(comparisons.is_ahead(entries[at], entries[source]) for at in set(losers) - fitting):
             return NEWER
     elif file.is_regular and any(entries[at].size > entries[source].size for at in losers):
         return SHORTER
@@ -166,7 +184,7 @@ def room_needed(found: SetEvidence, file: File, action: Verdict, at: int) -> int
 def is_kept_whole(file: File, action: Verdict, at: int) -> bool:
     """Return whether unverified data replaces a fragment that was too old to be compared with it."""
     compared = file.contents.compared if file.contents else ()
-    return action.doubt == data.UNVERIFIED and at not in compared
+    return action.doubt == UNVERIFIED and at not in compared
 
 
 def _has_room(found: SetEvidence, file: File, action: Verdict) -> bool:
@@ -178,7 +196,7 @@ def _in_place(found: SetEvidence, file: File, action: Verdict) -> Iterator[Verdi
     """Repair a marked copy where it is, because its brick cannot hold it twice."""
     bad = action.bad
     if not found.shape.is_dispersed:
-        bad = tuple(sorted(set(bad) - data.equal_to(found.shape, file, action.good[0])))
+        bad = tuple(sorted(set(bad) - comparisons.equal_to(found.shape, file, action.good[0])))
     healing = replace(action, remedy="data", bad=bad)
     if found.shape.is_dispersed or not _has_room(found, file, healing):
         yield replace(action, remedy="", doubt=NO_ROOM, question="")

@@ -1,0 +1,99 @@
+"""Records which bricks have not finished their first heal, because those are no witnesses.
+
+A crash of the source can erase the marks against a new brick, which then looks complete. So the
+command that adds or empties a brick records it in the pool, until the volume has been healed.
+"""
+
+from __future__ import annotations
+
+import time
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core import model, plan
+from gd2raft.core.plan import Plan, Request, View
+from gd2raft.core.pool import feature_levels
+from gd2raft.core.volumes import heal_blockers
+from gd2raft.extension.controller import Controller
+from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import due_checks, records
+from gd2raft.features.check.records import FILLING, Filling
+
+LOOK_S, COMMIT_S = 10.0, 10.0
+COMMANDS = (
+    *("volume-expand", "volume-replace-brick", "peer-replace"),
+    *("volume-reset-brick-commit", "volume-reset-brick-refill"),
+)
+
+
+def note_new_bricks(view: View, request: Request, planned: Plan) -> Plan:
+    if not feature_levels.enabled(view, "first-heals"):
+        return planned
+    stored = {change.key: change.record for change in (*planned.changes, *planned.last)}
+    changes = list(planned.changes)
+    for key in (key for key, record in stored.items() if record and key.startswith(model.VOLUMES)):
+        new = msgspec.convert(stored[key], model.Volume)
+        if (old := view.volume(new.name)) and (added := _added(old, new)):
+            indices = tuple(sorted({*records.unfilled(view, new.name), *added}))
+            changes.append(
+                plan.put(view, FILLING + new.name, Filling(volume=new.name, bricks=indices))
+            )
+    return replace(planned, changes=tuple(changes))
+
+
+def _added(old: model.Volume, new: model.Volume) -> list[int]:
+    """Return the indices of the bricks that self-heal must fill from others in their sets."""
+    known = {(brick.id, brick.peer_id, brick.epoch) for brick in old.bricks()}
+    added = []
+    for subvol in new.subvols if new.kind != "distribute" else ():
+        own = [b.index for b in subvol.bricks if (b.id, b.peer_id, b.epoch) not in known]
+        added += own if len(own) < len(subvol.bricks) else []
+    return added
+
+
+def is_healed(view: model.View, volume: model.Volume) -> bool:
+    """Return whether self-heal is idle, and no crash can have hidden work from it."""
+    due, run = records.due_of(view, volume.name), records.run_of(view, volume.name)
+    return not (
+        volume.joining
+        or heal_blockers.disabling_option(volume)
+        or due_checks.obstacle(view, volume)
+        or due_checks.is_healing(view, volume)
+        or (due and due.crashed)
+        or (run and (run.is_running or run.standing.counts))
+    )
+
+
+class Watch:
+    def __init__(self, context: FeatureContext) -> None:
+        self._context = context
+        self._healed_since: dict[str, float] = {}
+
+    async def reconcile(self) -> float | None:
+        context, now, before = self._context, time.monotonic(), self._healed_since
+        fillings, self._healed_since = model.read_all(context.view().reader, FILLING, Filling), {}
+        for filling in fillings:
+            view = plan.View(context.view().reader, context.view().cache)
+            if (volume := view.volume(filling.volume)) is None or not is_healed(view, volume):
+                continue
+            contents = repr([(brick.id, brick.epoch) for brick in volume.bricks()])
+            since = self._healed_since[contents] = before.get(contents, now)
+            if now >= since + due_checks.QUIET_S:
+                changes = (plan.delete(FILLING + volume.name),)
+                commit = plan.make_commit(view.reader, view.expectations, changes)
+                await context.store.commit(commit, timeout_s=COMMIT_S)
+        return LOOK_S if fillings else None
+
+    async def stop(self) -> None:
+        self._healed_since = {}
+
+
+AMENDMENTS = dict.fromkeys(COMMANDS, note_new_bricks)
+CONTROLLER = Controller(
+    name="first heals",
+    reconcile=lambda context: context.instance(Watch).reconcile(),
+    watches=(FILLING,),
+    leader_only=True,
+    stop=lambda context: context.instance(Watch).stop(),
+)

@@ -1,0 +1,63 @@
+"""A brick that self-heal must fill is no witness until the volume has been healed."""
+
+from __future__ import annotations
+
+import pytest
+from pool_kit import Pool
+
+from gd2raft.core import model
+from gd2raft.core.monitoring import conditions
+from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
+from gd2raft.features.check import due_checks, first_heals, records
+
+pytestmark = pytest.mark.fast
+
+SECOND = {"volume": "v", "src_peerid": "node2", "src_brickpath": "/b/1"}
+
+
+def started(level: int = FEATURE_LEVEL) -> Pool:
+    pool = Pool(3)
+    pool.store(model.CLUSTER, model.Cluster(id="pool", feature_level=level))
+    pool.volume("v", "node1:/b/1", "node2:/b/1", replica=2)
+    pool.do("volume-start", volume="v")
+    return pool
+
+
+@pytest.mark.parametrize(
+    ("command", "fields", "unfilled"),
+    [
+        ("volume-expand", {"volume": "v", "bricks": ["node3:/b/1"], "replica": 3}, (2,)),
+        ("volume-expand", {"volume": "v", "bricks": ["node1:/b/2", "node3:/b/2"]}, ()),
+        ("volume-replace-brick", SECOND | {"dst_peerid": "node3", "dst_brickpath": "/b/1"}, (1,)),
+    ],
+)
+def test_a_command_records_the_bricks_that_join_an_existing_set(command, fields, unfilled) -> None:
+    pool = started()
+    assert pool.do(command, **fields).outcome == "done"
+    assert records.unfilled(pool.view(), "v") == unfilled
+
+
+def test_a_volume_is_not_healed_while_marks_remain_or_a_crash_may_have_erased_them() -> None:
+    pool = started()
+    volume = pool.view().volume("v")
+    brick = next(volume.bricks())
+    assert first_heals.is_healed(pool.view(), volume)
+    pending = conditions.Condition(code="HEAL_PENDING", name=brick.path, volume="v", brick=brick.id)
+    pool.store(conditions.key_of(brick.peer_id), conditions.Conditions(found=(pending,)))
+    assert not first_heals.is_healed(pool.view(), volume)
+    pool.store(conditions.key_of(brick.peer_id), conditions.Conditions())
+    due = records.Due(volume="v", id="d", cause="crash", since=0.0, crashed=(brick.peer_id,))
+    pool.store(records.DUE + "v", due)
+    assert not first_heals.is_healed(pool.view(), volume)
+
+
+@pytest.mark.parametrize(
+    ("level", "value", "repairs"),
+    [(8, "on", True), (7, "on", False), (8, "off", False), (8, "of", False)],
+)
+def test_an_older_pool_or_a_misspelled_value_gets_no_automatic_repair(
+    level, value, repairs
+) -> None:
+    pool = started(level)
+    pool.do("volume-set", volume="v", options={due_checks.AUTOMATIC_REPAIR: value})
+    assert due_checks.may_repair(pool.view(), pool.view().volume("v")) == repairs
