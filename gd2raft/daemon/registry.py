@@ -71,6 +71,10 @@ class Registry:
             *(endpoint for f in features for endpoint in f.routes),
         )
         for feature in features:
+            for name in sorted(set(feature.requires) - self.features.keys()):
+                raise BadExtension(
+                    f"feature {feature.name!r} requires {name!r}, which is not installed"
+                )
             for name, amend in feature.amend.items():
                 self.commands[name] = amended(self._extended(feature, name), amend)
         for feature in features:

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 import structlog
 
 from gd2raft.core.wording import listed
-from gd2raft.extension import journal
 from gd2raft.feature_context import FeatureContext
+from gd2raft.observe import journal
 
 WITNESSES_MAX = 8
 TOLERANCE_S = 3600.0

@@ -33,6 +33,8 @@ class Feature(msgspec.Struct, frozen=True, kw_only=True):
     """A feature sets only the fields that it needs. Each field's type documents its rules."""
 
     name: str
+    requires: Sequence[str] = ()
+    """The features whose `records` module it imports. It may import nothing else of them."""
 
     # These parts are pure functions of the state.
     records: Sequence[KeySpace] = ()

@@ -25,6 +25,7 @@ import msgspec
 import structlog
 
 from gd2raft.brick.inside_volume import inside
+from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.brick_layout import handle_of
@@ -32,7 +33,6 @@ from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
-from gd2raft.gluster.scan.attributes import LINK_TO
 from gd2raft.process.disk_calls import DISKS
 
 CLIENT_PID = -4

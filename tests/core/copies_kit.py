@@ -13,13 +13,19 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import comparisons, contents, data
-from gd2raft.core.copies.contents import Contents, Vote
 from gd2raft.core.copies.entries import Entry, Look, SetShape, Summed
-from gd2raft.core.copies.evidence import Evidence, File, SetEvidence, files_of, gfids_to_find
-from gd2raft.core.copies.judge import Judgement, judge
-from gd2raft.core.copies.verdicts import Choice
-from gd2raft.gluster.scan import digests
+from gd2raft.features.check.rules import comparisons, contents, data
+from gd2raft.features.check.rules.contents import Contents, Vote
+from gd2raft.features.check.rules.evidence import (
+    Evidence,
+    File,
+    SetEvidence,
+    files_of,
+    gfids_to_find,
+)
+from gd2raft.features.check.rules.judge import Judgement, judge
+from gd2raft.features.check.rules.verdicts import Choice
+from gd2raft.features.check.scan import digests
 
 SIZE = 2048
 DATA = random.Random(1).randbytes(SIZE)

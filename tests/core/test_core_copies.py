@@ -26,16 +26,16 @@ from copies_kit import (
 from msgspec.structs import replace
 
 from gd2raft.brick import tree
-from gd2raft.core.copies import attributes, distribution, plan
-from gd2raft.core.copies.coverage import covers
-from gd2raft.core.copies.data import CONTRADICTED
 from gd2raft.core.copies.entries import Entry, SetShape
-from gd2raft.core.copies.evidence import Evidence, Home
-from gd2raft.core.copies.gate.losses import ONLY_COPY
-from gd2raft.core.copies.judge import judge
-from gd2raft.core.copies.plan import Wish
-from gd2raft.core.copies.sites import Site, options_of
-from gd2raft.core.copies.verdicts import Choice
+from gd2raft.features.check.rules import attributes, distribution, plan
+from gd2raft.features.check.rules.coverage import covers
+from gd2raft.features.check.rules.data import CONTRADICTED
+from gd2raft.features.check.rules.evidence import Evidence, Home
+from gd2raft.features.check.rules.gate.losses import ONLY_COPY
+from gd2raft.features.check.rules.judge import judge
+from gd2raft.features.check.rules.plan import Wish
+from gd2raft.features.check.rules.sites import Site, options_of
+from gd2raft.features.check.rules.verdicts import Choice
 
 pytestmark = pytest.mark.fast
 

@@ -28,14 +28,14 @@ from copies_kit import (
 )
 from msgspec.structs import replace
 
-from gd2raft.core.copies import names, plan
 from gd2raft.core.copies.entries import MOVING
-from gd2raft.core.copies.evidence import Evidence
-from gd2raft.core.copies.gate import clearance, losses
-from gd2raft.core.copies.judge import Judgement, judge
-from gd2raft.core.copies.sites import options_of
-from gd2raft.core.copies.suggestions import suggest
-from gd2raft.core.copies.verdicts import Choice, verdict
+from gd2raft.features.check.rules import names, plan
+from gd2raft.features.check.rules.evidence import Evidence
+from gd2raft.features.check.rules.gate import clearance, losses
+from gd2raft.features.check.rules.judge import Judgement, judge
+from gd2raft.features.check.rules.sites import options_of
+from gd2raft.features.check.rules.suggestions import suggest
+from gd2raft.features.check.rules.verdicts import Choice, verdict
 
 pytestmark = pytest.mark.fast
 

@@ -26,11 +26,11 @@ from copies_kit import (
 )
 from msgspec.structs import replace
 
-from gd2raft.core.copies.contents import Vote
-from gd2raft.core.copies.data import CONTRADICTED, SPREAD, UNVERIFIED, unproven
 from gd2raft.core.copies.entries import SetShape
-from gd2raft.core.copies.gate.losses import NEWER, NO_ROOM, SHORTER, ZEROS
-from gd2raft.core.copies.judge import judge
+from gd2raft.features.check.rules.contents import Vote
+from gd2raft.features.check.rules.data import CONTRADICTED, SPREAD, UNVERIFIED, unproven
+from gd2raft.features.check.rules.gate.losses import NEWER, NO_ROOM, SHORTER, ZEROS
+from gd2raft.features.check.rules.judge import judge
 
 pytestmark = pytest.mark.fast
 

@@ -28,9 +28,9 @@ from copies_kit import (
 from searches import draws
 
 from gd2raft.core.copies.entries import SetShape
-from gd2raft.core.copies.judge import judge
-from gd2raft.core.copies.sites import options_of
-from gd2raft.core.copies.verdicts import Choice, Verdict
+from gd2raft.features.check.rules.judge import judge
+from gd2raft.features.check.rules.sites import options_of
+from gd2raft.features.check.rules.verdicts import Choice, Verdict
 
 pytestmark = pytest.mark.fast
 

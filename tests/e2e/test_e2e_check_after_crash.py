@@ -20,11 +20,11 @@ from kit.repair import tree
 from kit.waiting import until
 
 from gd2raft.brick import name_hash
+from gd2raft.brick.marks import LINK_TO
 from gd2raft.brick.tree import gfid_of
 from gd2raft.core.copies.entries import MOVING
 from gd2raft.core.volumes.brick_layout import handle_of
 from gd2raft.gluster import crash_note
-from gd2raft.gluster.scan.attributes import LINK_TO
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 

@@ -21,7 +21,7 @@ from kit.waiting import until
 
 from gd2raft.brick.tree import directory_link
 from gd2raft.core.volumes.brick_layout import handle_of
-from gd2raft.gluster.scan.usage_counts import Counts, Miscount
+from gd2raft.features.check.scan.usage_counts import Counts, Miscount
 
 pytestmark = pytest.mark.real
 

@@ -9,8 +9,7 @@ from pathlib import Path
 import pytest
 
 from gd2raft.core.volumes.brick_layout import KEPT
-from gd2raft.features.check import records as check_records
-from gd2raft.features.kept import brick_files, brick_index, items, records, removal, target
+from gd2raft.features.kept import brick_files, brick_index, items, removal, target
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.brick_index import Found
 
@@ -51,11 +50,6 @@ def keep_range(run: Path, offset: int, size: int, **more: object) -> None:
     os.close(descriptor)
     line = {"file": f"{GFID}.ranges", "offset": offset, "size": size, **more}
     note(run, path="/image", gfid=GFID, kept="range", **line)
-
-
-def test_the_runs_of_checks_are_read_where_they_are_stored() -> None:
-    assert records.CHECKS == check_records.RUNS
-    assert set(records.Check.__struct_fields__) <= set(check_records.Run.__struct_fields__)
 
 
 def test_a_file_is_a_last_copy_unless_its_line_denies_it(run: Path) -> None:

@@ -6,7 +6,9 @@ from __future__ import annotations
 
 import ast
 import graphlib
+import importlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -37,7 +39,12 @@ ONLY_IN = {
     "shelve": (),
 }
 
-PURE = ("gd2raft/core", "gd2raft/commands", "gd2raft/features/*/commands")
+PURE = (
+    "gd2raft/core",
+    "gd2raft/commands",
+    "gd2raft/features/*/commands",
+    "gd2raft/features/*/rules",
+)
 # Calls that read the environment although they need no import, or only one that is allowed for
 # types (uuid). The caller must pass in their values.
 IMPURE_CALLS = {"open", "print", "input", "exec", "eval", "__import__", "uuid1", "uuid4"}
@@ -46,7 +53,7 @@ IMPURE_CALLS = {"open", "print", "input", "exec", "eval", "__import__", "uuid1",
 PLANTED = {
     "gd2raft/core/planted.py": "import gd2raft.commands",
     "gd2raft/core/planted_clock.py": "import time",
-    "gd2raft/core/copies/gate/planted.py": "import gd2raft.core.copies.names",
+    "gd2raft/features/check/rules/gate/planted.py": "import gd2raft.features.check.rules.names",
     "gd2raft/commands/planted.py": "import gd2raft.store",
     "gd2raft/rest/planted.py": "import gd2raft.rpc",
     "gd2raft/peers/planted.py": "import gd2raft.daemon",
@@ -56,7 +63,7 @@ PLANTED = {
     "volgen/gd2volgen/planted.py": "import gd2raft.steps",
     "cli/gd2cli/planted.py": "import gd2raft.store",
     "gd2raft/daemon/planted.py": "import gd2raft.features.quota",
-    "gd2raft/features/bitrot/planted.py": "import gd2raft.features.quota",
+    "gd2raft/features/check/rules/gate/planted_clock.py": "import time",
     "gd2raft/features/bitrot/commands/planted.py": "import time",
     "gd2raft/steps/planted.py": "import gd2cli",
 }
@@ -154,6 +161,31 @@ def test_no_modules_import_each_other():
     assert import_cycle(graph) == []
     graph.add_import(importer="gd2raft.core.records", imported="gd2raft.core.model")
     assert "gd2raft.core.records" in import_cycle(graph)
+
+
+def undeclared_imports(graph: grimp.ImportGraph) -> set[str]:
+    found = set()
+    for feature in graph.find_children("gd2raft.features"):
+        own = {feature, *graph.find_descendants(feature)}
+        used = {each for module in own for each in graph.find_modules_directly_imported_by(module)}
+        required = importlib.import_module(f"{feature}.manifest").FEATURE.requires
+        allowed = own | {f"gd2raft.features.{name}.records" for name in required}
+        found |= {each for each in used - allowed if each.startswith("gd2raft.features.")}
+    return found
+
+
+def test_a_feature_imports_only_the_records_of_the_features_that_it_requires():
+    graph = grimp.build_graph("gd2raft", cache_dir=None)
+    assert undeclared_imports(graph) == set()
+    planted = {"gd2raft.features.check.runner", "gd2raft.features.share.records"}
+    for module in planted:
+        graph.add_import(importer="gd2raft.features.kept.health", imported=module)
+    assert undeclared_imports(graph) == planted
+
+
+def test_no_feature_spells_the_key_prefix_of_another():
+    for name, source in sources(("gd2raft/features",)).items():
+        assert set(re.findall(r"FEATURES}(\w+)", source)) <= {name.split("/")[2]}, name
 
 
 def test_third_party_packages_are_imported_only_where_allowed():

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from rest_kit import MemoryApi
 
 from gd2raft.core import kv, model
-from gd2raft.core.copies.plan import Site
-from gd2raft.core.copies.verdicts import verdict
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes.check_results import CheckProblem, CheckProgress
 from gd2raft.features.check import problem_lists, records
 from gd2raft.features.check.cases import Finding
+from gd2raft.features.check.rules.plan import Site
+from gd2raft.features.check.rules.verdicts import verdict
 from gd2raft.rest.backend import Answered
 
 

@@ -10,22 +10,10 @@ from msgspec.structs import replace
 
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import model, plan
-from gd2raft.core.keyspace import KeySpace
 from gd2raft.core.plan import Plan, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.features.bitrot.commands.common import ON
-
-SIGNING = f"{model.FEATURES}bitrot/signing/"
-
-
-class Signing(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    """`interrupted` means that bitrot detection has been off at some time since it was first on."""
-
-    volume: str
-    interrupted: bool = False
-
-
-KEY_SPACE = KeySpace(SIGNING, Signing)
+from gd2raft.features.bitrot.records import SIGNING, Signing
 
 
 def with_enabling(view: View, volume: model.Volume, planned: Plan) -> Plan:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.bitrot import gluster_cli, history, pool_file, queries, rest
+from gd2raft.features.bitrot import gluster_cli, history, pool_file, queries, records, rest
 from gd2raft.features.bitrot.commands import amendments, disable, edit, enable
 from gd2raft.features.bitrot.services import SCRUBBER, SIGNER
 
 FEATURE = Feature(
     name="bitrot",
-    records=(history.KEY_SPACE,),
+    records=(records.KEY_SPACE,),
     commands=(enable.COMMAND, disable.COMMAND, edit.COMMAND),
     amend={"volume-reset": amendments.reset_scrub_state, "volume-delete": history.delete_volume},
     pool_file=(pool_file.SECTION,),

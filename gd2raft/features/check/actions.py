@@ -9,17 +9,17 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-from gd2raft.core.copies import data, marks
 from gd2raft.core.copies.entries import DATA, METADATA, NAMES, RANGE_BYTES
-from gd2raft.core.copies.evidence import File
-from gd2raft.core.copies.gate import losses
-from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import heal_marks
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.file_exam import FileExam
 from gd2raft.features.check.heal_marks import Deltas
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.requests import Attributes, Impossible
+from gd2raft.features.check.rules import data, marks
+from gd2raft.features.check.rules.evidence import File
+from gd2raft.features.check.rules.gate import losses
+from gd2raft.features.check.rules.verdicts import Verdict
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.requests import Attributes, Impossible
 
 NO_DIRECTORY = "its directory must be repaired first"
 

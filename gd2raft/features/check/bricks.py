@@ -12,18 +12,18 @@ from typing import Any, TypeVar
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.copies import marks
 from gd2raft.core.copies.entries import Look, SetShape, shape_of
-from gd2raft.core.copies.sites import Site
 from gd2raft.core.findings import brick_name
 from gd2raft.core.volumes.volume_paths import ROOT_GFID
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import local_bricks, signatures
 from gd2raft.features.check.commands import can_repair
 from gd2raft.features.check.records import Run, unfilled
-from gd2raft.gluster.scan import requests, usage_counts, workers
-from gd2raft.gluster.scan.merge import all_of
-from gd2raft.gluster.scan.requests import CHANGED, Busy, Impossible, Reply
+from gd2raft.features.check.rules import marks
+from gd2raft.features.check.rules.sites import Site
+from gd2raft.features.check.scan import requests, usage_counts, workers
+from gd2raft.features.check.scan.merge import all_of
+from gd2raft.features.check.scan.requests import CHANGED, Busy, Impossible, Reply
 from gd2raft.sunrpc.brick_access import Lock
 
 T = TypeVar("T")

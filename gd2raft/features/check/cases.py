@@ -7,16 +7,16 @@ from collections.abc import Iterable, Iterator
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import data
-from gd2raft.core.copies.evidence import Evidence
-from gd2raft.core.copies.judge import Judgement
-from gd2raft.core.copies.sites import Option, Site, options_of
-from gd2raft.core.copies.suggestions import suggest
-from gd2raft.core.copies.verdicts import ADDITIVE, Verdict
 from gd2raft.core.volumes.check_results import CheckProblem, FileCopy
 from gd2raft.features.check import explanations
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.file_exam import FileExam
+from gd2raft.features.check.rules import data
+from gd2raft.features.check.rules.evidence import Evidence
+from gd2raft.features.check.rules.judge import Judgement
+from gd2raft.features.check.rules.sites import Option, Site, options_of
+from gd2raft.features.check.rules.suggestions import suggest
+from gd2raft.features.check.rules.verdicts import ADDITIVE, Verdict
 
 UNPROVEN_MAX = 12
 HARMLESS = (

@@ -12,19 +12,19 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import directories, nameless
 from gd2raft.core.copies.entries import is_within, readable, shard_of
-from gd2raft.core.copies.evidence import Evidence, Home
-from gd2raft.core.copies.judge import Judgement, judge
-from gd2raft.core.copies.verdicts import Verdict
 from gd2raft.features.check import cases
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
 from gd2raft.features.check.file_exam import FileExam, Options
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.merge import all_of
-from gd2raft.gluster.scan.requests import Busy, Impossible, Resolved
+from gd2raft.features.check.rules import directories, nameless
+from gd2raft.features.check.rules.evidence import Evidence, Home
+from gd2raft.features.check.rules.judge import Judgement, judge
+from gd2raft.features.check.rules.verdicts import Verdict
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.merge import all_of
+from gd2raft.features.check.scan.requests import Busy, Impossible, Resolved
 
 T = TypeVar("T")
 SETTLE_S = (1.0, 2.0)

@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Collection, Sequence
 
 from gd2raft.core.copies.entries import readable
-from gd2raft.core.copies.gate import losses
-from gd2raft.core.copies.gate.clearance import OFFLINE
-from gd2raft.core.copies.sites import Site
-from gd2raft.core.copies.suggestions import Suggestion
-from gd2raft.core.copies.verdicts import Verdict
+from gd2raft.features.check.rules.gate import losses
+from gd2raft.features.check.rules.gate.clearance import OFFLINE
+from gd2raft.features.check.rules.sites import Site
+from gd2raft.features.check.rules.suggestions import Suggestion
+from gd2raft.features.check.rules.verdicts import Verdict
 
 ACTIONS = {
     "unprotect": "Clear the flag on {bad}, as `chattr -ia` does, so that self-heal can finish.",

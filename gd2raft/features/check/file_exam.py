@@ -14,10 +14,11 @@ from typing import TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from gd2raft.core.copies import comparisons, data, judge, within_set
-from gd2raft.core.copies.contents import Contents, Piece, Vote, agree, piece_ends, vote
 from gd2raft.core.copies.entries import RANGE_BYTES, UNREADABLE, Look, Summed
-from gd2raft.core.copies.evidence import (
+from gd2raft.features.check.bricks import Bricks, BrickSet
+from gd2raft.features.check.rules import comparisons, data, judge, within_set
+from gd2raft.features.check.rules.contents import Contents, Piece, Vote, agree, piece_ends, vote
+from gd2raft.features.check.rules.evidence import (
     Evidence,
     File,
     Identity,
@@ -26,11 +27,10 @@ from gd2raft.core.copies.evidence import (
     gfids_to_find,
     without_stray_twins,
 )
-from gd2raft.core.copies.within_set import Outcome
-from gd2raft.features.check.bricks import Bricks, BrickSet
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.merge import all_of
-from gd2raft.gluster.scan.requests import CHANGED, Busy
+from gd2raft.features.check.rules.within_set import Outcome
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.merge import all_of
+from gd2raft.features.check.scan.requests import CHANGED, Busy
 
 T = TypeVar("T")
 RANGES_AT_ONCE, LIMITED_RANGES_AT_ONCE = 64, 4

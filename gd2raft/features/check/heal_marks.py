@@ -9,8 +9,8 @@ from collections.abc import Collection
 
 from gd2raft.brick.marks import EC_DIRTY, EC_VERSION, against
 from gd2raft.core.copies.entries import DIRTY, NAMES, SetShape
-from gd2raft.core.copies.evidence import File
-from gd2raft.core.copies.verdicts import Verdict
+from gd2raft.features.check.rules.evidence import File
+from gd2raft.features.check.rules.verdicts import Verdict
 
 Deltas = dict[str, list[int]]
 Changes = list[tuple[int, Deltas]]

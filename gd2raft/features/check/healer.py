@@ -7,13 +7,13 @@ import contextlib
 import time
 from collections.abc import Iterable
 
-from gd2raft.core.copies.plan import ancestors
 from gd2raft.features.check import lookups
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import FileExam, Options
+from gd2raft.features.check.rules.plan import ancestors
+from gd2raft.features.check.scan.requests import Busy
 from gd2raft.features.check.walk import Walk
-from gd2raft.gluster.scan.requests import Busy
 from gd2raft.healing.passes import hurry
 
 HEAL_S, HEAL_BYTES_PER_S = 60.0, 2 << 20

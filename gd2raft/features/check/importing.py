@@ -19,8 +19,8 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import RANGE_BYTES
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.lookups import MOUNT_S, TRUSTED_CLIENT
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.requests import Attributes, Busy, Impossible
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.requests import Attributes, Busy, Impossible
 from gd2raft.process.mount import MountFailed
 
 

@@ -9,10 +9,10 @@ from gd2raft.core.volumes.jobs import LOOKUP_OPTIMIZE
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check.after_crash import AfterCrash
+from gd2raft.features.check.scan import usage_counts, workers
+from gd2raft.features.check.scan.requests import Setup
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
-from gd2raft.gluster.scan import usage_counts, workers
-from gd2raft.gluster.scan.requests import Setup
 
 HASH_OPTIONS = {"cluster.rsync-hash-regex", "cluster.extra-hash-regex"}
 

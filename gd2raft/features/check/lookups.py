@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from gd2raft.brick.marks import EC
 from gd2raft.core import model
 from gd2raft.feature_context import FeatureContext
-from gd2raft.gluster.scan.requests import Impossible
+from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.gluster.services import Volfiles
 from gd2raft.process.mount import MountFailed
 

@@ -40,6 +40,7 @@ def _misspelled_switch(view: model.View, request: VolumeSet) -> list[str]:
 
 FEATURE = Feature(
     name="check",
+    requires=("bitrot",),
     records=records.KEY_SPACES,
     commands=commands.COMMANDS,
     amend={"volume-delete": commands.delete_volume, **first_heals.AMENDMENTS},

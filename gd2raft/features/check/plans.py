@@ -7,10 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import readable
-from gd2raft.core.copies.judge import FULL
-from gd2raft.core.copies.plan import Step, Wish
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
@@ -18,6 +15,9 @@ from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import explanations
 from gd2raft.features.check.cases import Finding
 from gd2raft.features.check.records import Earlier, Run
+from gd2raft.features.check.rules import plan
+from gd2raft.features.check.rules.judge import FULL
+from gd2raft.features.check.rules.plan import Step, Wish
 from gd2raft.rest.schemas import Shape
 
 UNPLANNED = "Check the volume again, because the last check has stored no plan for it."

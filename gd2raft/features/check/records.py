@@ -110,6 +110,11 @@ class Run(model.Record, frozen=True, kw_only=True, omit_defaults=True):
         return not self.progress.ended
 
     @property
+    def kept_directory(self) -> str:
+        """The name of the directory on each brick that receives what this repair replaces."""
+        return f"{int(self.progress.started)}-{self.id[:8]}"
+
+    @property
     def standing(self) -> CheckProgress:
         """Return the progress that has the volume's known problems."""
         if self.earlier and self.earlier.progress.problem_count > self.progress.problem_count:

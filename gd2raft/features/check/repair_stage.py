@@ -12,9 +12,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import plan
 from gd2raft.core.copies.entries import is_within, readable
-from gd2raft.core.copies.plan import Step
 from gd2raft.features.check import cases, lookups, plans
 from gd2raft.features.check.bricks import Bricks, BrickSet
 from gd2raft.features.check.cases import Case, Finding
@@ -23,6 +21,8 @@ from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.healer import Healer
 from gd2raft.features.check.ledger import Ledger
 from gd2raft.features.check.repairer import DEEP, Repairer
+from gd2raft.features.check.rules import plan
+from gd2raft.features.check.rules.plan import Step
 from gd2raft.features.check.walk import Walk
 
 HEAL_PATIENCE_S = 15.0
@@ -43,8 +43,7 @@ class RepairStage:
         self._healer = Healer(
             examiner, (g[0].place for g in ledger.earlier if g[0].place not in self._steps)
         )
-        kept = f"{int(run.progress.started)}-{run.id[:8]}"
-        self._repairer = Repairer(examiner, self._healer, kept, ledger)
+        self._repairer = Repairer(examiner, self._healer, ledger)
         self._succeeded: set[int] = set()
         for step in self._plan.steps:
             examiner.merged.update(

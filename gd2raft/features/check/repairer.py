@@ -14,13 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from gd2raft.core.copies import plan
-from gd2raft.core.copies.coverage import covers
 from gd2raft.core.copies.entries import is_within, position, readable
-from gd2raft.core.copies.judge import Judgement, judge
-from gd2raft.core.copies.plan import Step
-from gd2raft.core.copies.sites import Site
-from gd2raft.core.copies.verdicts import ADDITIVE, Choice, Verdict
 from gd2raft.features.check import explanations, importing
 from gd2raft.features.check.actions import Actor
 from gd2raft.features.check.cases import Case
@@ -28,9 +22,15 @@ from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import FileExam, Options
 from gd2raft.features.check.healer import Healer
 from gd2raft.features.check.ledger import Ledger
+from gd2raft.features.check.rules import plan
+from gd2raft.features.check.rules.coverage import covers
+from gd2raft.features.check.rules.judge import Judgement, judge
+from gd2raft.features.check.rules.plan import Step
+from gd2raft.features.check.rules.sites import Site
+from gd2raft.features.check.rules.verdicts import ADDITIVE, Choice, Verdict
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.requests import Busy, Impossible
 from gd2raft.features.check.walk import Walk
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.requests import Busy, Impossible
 from gd2raft.sunrpc.brick_access import Lock
 
 ROUNDS, BUSY_PAUSE_S = 10, 0.5
@@ -41,14 +41,11 @@ DEEP = Options(deep=True)
 
 
 class Repairer:
-    """`kept` names the directory on the bricks that receives whatever is replaced.
+    """`sound` has the places that were found without any problem after their step."""
 
-    `sound` has the places that were found without any problem after their step.
-    """
-
-    def __init__(self, examiner: Examiner, healer: Healer, kept: str, ledger: Ledger) -> None:
+    def __init__(self, examiner: Examiner, healer: Healer, ledger: Ledger) -> None:
         self._examiner, self._bricks, self._healer = examiner, examiner.bricks, healer
-        self._kept, self._ledger = kept, ledger
+        self._kept, self._ledger = ledger.run.kept_directory, ledger
         self._listed = {group[0].place for group in ledger.earlier}
         self._clearances = ("unasked",) if ledger.run.cause else ("asked", "unasked")
         self.sound: set[str] = set()

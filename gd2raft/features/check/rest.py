@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from gd2raft.commands import lookup
 from gd2raft.core import model
-from gd2raft.core.copies.plan import Wish
 from gd2raft.core.plan import Request
 from gd2raft.core.security.inputs import VolumeText
 from gd2raft.core.volumes import schedules
@@ -20,6 +19,7 @@ from gd2raft.core.volumes.check_results import CheckProblem
 from gd2raft.features.check import commands, plans, problem_lists, records
 from gd2raft.features.check.plans import RepairPlan
 from gd2raft.features.check.records import Run, Schedule
+from gd2raft.features.check.rules.plan import Wish
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind

@@ -12,11 +12,9 @@ import structlog
 from msgspec.structs import replace
 
 from gd2raft.core import model, plan
-from gd2raft.core.copies.plan import make as make_plan
 from gd2raft.core.volumes import heal_blockers, jobs
 from gd2raft.core.volumes.check_results import CheckProgress
 from gd2raft.core.wording import counted
-from gd2raft.extension import journal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.check import (
@@ -30,8 +28,10 @@ from gd2raft.features.check import (
 from gd2raft.features.check.bricks import Bricks, Unavailable
 from gd2raft.features.check.damaged_bricks import Tally
 from gd2raft.features.check.records import Run
+from gd2raft.features.check.rules.plan import make as make_plan
+from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.features.check.stages import Stages
-from gd2raft.gluster.scan.requests import Impossible
+from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
 from gd2raft.tasks import cancel_tasks, start_supervised
 

@@ -6,15 +6,9 @@ If it has not, a copy that lost a write can match its signature while the right 
 from __future__ import annotations
 
 from gd2raft.core import model
+from gd2raft.features.bitrot.records import SIGNING, Signing
 
 OPTION = "features.bitrot"
-SIGNING = f"{model.FEATURES}bitrot/signing/"
-
-
-class Signing(model.Record, frozen=True, kw_only=True):
-    """The part of the bitrot feature's record that a check needs. Features import no others."""
-
-    interrupted: bool = False
 
 
 def hold(view: model.View, volume: model.Volume) -> bool:

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator
 from msgspec.structs import replace
 
 from gd2raft.core.copies.entries import exchanged, unescaped
-from gd2raft.core.copies.plan import Wish, ancestors
 from gd2raft.features.check.bricks import Bricks
 from gd2raft.features.check.cases import Case, Finding
 from gd2raft.features.check.commands import GFID_PATH
@@ -15,8 +14,9 @@ from gd2raft.features.check.examiner import Examiner
 from gd2raft.features.check.file_exam import Options
 from gd2raft.features.check.ledger import Ledger
 from gd2raft.features.check.repair_stage import RepairStage, sets_with
+from gd2raft.features.check.rules.plan import Wish, ancestors
+from gd2raft.features.check.scan.requests import Impossible
 from gd2raft.features.check.walk import Stretch, Walk
-from gd2raft.gluster.scan.requests import Impossible
 
 PROBLEMS_MAX = 20_000
 TOO_MANY = f"it ended after {PROBLEMS_MAX} problems; repair them and check again"

@@ -17,15 +17,15 @@ from functools import partial
 import msgspec
 
 from gd2raft.core import model
-from gd2raft.core.copies import distribution
 from gd2raft.core.copies.entries import RANGE_BYTES, Entry, Look, is_within, position, shard_of
-from gd2raft.core.copies.evidence import look_alike
 from gd2raft.features.check.bricks import BrickSet
 from gd2raft.features.check.cases import Case
 from gd2raft.features.check.examiner import Examiner, Probe
 from gd2raft.features.check.file_exam import FileExam, Options
-from gd2raft.gluster.scan import requests
-from gd2raft.gluster.scan.merge import Window, all_of, windows
+from gd2raft.features.check.rules import distribution
+from gd2raft.features.check.rules.evidence import look_alike
+from gd2raft.features.check.scan import requests
+from gd2raft.features.check.scan.merge import Window, all_of, windows
 
 LOOKS_AT_ONCE = 50
 

@@ -11,6 +11,7 @@ from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.wording import counted, listed
+from gd2raft.features.check import records as checks
 from gd2raft.features.kept import records
 from gd2raft.features.kept.records import BrickUsage
 
@@ -83,8 +84,8 @@ def _filling(view: model.View) -> Iterator[Finding]:
 
 
 def _shards(view: model.View) -> Iterator[Finding]:
-    for name in (key.removeprefix(records.CHECKS) for key, _ in view.reader.list(records.CHECKS)):
-        check, volume = records.check_of(view, name), view.volume(name)
+    for name in (key.removeprefix(checks.RUNS) for key, _ in view.reader.list(checks.RUNS)):
+        check, volume = checks.run_of(view, name), view.volume(name)
         count = check.progress.counts.get("shard", 0) if check else 0
         if count and volume and any(_is_full(view, brick) for brick in volume.bricks()):
             what = f"a brick is full, and the last check found {counted(count, 'orphaned shard')}"

@@ -16,6 +16,7 @@ from gd2raft.features.kept import (
 
 FEATURE = Feature(
     name="kept",
+    requires=("check",),
     records=records.KEY_SPACES,
     commands=(commands.RESTORE,),
     amend={"volume-delete": commands.delete_volume},

@@ -12,7 +12,6 @@ import msgspec
 
 from gd2raft.core import model
 from gd2raft.core.copies.entries import readable
-from gd2raft.extension import journal
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.kept import brick_files
 from gd2raft.features.kept.brick_files import Shelf
@@ -21,6 +20,7 @@ from gd2raft.features.kept.removal import Removed
 from gd2raft.features.kept.shelves import Shelves, Slow, Unreadable
 from gd2raft.features.kept.upkeep import Upkeep
 from gd2raft.gluster.diagnostics.query import PeerQuery, Query, QueryFailed
+from gd2raft.observe import journal
 from gd2raft.store.interface import StoreError
 
 T = TypeVar("T")

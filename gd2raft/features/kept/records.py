@@ -9,12 +9,10 @@ from __future__ import annotations
 
 from gd2raft.core import model
 from gd2raft.core.keyspace import KeySpace
-from gd2raft.core.volumes.check_results import CheckProgress
+from gd2raft.features.check import records as checks
 
 USAGE = f"{model.FEATURES}kept/usage/"
 RESTORES = f"{model.FEATURES}kept/restores/"
-CHECKS = f"{model.FEATURES}check/runs/"
-"""The latest check or repair of each volume, which this feature only reads."""
 
 
 BrickKey = tuple[str, str, int]
@@ -69,11 +67,6 @@ class Restore(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     error: str = ""
 
 
-class Check(model.Record, frozen=True, kw_only=True, omit_defaults=True):
-    id: str
-    progress: CheckProgress
-
-
 KEY_SPACES = (KeySpace(USAGE, Usage), KeySpace(RESTORES, Restore))
 
 
@@ -96,13 +89,7 @@ def item_being_restored(view: model.View, volume: str) -> str:
     return restore.item if restore and not restore.ended else ""
 
 
-def check_of(view: model.View, volume: str) -> Check | None:
-    return model.read(view.reader, CHECKS + volume, Check)
-
-
 def running_repair(view: model.View, volume: str) -> str:
     """Return the name of the directory into which a repair of the volume is writing, or ""."""
-    check = check_of(view, volume)
-    if check is None or check.progress.ended or check.progress.action != "repair":
-        return ""
-    return f"{int(check.progress.started)}-{check.id[:8]}"
+    run = checks.run_of(view, volume)
+    return run.kept_directory if run and run.is_running and run.progress.action == "repair" else ""

@@ -20,10 +20,10 @@ from gd2raft.core.storage.placement import shown
 from gd2raft.core.transactions.effects import Preview
 from gd2raft.core.volumes.brick_layout import KEPT_DAYS
 from gd2raft.core.wording import counted, listed
-from gd2raft.extension import journal
 from gd2raft.features.kept import catalog, items, queries, records
 from gd2raft.features.kept.commands import PATH
 from gd2raft.features.kept.items import Item
+from gd2raft.observe import journal
 from gd2raft.rest.backend import Done
 from gd2raft.rest.call import Call
 from gd2raft.rest.command_routes import Gone, ReplyKind

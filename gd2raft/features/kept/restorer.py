@@ -20,7 +20,6 @@ from gd2raft.core import events, model, plan
 from gd2raft.core.findings import brick_name
 from gd2raft.core.kv import Expect
 from gd2raft.core.plan import NotFound
-from gd2raft.extension import journal
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.kept import catalog, queries, records
@@ -30,6 +29,7 @@ from gd2raft.features.kept.records import Restore
 from gd2raft.features.kept.sources import Interrupted
 from gd2raft.features.kept.worker import Job, Message
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.observe import journal
 from gd2raft.process.mount import UNCACHED, MountFailed
 from gd2raft.store.interface import StoreError
 

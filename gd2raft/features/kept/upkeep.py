@@ -15,13 +15,15 @@ from gd2raft.core import model
 from gd2raft.core.kv import Commit, Event, Put
 from gd2raft.core.storage.placement import shown
 from gd2raft.core.wording import counted
-from gd2raft.extension import expiry, journal
+from gd2raft.extension import expiry
 from gd2raft.extension.controller import Key, KeyedController
 from gd2raft.feature_context import FeatureContext
+from gd2raft.features.check import records as checks
 from gd2raft.features.kept import brick_index, items, records
 from gd2raft.features.kept.brick_files import Shelf
 from gd2raft.features.kept.records import BrickKey, BrickUsage, Usage, key_of
 from gd2raft.features.kept.shelves import Shelves, Unreadable
+from gd2raft.observe import journal
 
 NAME = "upkeep of kept copies"
 BRICKS_AT_ONCE = 8
@@ -59,7 +61,7 @@ class Upkeep:
 
     def keys(self, name: str) -> list[Key]:
         """Return the bricks that may hold kept copies. Only a repair keeps any, and leaves a record."""
-        checked = self._context.view().reader.get(records.CHECKS + name) is not None
+        checked = self._context.view().reader.get(checks.RUNS + name) is not None
         present = [key for key in self._bricks(name) if checked or key in self._seen]
         return present + [key for key in self._stored() if key.subject == name]
 
@@ -187,9 +189,9 @@ class Upkeep:
 
 def _volumes_of(context: FeatureContext, event: Event) -> list[str]:
     """Ignore the progress of a repair, and the checks of other peers' volumes."""
-    if not event.key.startswith(records.CHECKS):
+    if not event.key.startswith(checks.RUNS):
         return [event.key.removeprefix(model.VOLUMES)]
-    view, name = context.view(), event.key.removeprefix(records.CHECKS)
+    view, name = context.view(), event.key.removeprefix(checks.RUNS)
     is_own = name in view.bricks_of(context.peer_id).volumes
     return [name] if is_own and not records.running_repair(view, name) else []
 
@@ -198,7 +200,7 @@ CONTROLLER = KeyedController(
     name=NAME,
     keys=lambda context, name: context.instance(Upkeep).keys(name),
     reconcile=lambda context, key: context.instance(Upkeep).reconcile(key),
-    watches=(records.CHECKS,),
+    watches=(checks.RUNS,),
     watches_own_volumes=True,
     subjects=lambda context: context.instance(Upkeep).volumes(),
     subjects_of=_volumes_of,

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from gd2raft.brick.tree import Tree
-from gd2raft.gluster.scan import usage_counts
-from gd2raft.gluster.scan.connection import Connection
+from gd2raft.features.check.scan import usage_counts
+from gd2raft.features.check.scan.connection import Connection
 from gd2raft.sunrpc.brick_access import Login
 from kit.checks import LAYOUTS
 from kit.pool import Pool

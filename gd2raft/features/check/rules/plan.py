@@ -1,0 +1,199 @@
+"""The plan of a repair: which actions it performs, in which order, and what stays open.
+
+The plan is a pure function of a check's list of sites and of the request, so the repair computes
+the same one that was shown.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterable, Iterator, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from gd2raft.core.copies.entries import is_within, position, readable
+from gd2raft.features.check.rules.sites import Option, Site
+from gd2raft.features.check.rules.verdicts import ADDITIVE, Choice, Verdict
+
+NEEDS_DIRECTORY = ("adopt", "import", "name", "create", "spread")
+AFTER_DIRECTORY = "Its directory must be repaired first."
+AFTER_CONTENTS = "The problems in this directory must be repaired first."
+AFTER_CHECK = (
+    "A shard is removed only after a complete check of the whole volume, and when no other problem "
+    "could hide its file."
+)
+NOT_PROVEN = "A schedule repairs only what is proven."
+NO_EFFECT = "The chosen brick has no copy that could settle this."
+NOT_NAMED = "The chosen brick lacks it. To give it up, name its own path."
+
+
+class Wish(msgspec.Struct, frozen=True, kw_only=True):
+    """The request. `whole` says whether the check has seen the whole volume.
+
+    `unasked` means that the daemon has started the repair on its own.
+    """
+
+    paths: tuple[str, ...] = ()
+    source: frozenset[int] = frozenset()
+    proven_only: bool = False
+    whole: bool = False
+    unasked: bool = False
+
+    def permits(self, actions: Sequence[Verdict]) -> bool:
+        if self.unasked:
+            return all(action.cleared == "unasked" for action in actions)
+        return not self.proven_only or all(action.is_proven for action in actions)
+
+    def includes(self, path: str, place: str) -> bool:
+        names = (path, readable(place))
+        return not self.paths or any(is_within(n, top) for n in names for top in self.paths)
+
+    def names(self, site: Site) -> bool:
+        return site.path in self.paths or readable(site.place) in self.paths
+
+
+class Step(msgspec.Struct, frozen=True):
+    site: Site
+    actions: tuple[Verdict, ...]
+    choice: Choice = Choice()
+
+    def does(self, *remedies: str, directory: bool = False) -> bool:
+        return any(a.remedy in remedies and a.directory >= directory for a in self.actions)
+
+
+class Plan(msgspec.Struct, frozen=True):
+    """`postponed` says by place why something that could be repaired is not."""
+
+    steps: list[Step]
+    postponed: dict[str, str]
+
+
+def make(sites: Sequence[Site], wish: Wish) -> Plan:
+    wanted = [site for site in sites if wish.includes(site.path, site.place)]
+    undecided = {site.path for site in sites if site.is_open}
+    steps, postponed = dict[str, Step](), dict[str, str]()
+    for site in sorted(wanted, key=lambda each: position(each.place)):
+        above = steps.get(posixpath.dirname(site.place))
+        emptied = above is not None and above.does("remove", directory=True)
+        step, why = _step(site, wish, emptied=emptied, overrides=site.path not in undecided)
+        if step.actions and not wish.permits(step.actions):
+            postponed[site.place] = NOT_PROVEN
+        elif step.actions:
+            steps[site.place] = step
+        if why:
+            postponed[site.place] = why
+    steps |= _directories_above(sites, steps, wish)
+    for place, why in _waiting(sites, steps, wish):
+        step, postponed[place] = steps.pop(place), why
+        if why == AFTER_CONTENTS and len(parts := _parts(step)) > 1:
+            steps[place] = parts[0]
+    return Plan(_in_order(part for step in steps.values() for part in _parts(step)), postponed)
+
+
+def _parts(step: Step) -> list[Step]:
+    """Split a step. Self-heal may follow a directory's marks only after its files are repaired."""
+    last = tuple(action for action in step.actions if is_deferred(action))
+    first = tuple(action for action in step.actions if action not in last)
+    return [replace(step, actions=actions) for actions in (first, last) if actions]
+
+
+def is_deferred(action: Verdict) -> bool:
+    return action.directory and action.remedy == "index"
+
+
+def _step(site: Site, wish: Wish, *, emptied: bool, overrides: bool) -> tuple[Step, str]:
+    """Apply the choice to a site.
+
+    It overrides a proof only for a file that is named and has no problem that needs a choice.
+    """
+    plain = Step(site, site.actions)
+    fitting = [option for option in site.options if option.choice.bricks <= wish.source]
+    option = max(fitting, key=lambda each: len(each.choice.bricks), default=None)
+    if option is None or not (site.is_open or emptied or (overrides and wish.names(site))):
+        return plain, NO_EFFECT if site.is_open and wish.source and not site.actions else ""
+    if _gives_up_for_absence(option) and not (emptied or wish.names(site)):
+        kept = site.kept()  # Files with different names do not conflict.
+        return Step(site, kept.actions), NOT_NAMED if kept.is_open else ""
+    return Step(site, option.actions, option.choice), ""
+
+
+def _directories_above(
+    sites: Sequence[Site], steps: dict[str, Step], wish: Wish
+) -> dict[str, Step]:
+    """Return the steps that restore the directories which lead to the named paths."""
+    needed = {
+        p for s in steps.values() if s.does(*NEEDS_DIRECTORY) for p in ancestors(s.site.place)
+    }
+    above = {}
+    for site in (s for s in sites if s.place in needed and not wish.includes(s.path, s.place)):
+        chosen = any(o.is_additive and o.choice.bricks <= wish.source for o in site.options)
+        step = Step(site, site.kept().actions if chosen else site.actions)
+        if step.does("create", "adopt", "merge", "move") and not wish.proven_only:
+            above[site.place] = step
+    return above
+
+
+def _gives_up_for_absence(option: Option) -> bool:
+    """Return whether a choice removes a file only because the chosen brick lacks it."""
+    lost = (action for action in option.actions if action.loss in ("name", "file"))
+    return any(not action.good and action.kind != "duplicate" for action in lost)
+
+
+def _waiting(
+    sites: Sequence[Site], steps: dict[str, Step], wish: Wish
+) -> Iterator[tuple[str, str]]:
+    """Yield the steps that depend on something that this plan does not do. Remove each at once."""
+    moves = (a for step in steps.values() for a in step.actions if a.remedy == "move")
+    moved = {path for move in moves for path in move.paths}
+    left = {site.place: site for site in sites if not _settles(steps.get(site.place), site)}
+    hidden = not wish.whole or any(site.hides_shards for site in sites)
+    lacking = {place for place, site in left.items() if _is_lacking(site)}
+    for place, step in list(steps.items()):
+        above = set(ancestors(place))
+        in_moved = not step.does("move") and (place in moved or above & moved)
+        if in_moved or (above & lacking and step.does(*NEEDS_DIRECTORY)):
+            yield place, AFTER_DIRECTORY
+        elif hidden and any(action.kind == "shard" for action in step.actions):
+            yield place, AFTER_CHECK
+    unrepaired = {
+        p for s in sites if not _settles(steps.get(s.place), s) for p in ancestors(s.place)
+    }
+    for place, step in list(steps.items()):
+        if place in unrepaired and step.does("index", "remove", directory=True):
+            yield place, AFTER_CONTENTS
+
+
+def _settles(step: Step | None, site: Site) -> bool:
+    return step is not None and (not site.is_open or step.actions != site.actions)
+
+
+def _is_lacking(site: Site) -> bool:
+    """Return whether a site is a directory that some bricks lack or have with another gfid."""
+    actions = (*site.actions, *(action for option in site.options for action in option.actions))
+    restoring = any(a.directory and a.remedy in ("create", "adopt", "merge") for a in actions)
+    return restoring and not (site.merges and site.is_open)  # A merge waits for no choice.
+
+
+def ancestors(place: str) -> Iterator[str]:
+    while place.startswith("/") and place != "/":
+        yield (place := posixpath.dirname(place))
+
+
+def _in_order(steps: Iterable[Step]) -> list[Step]:
+    """Order steps so that nothing is replaced before everything has been added.
+
+    Directories are created from the top, and emptied from the bottom.
+    """
+
+    def rank(step: Step) -> int:
+        if step.does("move"):
+            return 0
+        if step.does("remove", "index", directory=True):
+            return 4
+        if any(action.directory for action in step.actions):
+            return 1
+        return 2 if all(action.remedy in ADDITIVE for action in step.actions) else 3
+
+    ordered = sorted(steps, key=rank)
+    return [s for s in ordered if rank(s) < 4] + [s for s in reversed(ordered) if rank(s) == 4]

@@ -1,0 +1,77 @@
+"""Suggests a choice for an open problem. A suggestion is only shown, and nothing acts on it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from gd2raft.features.check.rules.evidence import Evidence, File, SetEvidence
+from gd2raft.features.check.rules.sites import Option
+
+UNFILLED = "Self-heal had not finished filling the other bricks from {brick}."
+RUNNING = (
+    "A crash can undo the last changes on a brick, including deletions, and {brick} kept running."
+)
+LEFT_OVER = (
+    "Self-heal has probably left this old name of a hard-linked file behind, which {brick} lacks."
+)
+
+
+class Suggestion(NamedTuple):
+    """`reason` has a placeholder for the name of the brick."""
+
+    brick: int
+    reason: str
+
+
+def suggest(evidence: Evidence, options: Sequence[Option]) -> Suggestion | None:
+    by_choice = {option.choice.bricks: option for option in options}
+    holders = [
+        (n, s) for n, s in enumerate(evidence.sets) if not all(f.is_pointer for f in s.files)
+    ]
+    files = [file for _, found in holders for file in found.files]
+    if len(holders) > 1 and not all(file.is_directory for file in files):
+        return None  # Nothing within a set says which of two sets has the right file.
+    for number, found in holders or enumerate(evidence.sets):
+        for at, reason, may_give_up in _candidates(found):
+            option = by_choice.get(frozenset({brick := number * evidence.width + at}))
+            if option and (
+                may_give_up or not any(a.loss in ("name", "file") for a in option.actions)
+            ):
+                return Suggestion(brick, reason)
+    return None
+
+
+def _candidates(found: SetEvidence) -> Iterator[tuple[int, str, bool]]:
+    """Yield bricks with their reasons, and whether the reason suffices to give a name up."""
+    filled, running = found.looks.keys() - found.unfilled, found.witnesses & found.looks.keys()
+    if found.unfilled and len(filled) == 1:
+        yield min(filled), UNFILLED, False
+    elif found.crashed and _agree(found, running):
+        is_majority = len(running) >= found.shape.quorum()
+        yield from ((at, RUNNING, is_majority) for at in sorted(running - {found.shape.arbiter}))
+    if len(found.files) == 1 and _is_left_over(found, found.files[0]):
+        yield min(found.looks.keys() - found.files[0].named), LEFT_OVER, True
+
+
+def _agree(found: SetEvidence, bricks: frozenset[int]) -> bool:
+    entries = (found.looks[at].entry for at in bricks)
+    differing = (pair for file in found.files for pair in file.vote.differing)
+    alike = len({e and (e.gfid, e.mode, e.attributes) for e in entries}) == 1
+    return alike and not any(map(bricks.issuperset, differing))
+
+
+def _is_left_over(found: SetEvidence, file: File) -> bool:
+    """Return whether self-heal believes that it has removed this name of a hard-linked file.
+
+    It removes a name by renaming it to the file's gfid in a hidden directory. For a second name of
+    the same file, rename(2) then succeeds and does nothing. The brick still erases its record of
+    the name. All other bricks must have the file under recorded names only.
+    """
+    others = [look for at, look in file.copies.items() if at not in file.named]
+    return (
+        not found.shape.is_dispersed
+        and len(file.copies) == len(found.shape.clients) > len(file.named)
+        and all(file.copies[at].unrecorded for at in file.named)
+        and all(look.names and not look.unrecorded for look in others)
+    )
