@@ -78,6 +78,10 @@ KINDS: Mapping[str, Kind] = {
     "HEAL_PENDING": Kind(
         _W, "brick {peer}:{brick} of volume {volume} has changes that another brick lacks"
     ),
+    "HEAL_ASSISTED": Kind(_I, "the daemon {change} on brick {peer}:{brick} of volume {volume}"),
+    "MODES_RESTORED": Kind(
+        _I, "files of volume {volume} got their modes back after a move: {paths}"
+    ),
     "HEAL_DONE": Kind(_I, "self-heal finished on brick {peer}:{brick} of volume {volume}"),
     "VOLUME_REBALANCE_COMPLETE": Kind(_I, "the {kind} of volume {volume} is complete"),
     "VOLUME_REBALANCE_FAILED": Kind(_W, "the {kind} of volume {volume} failed"),

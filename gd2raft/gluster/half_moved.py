@@ -33,6 +33,7 @@ from gd2raft.core.volumes.jobs import Job
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.client_mount import through_mount
 from gd2raft.gluster.diagnostics.query import QueryFailed
+from gd2raft.observe import journal
 from gd2raft.process.disk_calls import DISKS
 
 CLIENT_PID = -4
@@ -77,12 +78,16 @@ class HalfMoved:
             return
         try:
             async with asyncio.timeout(RESTORE_S):
-                await through_mount(
+                paths = await through_mount(
                     self._context,
                     volume,
                     CLIENT_PID,
-                    lambda root: _restore(root, files),
+                    lambda root: list(_restore(root, files)),
                     shared=False,
+                )
+            if paths:
+                journal.record_soon(
+                    self._context, "MODES_RESTORED", volume.name, paths=", ".join(paths)
                 )
         except (QueryFailed, TimeoutError) as error:
             log.warning(
@@ -126,7 +131,7 @@ def _has_left(file: Flagged) -> bool:
     return not os.path.lexists(f"{file.brick}/{handle_of(file.gfid)}")
 
 
-def _restore(root: Path, files: Sequence[Flagged]) -> None:
+def _restore(root: Path, files: Sequence[Flagged]) -> Iterator[str]:
     for file in filter(_has_left, files):
         with (
             contextlib.suppress(FileNotFoundError, NotADirectoryError),
@@ -138,3 +143,4 @@ def _restore(root: Path, files: Sequence[Flagged]) -> None:
             ):
                 is_lost = stat.S_IMODE(mode) == stat.S_ISVTX and file.mode
                 os.chmod(name, file.mode if is_lost else _without_flags(mode))
+                yield file.path.decode(errors="backslashreplace")

@@ -23,8 +23,10 @@ from gd2raft.brick.tree import gfid_of
 from gd2raft.core import model
 from gd2raft.core.volumes.brick_layout import NAME_INDEX, is_internal
 from gd2raft.core.volumes.volume_paths import Gfid
+from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
 PER_DIRECTORY_MAX, NAMES_MAX = 20, 200
@@ -74,7 +76,13 @@ async def _remove(context: FeatureContext, volume: model.Volume, wanted: Deletio
     for brick in context.bricks(volume):
         own = [each for each in wanted.names if each.client == volume.pending_name(brick)]
         since = context.processes.status(brick.path).since
-        removed += await DISKS.run(brick.path, list, _remove_from(brick.path, own, since))
+        gone: list[Deleted] = await DISKS.run(
+            brick.path, list, _remove_from(brick.path, own, since)
+        )
+        if gone:
+            files = counted(len(gone), "empty, half-created file")
+            assistance.record(context, volume, brick, f"removed {files} that clients had deleted")
+        removed += gone
     return Deletions(removed)
 
 

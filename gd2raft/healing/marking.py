@@ -12,9 +12,11 @@ from gd2raft.core import model
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.options import GRANULAR_HEAL
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
+from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import DiskQuery, Query, QueryFailed
+from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
 CONNECTION_S = 8.0
@@ -108,6 +110,12 @@ async def _mark_sources(context: FeatureContext, volume: model.Volume, wanted: L
                     counters = {marks.against(name): ALL_NAMES for name in accused}
                     await link.add_to_counters(gfid, counters, wide=False)
             marked.append(brick.index)
+            assistance.record(
+                context,
+                volume,
+                brick,
+                f"set {counted(len(found), 'mark')} for the full heal of a directory",
+            )
     return Sources(marked)
 
 

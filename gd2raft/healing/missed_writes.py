@@ -24,10 +24,12 @@ from gd2raft.brick import heal_index, interrupted_writes, marks
 from gd2raft.core import model
 from gd2raft.core.copies.entries import DATA, DIRTY
 from gd2raft.core.volumes.volume_paths import Gfid
+from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
 from gd2raft.gluster.generations.exchange import AskPeer
+from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
 RECONNECT_S = 3.5
@@ -190,7 +192,12 @@ async def _accuse(context: FeatureContext, volume: model.Volume, wanted: Returni
             async with brick_connection.connected(context, volume, brick, QUERY_S) as link:
                 counters = {marks.against(accused): DATA_MISSED}
                 calls = (link.add_to_counters(g, counters, wide=False) for g in written.unrecorded)
-                await asyncio.gather(*calls, return_exceptions=True)  # A file may have gone.
+                ends = await asyncio.gather(*calls, return_exceptions=True)  # A file may have gone.
+            if marked := sum(not isinstance(end, BaseException) for end in ends):
+                change = (
+                    f"marked {counted(marked, 'file')} whose writes a returning replica had missed"
+                )
+                assistance.record(context, volume, brick, change)
     return Written()
 
 

@@ -26,9 +26,11 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import METADATA, NAMES
 from gd2raft.core.volumes.brick_layout import INDEX, NAME_INDEX, handle_of, is_entry
 from gd2raft.core.volumes.volume_paths import ROOT_GFID, Gfid
+from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster import brick_connection
 from gd2raft.gluster.diagnostics.query import Query
+from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 
 EXAMINED_MAX, LINKS_MAX = 20_000, 2000
@@ -85,7 +87,10 @@ async def _subtract(
             link.add_to_counters(copy.gfid, {marks.against(copy.client): (0, -n, 0)}, wide=False)
             for copy, n in counts.items()
         )
-        await asyncio.gather(*calls, return_exceptions=True)  # A link may have gone.
+        ends = await asyncio.gather(*calls, return_exceptions=True)  # A link may have gone.
+    if cleared := sum(not isinstance(end, BaseException) for end in ends):
+        change = f"cleared {counted(cleared, 'mark')} that blocked the heal of symbolic links"
+        assistance.record(context, volume, source, change)
 
 
 def _search(brick: str, start: int) -> Search:

@@ -27,8 +27,10 @@ from gd2raft.core import model
 from gd2raft.core.copies.entries import DIRTY
 from gd2raft.core.volumes import heal_blockers
 from gd2raft.core.volumes.brick_layout import is_internal
+from gd2raft.core.wording import counted
 from gd2raft.feature_context import FeatureContext
 from gd2raft.gluster.evidence import brick_listing, open_files
+from gd2raft.healing import assistance
 from gd2raft.process.disk_calls import DISKS
 from gd2raft.process.mount import MountFailed
 
@@ -46,7 +48,10 @@ async def prepare(context: FeatureContext, volume: model.Volume, brick: model.Br
     # Without self-heal, the other replicas and their marks could be replaced before a heal.
     if not heal_blockers.disabling_option(volume) and await _is_accused(context, volume, brick):
         with contextlib.suppress(TimeoutError):
-            await DISKS.run(path, _stop_merging, path, timeout_s=DISK_S)
+            if await DISKS.run(path, _stop_merging, path, timeout_s=DISK_S):
+                assistance.record(
+                    context, volume, brick, "cleared the dirty mark of the empty root"
+                )
     try:
         async with asyncio.timeout(PREPARE_S):
             if files := (await open_files.survey(context, volume)).open.files.values():
@@ -90,6 +95,9 @@ async def _create(
         volume.name, client_pid=CLIENT_PID, timeout_s=PREPARE_S, options=options
     ) as root:
         await DISKS.run(root, _look_up, root, paths)
+    assistance.record(
+        context, volume, brick, f"prepared the names of {counted(len(paths), 'open file')}"
+    )
 
 
 async def _is_unfilled(path: str) -> bool:
@@ -99,11 +107,13 @@ async def _is_unfilled(path: str) -> bool:
     return False
 
 
-def _stop_merging(path: str) -> None:
+def _stop_merging(path: str) -> bool:
     """Remove the mark, unless the brick has files. A crash can have left the same mark then."""
     with contextlib.suppress(OSError):
         if all(map(is_internal, os.listdir(path))):
             pending_marks.unmark_empty(path)
+            return True
+    return False
 
 
 def _look_up(root: Path, paths: Collection[str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import uuid
 
 import structlog
@@ -11,10 +12,12 @@ from gd2raft.core.events import Event as Event
 from gd2raft.core.kv import Commit, Put
 from gd2raft.feature_context import FeatureContext
 from gd2raft.store.interface import StoreError
+from gd2raft.tasks import Tasks
 
 COMMIT_S = 3.0
 
 log = structlog.get_logger("events")
+_recording = Tasks()
 
 
 def put(event: Event) -> Put:
@@ -29,3 +32,10 @@ async def record(context: FeatureContext, event: Event) -> dict[str, bool]:
     except StoreError:
         return {"stored": False}
     return {"stored": True}
+
+
+def record_soon(context: FeatureContext, name: str, volume: str, **data: str) -> None:
+    """Record an event of this peer in the background, for a caller that clients are waiting for."""
+    data |= {"volume": volume, "peer": context.view().host(context.peer_id)}
+    event = Event(name=name, at=time.time(), peer_id=context.peer_id, volume=volume, data=data)
+    _recording.spawn(record(context, event))

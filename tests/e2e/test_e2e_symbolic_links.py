@@ -44,3 +44,4 @@ def test_links_with_a_new_owner_are_healed(
     pool[0].gd2_done("volume", "heal", "v", "--wait")
     assert len(wanted) == 6
     assert all(links(peer.brick_directory("v") / "top") == wanted for peer in pool.peers)
+    assert "that blocked the heal of symbolic links" in pool[0].gd2_done("events", "v").prose
