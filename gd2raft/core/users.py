@@ -22,10 +22,12 @@ Role = Literal["viewer", "operator", "admin"]
 ROLES: tuple[Role, ...] = get_args(Role)
 """The roles, from least to most privileged."""
 
-Scope = Literal["", "volume", "pool", "any"]
+Scope = Literal["", "volume", "process", "pool", "any"]
 """How a route treats a user who is restricted to one volume.
 
 volume: The route concerns the volume in its path.
+process: The route also concerns whole brick processes of that volume. It is refused while one of
+    them serves another volume.
 pool: The route concerns more than one volume, so it is refused.
 any: The route returns only what each user may see.
 "": The same as `volume` if the path names a volume, and as `pool` otherwise.
@@ -81,6 +83,11 @@ def find(view: model.View, name: str) -> User | None:
 
 def all_users(view: model.View) -> list[User]:
     return model.read_all(view.reader, USERS, User)
+
+
+def delegated_volumes(view: model.View) -> set[str]:
+    """Return the ids of the volumes that a restricted user can change."""
+    return {user.volume for user in all_users(view) if user.volume and user.role != "viewer"}
 
 
 def volume_of(view: model.View, volume_id: str) -> model.Volume | None:

@@ -20,6 +20,7 @@ from gd2raft.queries import built_in
 QUERIES: tuple[AnyQuery, ...] = (
     brick_reports.BRICK_COPIES,
     Query.of(built_in.BRICK_STATUS, bricks.status),
+    Query.of(built_in.PROCESS_SHARING, bricks.sharing),
     Query.of(built_in.PROFILE, bricks.profile),
     Query.of(built_in.TOP, bricks.top),
     Query.of(built_in.HEAL_COUNT, self_heal.count),

@@ -18,7 +18,7 @@ import structlog
 
 import gd2volgen
 from gd2raft.commands.disk_copies import RESTORE_BRICK
-from gd2raft.core import model
+from gd2raft.core import model, users
 from gd2raft.core.kv import Versioned
 from gd2raft.core.transactions.phases import Leftover
 from gd2raft.core.volumes.heal_sets import healed_on
@@ -92,6 +92,7 @@ class DesiredProcesses:
         self._parts: dict[str, _Part] = {}  # Volumes with bricks here, by name.
         self._busy: dict[str, _Part] = {}  # The subset that is started or has a job.
         self._seen = UNSEEN
+        self._delegated: set[str] = set()
         self.held: dict[str, str] = {}
         """Maps the path of each brick that a transaction keeps stopped to that transaction."""
         self.starting: dict[str, str] = {}
@@ -113,6 +114,8 @@ class DesiredProcesses:
     def look(self) -> tuple[list[BrickSpec], list[ServiceSpec]]:
         """Return the bricks and services that should be running on this peer now."""
         view = self._membership.view()
+        if (delegated := users.delegated_volumes(view)) != self._delegated:
+            self._delegated, self._seen = delegated, UNSEEN
         started, starting = self.started(), self._starting_parts(view)
         self._quorum.decide([*started, *(part.volume for part in starting)])
         leaving = self._leaving(view)
@@ -282,7 +285,13 @@ class DesiredProcesses:
         describer = Describer(view, self._membership.peer_id, self._workdir)
         volfile = gd2volgen.brick_volfile(describer.describe(volume.with_joining()), brick.index)
         sharing = multiplexing.sharing_of(volume, volfile, bricks_max)
-        return msgspec.structs.replace(spec, sharing=sharing)
+        return msgspec.structs.replace(spec, sharing=self._apart(volume, sharing))
+
+    def _apart(self, volume: model.Volume, sharing: Sharing) -> Sharing:
+        """Keep a restricted user's volume out of other volumes' processes, from its next start."""
+        if volume.id not in self._delegated:
+            return sharing
+        return msgspec.structs.replace(sharing, group=f"{sharing.group} {volume.id}")
 
     def _heal_spec(self, stored: model.Volume, volume: Description) -> ServiceSpec:
         """Return the spec of the volume's part of the self-heal daemon, which all volumes share.
@@ -319,7 +328,9 @@ class DesiredProcesses:
             log_file="glustershd.log",
             client_pid=-6,
             xlator_options=(node,),
-            sharing=Sharing(group="self-heal", generation=digest, detachable=is_replicated),
+            sharing=self._apart(
+                stored, Sharing(group="self-heal", generation=digest, detachable=is_replicated)
+            ),
         )
 
 

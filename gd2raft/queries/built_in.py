@@ -227,6 +227,11 @@ class Rotation(TypedDict, total=False):
     error: str
 
 
+class ProcessSharing(TypedDict):
+    shared: bool
+
+
+PROCESS_SHARING = QueryKind("process-sharing", Nothing, ProcessSharing)
 SERVICES = QueryKind("services", Nothing, Services)
 STATEDUMP = QueryKind("statedump", DumpWanted, Dumps)
 CLIENT_STATEDUMP = QueryKind("client-statedump", DumpedClient, ClientsNotified)

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import pytest
 from kit.disks import shell
 from kit.peer import Peer
-from kit.pool import Pool, open_pool
+from kit.pool import MakePool, Pool, open_pool
 from kit.traffic import writing
 from kit.waiting import until
 
@@ -253,3 +253,52 @@ def test_a_secret_option_is_hidden_everywhere_and_survives_spec_and_apply(site: 
     peer.gd2_done("volume", "set", "other", SECKEY, "[hidden]")
     assert secret in peer.gluster("volume", "get", "other", SECKEY).out
     assert secret in peer.gd2_done("volume", "get", "other", SECKEY).out
+
+
+def test_a_restricted_user_cannot_reach_another_volume_through_a_shared_process(
+    make_pool: MakePool,
+) -> None:
+    pool = make_pool(1).start().form()
+    peer, mine = pool[0], "/v1/volumes/mine"
+    peer.gd2_done("volume", "set", "all", "cluster.brick-multiplex", "on")
+    for name in "payroll", "mine":
+        bricks = [peer.brick(f"{name}-{number}") for number in (0, 1)]
+        peer.must(
+            "POST", "/v1/volumes", {"name": name, "bricks": bricks, "replica": 2, "force": True}
+        )
+        peer.must("POST", f"/v1/volumes/{name}/start")
+
+    def pids(volume: str) -> set[int]:
+        path = f"/v1/volumes/{volume}/services"
+        healer = until(lambda: peer.get(path)[0]["pid"], "the self-heal daemon runs")
+        return {healer, *pool.online(volume).values()}
+
+    shared, ann = pids("payroll"), User(peer, "ann", "admin", "mine")
+    host, _, path = peer.brick("mine-0").partition(":")
+    requests = (
+        *(("GET", f"{mine}/status/{what}", None) for what in ("mem", "inode", "fd", "callpool")),
+        ("POST", f"{mine}/options", {"options": {"brick-log-level": "ERROR"}}),
+        ("POST", f"{mine}/statedump", {"bricks": True}),
+        ("POST", f"{mine}/rotate-logs", {}),
+        ("POST", f"{mine}/isolate-brick", {"peerid": host, "path": path, "force": True}),
+    )
+    file = pool.mount("payroll").path / "wages"
+    with file.open("wb", buffering=0) as held:
+        for request in (*requests, ("POST", f"{mine}/snapshot-schedule", {"daily": 1})):
+            status, text = ann.ask(*request)
+            assert status == 403 and "another volume" in text and "payroll" not in text, request
+        assert "fuse" not in ann.ask("GET", f"{mine}/status/clients")[1]
+        assert ann.set("features.barrier-timeout", "9000") == 200
+        for enable in True, False:
+            assert ann.ask("POST", f"{mine}/barrier", {"enable": enable})[0] == 200
+            held.write(b"a")
+            os.fsync(held.fileno())
+        assert pids("mine") == shared
+
+        for name in "mine", "payroll":  # Different options would also keep the bricks apart.
+            peer.gd2_done("volume", "reset", name, "force")
+        assert ann.ask("POST", f"{mine}/stop")[0] == ann.ask("POST", f"{mine}/start")[0] == 200
+        assert pids("mine").isdisjoint(shared)
+        assert [ann.ask(*request)[0] for request in requests] == [200] * len(requests)
+        held.write(b"b")
+    assert file.read_bytes() == b"aab" and pids("payroll") == shared

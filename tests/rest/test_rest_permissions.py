@@ -44,12 +44,20 @@ def test_a_restricted_user_cannot_set_options_that_reach_beyond_the_volume(
 ) -> None:
     ann = added(pool, "ann", "admin", "mine")
     revision = pool.api.revision()
-    names = [name for name, reach in OPTION_REACH.items() if reach != "volume"]
+    names = [name for name, reach in OPTION_REACH.items() if reach not in ("volume", "process")]
     short = [name.partition(".")[2] for name in names]
     for name in (*names, *short, "user.xlator.mine", "user.xlator.mine.file"):
         options = {"performance.io-cache": "on", name: "/bricks/other"}
         assert is_refused_as_restricted(ann("POST", OPTIONS + query, {"options": options})), name
     assert pool.api.revision() == revision
+
+
+def test_with_multiplexing_a_silent_peer_may_share_its_processes(pool: Rest) -> None:
+    bob, body = added(pool, "bob", "operator", "mine"), {"options": {"brick-log-level": "ERROR"}}
+    assert bob("POST", OPTIONS, body).status == 200
+    on = {"options": {"cluster.brick-multiplex": "on"}}
+    assert pool.ask("POST", "/v1/cluster/options", on).status == 200
+    assert "did not report" in bob("POST", OPTIONS, body).error["message"]
 
 
 def test_a_stored_path_does_not_hinder_a_restricted_user(pool: Rest) -> None:

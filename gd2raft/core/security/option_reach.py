@@ -15,6 +15,11 @@ SECRET_OPTIONS = frozenset({"features.s3plugin-keyid", "features.s3plugin-seckey
 """The options whose values are hidden. secret_options.py hides them."""
 
 _NAMES: Mapping[Reach, str] = {
+    "process": """
+        diagnostics.brick-log-level diagnostics.brick-sys-log-level diagnostics.brick-logger
+        diagnostics.brick-log-format diagnostics.brick-log-buf-size
+        diagnostics.brick-log-flush-timeout server.event-threads config.brick-threads
+    """,
     "program": """
         nfs.rpc-statd
     """,

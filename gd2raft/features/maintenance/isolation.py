@@ -111,6 +111,7 @@ COMMAND = Command(
     name="volume-isolate-brick",
     request=VolumeIsolateBrick,
     role="operator",
+    scope="process",
     plan=plan_isolate,
     route=Route("POST", "/v1/volumes/{volume}/isolate-brick", 200, "volume"),
     summary="Make clients continue without a brick that hangs. The brick restarts and is healed "

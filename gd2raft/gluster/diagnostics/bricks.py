@@ -11,7 +11,14 @@ from gd2raft.gluster.diagnostics.nested_dict import nested
 from gd2raft.gluster.diagnostics.profile import profile_of, top_of
 from gd2raft.gluster.diagnostics.query import Answer, QueryFailed
 from gd2raft.gluster.diagnostics.throughput import Measurements
-from gd2raft.queries.built_in import Details, ProfileWanted, StatusWanted, TopWanted
+from gd2raft.queries.built_in import (
+    Details,
+    Nothing,
+    ProcessSharing,
+    ProfileWanted,
+    StatusWanted,
+    TopWanted,
+)
 from gd2raft.sunrpc.brickop import BrickOpClient, StatusOf
 from gd2raft.sunrpc.messages import BrickOpReply
 
@@ -68,6 +75,12 @@ async def each(
 
     bricks = {brick.id: brick for brick in context.bricks(volume)}
     return dict(zip(bricks, await asyncio.gather(*map(one, bricks.values())), strict=True))
+
+
+async def sharing(context: FeatureContext, volume: model.Volume, _: Nothing) -> ProcessSharing:
+    """Report whether the process of a local brick also serves a brick of another volume."""
+    own = {brick.path for brick in context.bricks(volume)}
+    return {"shared": any(context.processes.keys_of_process(path) - own for path in own)}
 
 
 async def status(

@@ -46,7 +46,7 @@ ROUTES = Routes(status=202, errors=ERRORS)
 def _check_reach(options: Iterable[str]) -> None:
     """Refuse the options with which heketi's role `user` could act as root on the peers."""
     for name in options:
-        if (reach := reach_of_option(name)) != "volume":
+        if (reach := reach_of_option(name)) not in ("volume", "process"):
             raise Forbidden(
                 f"glustervolumeoptions: {name[:200]} {NAMED[reach]}",
                 hint="omit it, or use the role admin",

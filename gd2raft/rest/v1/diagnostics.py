@@ -21,6 +21,7 @@ from gd2raft.rest.call import Call
 from gd2raft.rest.peer_queries import by_brick, chosen_bricks
 from gd2raft.rest.reply import Reply
 from gd2raft.rest.routes import BRICK, READ, TIMEOUT, Parameter, Routes
+from gd2raft.rest.v1 import permissions
 
 SERVICES_S = 3.0
 TOP_S = 25.0
@@ -133,6 +134,8 @@ async def get_status(call: Call) -> Reply:
     """
     of = one_of("status", call.fields["what"], STATUS)
     volume = lookup.started_volume(call.view(), call.fields["volume"])
+    if of != "clients":  # GlusterFS selects only the clients by brick.
+        await permissions.check_own_processes(call, f"the status {of}", "viewer")
     found = await built_in.BRICK_STATUS.send(call, volume, {"of": of})
     reply = bricks_reply(call, volume, found, only=call.query.get("brick", ""))
     for brick in reply.body if of == "clients" else ():
@@ -293,6 +296,7 @@ _TOP_NUMBERS = (
     "volume-statedump",
     list[PeerDump],
     role="operator",
+    scope="process",
     request=StatedumpRequest,
     parameters=(TIMEOUT,),
     not_in_body=("volume",),

@@ -146,6 +146,7 @@ async def clear_locks(call: Call) -> Reply:
     "volume-rotate-logs",
     list[RotatedLog],
     role="operator",
+    scope="process",
     request=RotateLogs,
     parameters=(TIMEOUT,),
     not_in_body=("volume",),

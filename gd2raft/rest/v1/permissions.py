@@ -17,11 +17,15 @@ from gd2raft.core import model, users
 from gd2raft.core.security.inputs import NAMED, Declaration, Input, Reach, inputs_of
 from gd2raft.core.security.option_reach import reach_of_option
 from gd2raft.core.users import EVERYTHING, Role
+from gd2raft.core.volumes.option_effects import MULTIPLEX
+from gd2raft.core.volumes.option_values import truth
+from gd2raft.queries import built_in
 from gd2raft.rest import body
 from gd2raft.rest.call import Call
 from gd2raft.rest.routes import VOLUME, Endpoint
 from gd2raft.rest.v1.accounts import Forbidden, is_public
 
+SHARING_S = 5.0
 CHANGE_ROLE = "an admin can change a user's role with `gd2 user set`"
 
 
@@ -39,6 +43,28 @@ async def authorize(call: Call, endpoint: Endpoint) -> None:
     if call.access.volume:
         _check_volume(call, endpoint, role)
         await _check_inputs(call, endpoint, role)
+        if endpoint.scope == "process":
+            await check_own_processes(call, endpoint.name, role)
+
+
+async def check_own_processes(call: Call, what: str, role: Role) -> None:
+    """Refuse a restricted user if a brick of their volume may share its process with another volume.
+
+    Such a volume starts in its own processes, but its bricks may be older than the user.
+    """
+    view = call.api.view()
+    volume = users.volume_of(view, call.access.volume) if call.access.volume else None
+    if volume is None or volume.state is not model.VolumeState.STARTED:
+        return
+    found = await built_in.PROCESS_SHARING.send(call, volume, {}, timeout_s=SHARING_S)
+    why, hint = f"{what} {NAMED['process']}", _who_can(role)
+    if any(each["shared"] for each in found.values.values()):
+        why += f", which also serves another volume, and {_restriction(call)}"
+        hint += "; a volume with a restricted operator gets its own processes at its next start"
+        raise _forbidden(call, role, why, hint)
+    if found.failures and truth(view.global_options().get(MULTIPLEX, "off")):
+        why += ", and a peer did not report whether that process serves another volume"
+        raise _forbidden(call, role, why, hint)
 
 
 def is_open_to_restricted(endpoint: Endpoint) -> bool:
@@ -126,7 +152,9 @@ async def _check_inputs(call: Call, endpoint: Endpoint, role: Role) -> None:
         given.append(("body", None, None))  # An extension's handler may read it in any way.
     for name, declaration, value in given:
         for what, reach in await _reached(call, name, declaration, value):
-            if reach != "volume":
+            if reach == "process":
+                await check_own_processes(call, what, role)
+            elif reach != "volume":
                 why = f"{what[:200]} {NAMED[reach]}, and this user is restricted to one volume"
                 hint = "omit it, or ask a user without a volume restriction to make this request"
                 raise _forbidden(call, role, why, hint)

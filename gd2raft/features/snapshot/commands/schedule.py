@@ -94,6 +94,7 @@ SET = Command(
     name="snapshot-schedule",
     request=SnapshotSchedule,
     role="admin",
+    scope="process",
     plan=plan_schedule,
     route=Route("POST", PATH, 200, "snapshot-schedule"),
     summary="Take snapshots of a volume regularly, and delete the expired ones.",
