@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -76,6 +77,26 @@ def test_a_stopped_brick_its_return_and_a_lost_quorum_give_one_mail_each(
     pool[1].kill()
     pool[2].kill()
     receives(box, "BRICK_OFFLINE", "BRICK_OFFLINE has cleared", "NO_QUORUM")
+
+
+def test_neither_a_dead_address_nor_a_silent_receiver_holds_back_a_mail(
+    box: Mailbox, make_pool: MakePool
+) -> None:
+    pool = make_pool(1)
+    endless = (
+        "from gd2raft.features.alerts import delivery\nwatch.RETRY_S = delivery.WORKER_S = 9e3"
+    )
+    pool[0].altered(f"{QUICK}rules.SETTLE_S = 3.0\n{endless}", after_imports=True)
+    pool.start().form().made("v")
+    box.unknown = {"gone@example.com"}
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        pool[0].gd2_done("alert", "add", f"json://127.0.0.1:{silent.getsockname()[1]}?rto=9000")
+        pool[0].gd2_done("alert", "add", f"{box.url},gone@example.com")
+        stop_a_brick(pool, pool[0])
+        receives(box, "BRICK_OFFLINE", "ALERT_FAILING")
+        pool[0].gd2_done("volume", "start", "v", "force")
+        receives(box, "BRICK_OFFLINE", "ALERT_FAILING", "BRICK_OFFLINE has cleared")
+        assert not pool[0].get("/v1/alerts")["receivers"][0]["failing-since"], "it still waits"
 
 
 def test_the_survivor_of_two_servers_reports_the_loss_and_the_return(

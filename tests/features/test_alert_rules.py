@@ -9,7 +9,7 @@ import pytest
 from gd2raft.core import model
 from gd2raft.core.findings import About, Severity
 from gd2raft.core.pool.housekeeping import HOUSEKEEPING
-from gd2raft.features.alerts import messages, records, rules, watch
+from gd2raft.features.alerts import messages, outbox, records, rules, watch
 from gd2raft.features.alerts.records import Incident, Ledger, Message
 from gd2raft.features.alerts.stand_in import Standing, chosen
 from gd2raft.rest.v1.health import AboutInfo, FindingInfo
@@ -154,3 +154,13 @@ def test_a_file_name_cannot_add_a_line() -> None:
 def test_a_peer_that_only_sent_alerts_has_not_forked_the_history() -> None:
     own = {each.prefix for each in records.KEY_SPACES if each.prefix.startswith(HOUSEKEEPING)}
     assert own == {records.LEDGERS, records.MISSED_BEAT}
+
+
+def test_a_message_is_given_up_only_an_hour_after_a_newer_one_was_accepted() -> None:
+    old, new = Message(title="t", body="old"), Message(title="t", body="new")
+    ledger = outbox.after_attempt(Ledger(outbox=(old, new)), old, "refused", set(), 1e6)
+    assert ledger.outbox == (old, new) and not outbox.reaches_someone(ledger)
+    ledger = outbox.after_attempt(ledger, new, "", set(), 2e6)
+    assert ledger.failing_since == 1e6 and outbox.reaches_someone(ledger)
+    assert outbox.after_attempt(ledger, *ledger.outbox, "refused", set(), 2e6 + 3599) == ledger
+    assert outbox.after_attempt(ledger, *ledger.outbox, "refused", set(), 2e6 + 3600) == Ledger()

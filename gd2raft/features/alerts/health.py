@@ -14,8 +14,9 @@ from gd2raft.rest.v1.health import id_of
 FAILING = Code(
     "ALERT_FAILING",
     Severity.WARNING,
-    "A receiver does not accept [alerts](../operate/alerts.md). The leader keeps the last ten "
-    "messages and tries again every two minutes.",
+    "A receiver, or one of its addresses, does not accept [alerts](../operate/alerts.md). The leader "
+    "keeps the last ten messages, and offers them every two minutes to the addresses that lack them. "
+    "It drops a message that is still refused an hour after a newer one was accepted.",
     "Run `gd2 alert test` on the leader to see the reason. Repair the receiver, or correct its URL "
     "with `gd2 alert add URL name NAME`.",
     "gd2 alert list",
@@ -36,7 +37,7 @@ def _failure(name: str, why: str = "", since: float = 0.0) -> Finding:
 
 
 def id_of_failure(name: str) -> str:
-    """Return the id of the finding about a receiver, which is of no use to that receiver."""
+    """Return the id of the finding about a receiver."""
     return id_of(_failure(name))
 
 

@@ -79,3 +79,6 @@ class OwnLedgers:
                 )
         except OSError as error:
             log.warning("cannot save the sent alerts, so a restart may repeat them", why=str(error))
+
+
+Ledgers = PoolLedgers | OwnLedgers

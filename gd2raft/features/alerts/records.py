@@ -43,12 +43,18 @@ class Incident(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     flapping: bool = False
 
 
-class Message(model.Record, frozen=True, kw_only=True):
-    """`kind` is a notification type of Apprise: info, success, warning or failure."""
+class Message(model.Record, frozen=True, kw_only=True, omit_defaults=True):
+    """`kind` is a notification type of Apprise: info, success, warning or failure.
+
+    `receipts` records which recipient has accepted which piece of the message (worker.py).
+    `overtaken` is the time at which the receiver first accepted a newer message.
+    """
 
     title: str
     body: str
     kind: str = "info"
+    receipts: tuple[str, ...] = ()
+    overtaken: float = 0.0
 
 
 class Ledger(model.Record, frozen=True, kw_only=True, omit_defaults=True):

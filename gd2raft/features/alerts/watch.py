@@ -8,21 +8,19 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import defaultdict
 
-import structlog
 from msgspec.structs import replace
 
 from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
-from gd2raft.features.alerts import delivery, health, messages, records, rules, stand_in
-from gd2raft.features.alerts.ledgers import OwnLedgers, PoolLedgers
+from gd2raft.features.alerts import health, messages, outbox, records, rules, stand_in
+from gd2raft.features.alerts.ledgers import Ledgers, OwnLedgers, PoolLedgers
 from gd2raft.features.alerts.records import Ledger, Receiver
+from gd2raft.tasks import KeyedQueue
 
 LOOK_S, RETRY_S = 20.0, 120.0
 OUTBOX_MAX = 10
-Ledgers = PoolLedgers | OwnLedgers
-
-log = structlog.get_logger("alerts")
 
 
 class Watch:
@@ -31,6 +29,8 @@ class Watch:
         self._pool, self._own = PoolLedgers(context), context.instance(OwnLedgers)
         self._seen: rules.Sightings | None = None
         self._retry_at: dict[Receiver, float] = {}
+        self._sending = KeyedQueue("alerts", self._send)
+        self._editing = defaultdict[str, asyncio.Lock](asyncio.Lock)
 
     async def reconcile(self) -> float | None:
         receivers = records.receivers(self._context.view())
@@ -60,14 +60,15 @@ class Watch:
         return self._seen
 
     async def _serve(self, receiver: Receiver, seen: rules.Sightings, stands_in: bool) -> None:
-        if self._leads():
-            await self._review(self._pool, receiver, seen, set(), accepts_new=True)
-        stored = self._pool.get(receiver.name)
-        # A leader that was lost with messages in its outbox has not reported all its incidents.
-        reported = set() if stands_in and stored.outbox else stored.open_ids()
-        await self._review(self._own, receiver, seen, reported, accepts_new=stands_in)
-        await self._send(self._own, receiver)
-        await self._send(self._pool, receiver)
+        async with self._editing[receiver.name]:
+            if self._leads():
+                await self._review(self._pool, receiver, seen, set(), accepts_new=True)
+            stored = self._pool.get(receiver.name)
+            # A leader that was lost with messages in its outbox has not reported all its incidents.
+            is_behind = stands_in and any(not each.receipts for each in stored.outbox)
+            reported = set() if is_behind else stored.open_ids()
+            await self._review(self._own, receiver, seen, reported, accepts_new=stands_in)
+        self._sending.wake(receiver.name)  # Nothing waits for this, as the receiver may hang.
 
     async def _review(
         self,
@@ -79,35 +80,39 @@ class Watch:
         accepts_new: bool,
     ) -> None:
         ledger, now = ledgers.get(receiver.name), time.time()
+        if not outbox.reaches_someone(ledger):
+            reported = reported | {health.id_of_failure(receiver.name)}
         incidents, reports = rules.review(
             ledger.incidents,
             seen,
             receiver.severity,
             now,
-            reported_elsewhere=reported | {health.id_of_failure(receiver.name)},
+            reported_elsewhere=reported,
             accepts_new=accepts_new,
         )
         sender = self._context.view().host(self._context.peer_id)
         new = (messages.compose(reports, sender, now),) if reports else ()
-        outbox = (*ledger.outbox, *new)[-OUTBOX_MAX:]
-        await ledgers.put(receiver.name, replace(ledger, incidents=incidents, outbox=outbox))
+        if new:
+            self._retry_at.pop(receiver, None)
+        waiting = (*ledger.outbox, *new)[-OUTBOX_MAX:]
+        await ledgers.put(receiver.name, replace(ledger, incidents=incidents, outbox=waiting))
 
-    async def _send(self, ledgers: Ledgers, receiver: Receiver) -> None:
-        name = receiver.name
-        while (ledgers is self._own or self._leads()) and receiver not in self._retry_at:
-            if not (outbox := ledgers.get(name).outbox):
-                return
-            error = await delivery.notify(receiver.url, outbox[0])
-            ledger = ledgers.get(name)
-            if error:
-                log.warning("cannot send an alert; it will be retried", receiver=name, why=error)
-                self._retry_at[receiver] = time.monotonic() + RETRY_S
-                ledger = replace(ledger, failing_since=ledger.failing_since or time.time())
-            else:
-                log.info("sent an alert", receiver=name, title=outbox[0].title)
-                rest = tuple(each for each in ledger.outbox if each != outbox[0])
-                ledger = replace(ledger, outbox=rest, failing_since=0.0)
-            await ledgers.put(name, ledger)
+    async def _send(self, name: str) -> None:
+        receiver = records.receiver(self._context.view(), name)
+        if receiver is None or receiver in self._retry_at:
+            return
+
+        def exists() -> bool:
+            return records.receiver(self._context.view(), name) == receiver
+
+        editing = self._editing[name]
+        await outbox.send(self._own, receiver, editing, exists)
+        await outbox.send(self._pool, receiver, editing, lambda: exists() and self._leads())
+        if any(each.get(name).failing_since for each in (self._own, self._pool)):
+            self._retry_at[receiver] = time.monotonic() + RETRY_S
+
+    async def stop(self) -> None:
+        await self._sending.close()
 
 
 CONTROLLER = Controller(
@@ -115,4 +120,5 @@ CONTROLLER = Controller(
     reconcile=lambda context: context.instance(Watch).reconcile(),
     watches=(records.RECEIVERS,),
     needs_current_state=False,
+    stop=lambda context: context.instance(Watch).stop(),
 )

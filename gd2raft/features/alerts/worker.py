@@ -6,25 +6,37 @@ a failure it prints the reason, without any part of the URL, and exits with 1.
 
 from __future__ import annotations
 
+import functools
+import hashlib
 import json
 import logging
 import os
 import re
 import signal
+import ssl
 import sys
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 from urllib.parse import unquote
 
 REQUEST_S, LIFETIME_S, REASON_CHARS_MAX = 15, 120, 300
-CHAT_MARKUP = re.compile(r"[@<]|\](?=\()")
+CHAT_MARKUP = re.compile(r"[@<]|\](?=\()|`(?=`)")
 """Chat services find mentions and links even in what Apprise sends as plain text."""
+ALWAYS_MARKDOWN = ("Discord", "Guilded", "Mattermost", "Zulip")
+"""These services render plain text as Markdown, unless it is in a code block."""
+CODE_BLOCK = "```\n{}\n```"
+PIECE_CHARS_MIN = 500
+"""A service with a lower limit, such as SMS, gets only the beginning of a long message."""
 
 
 class Failure(Exception):
     """The message gives the reason."""
+
+
+class Misspelled(Failure):
+    """The message is fixed text, in which nothing needs to be hidden."""
 
 
 class Complaints(logging.Handler):
@@ -42,7 +54,42 @@ class Complaints(logging.Handler):
             self.lines.append(record.getMessage().rstrip("."))
 
 
-def validate(url: str) -> Any:
+class Pieces:
+    """Sends only what no earlier attempt has delivered, and prints a receipt for each delivery.
+
+    Apprise's services consult `is_delivered` and `mark_delivered` for each recipient, but Apprise
+    remembers the answers only within one process.
+    """
+
+    def __init__(self, service: Any, known: Collection[str], *, fenced: bool) -> None:
+        self._known, self._fenced, self._index = known, fenced, 0
+        service.is_delivered, service.mark_delivered = self._is_delivered, self._mark_delivered
+        for name in ("send", "send_text", "send_html", "send_markdown"):
+            if send := getattr(service, name, None):
+                setattr(service, name, functools.partial(self._send, send))
+
+    def _send(self, send: Callable[..., bool], body: str, *more: Any, **piece: Any) -> bool:
+        self._index = piece.get("index", self._index)
+        if self._is_delivered(None):
+            return True
+        if sent := send(CODE_BLOCK.format(body) if self._fenced else body, *more, **piece):
+            self._mark_delivered(None)
+        return sent
+
+    def _receipt(self, recipient: object, per_message: bool) -> str:
+        """Return a digest, because a recipient is part of the secret URL."""
+        key = (None if per_message else self._index, recipient)
+        return hashlib.sha256(ascii(key).encode()).hexdigest()[:8]
+
+    def _is_delivered(self, key: object, per_message: bool = False) -> bool:
+        return self._receipt(key, per_message) in self._known
+
+    def _mark_delivered(self, key: object, per_message: bool = False) -> None:
+        if type(key) is not object:  # Apprise's own key for a piece differs between processes.
+            print("accepted", self._receipt(key, per_message), flush=True)
+
+
+def _service(url: str) -> Any:
     """Return Apprise's object for the one service that the URL names."""
     import apprise  # The heartbeat does without it.
 
@@ -52,16 +99,55 @@ def validate(url: str) -> Any:
     return service
 
 
-def notify(url: str, title: str, body: str, kind: str) -> None:
+def validate(url: str) -> None:
+    service = _service(url)
+    if not url.lower().startswith("mailto"):
+        return
+    if not service.smtp_host:
+        raise Misspelled("it names no mail server. In a login, write / as %2F and ? as %3F")
+    if service.invalid_targets:
+        raise Misspelled("a recipient is not a mail address. In a login, write / as %2F")
+    if not f"{service.user}{service.password}".isascii():
+        raise Misspelled("a mail login must be in ASCII. Give the account such a password")
+    if service.password and service.secure_mode == "insecure" and "mode=" not in url.lower():
+        raise Misspelled(
+            "mailto:// would send the password in clear text. Begin the URL with mailtos://, or "
+            "add mode=insecure if the server has no TLS"
+        )
+
+
+def notify(url: str, title: str, body: str, kind: str, known: Collection[str] = ()) -> None:
     import apprise
 
-    sender = apprise.Apprise(validate(url))
-    if not url.lower().startswith("mailto"):
+    service, text = _service(url), apprise.NotifyFormat.TEXT
+    if url.lower().startswith("mailto"):
+        _address_one_by_one(service)
+    else:
         body = CHAT_MARKUP.sub("\\g<0>\N{ZERO WIDTH SPACE}", body)
+    if fenced := service.service_name in ALWAYS_MARKDOWN and service.resolve_format(text) == text:
+        service.body_maxlen -= len(CODE_BLOCK)
+        service.interpret_emojis = None  # A code block would show the escapes.
+    if service.overflow_mode == apprise.OverflowMode.UPSTREAM:
+        splits = service.body_maxlen >= PIECE_CHARS_MIN
+        service.overflow_mode = apprise.OverflowMode("split" if splits else "truncate")
+    Pieces(service, known, fenced=fenced)
     # With the format declared, Apprise escapes the text for services that expect markup.
-    text = apprise.NotifyFormat.TEXT
-    if not sender.notify(body, title, apprise.NotifyType(kind), body_format=text):
+    if not apprise.Apprise(service).notify(body, title, apprise.NotifyType(kind), body_format=text):
         raise Failure("the service did not accept the message")
+
+
+def _address_one_by_one(mail: Any) -> None:
+    """Give each recipient its own mail. Otherwise a refused copy would repeat the whole mail."""
+    copies = (mail.cc | mail.bcc) - {address for _, address in mail.targets}
+    mail.targets += [(False, address) for address in sorted(copies)]
+    mail.cc, mail.bcc = set(), set()
+
+
+def _trust_system_store() -> None:
+    """Make `requests` use the system's CAs. It keeps its bundled ones if the system has none."""
+    paths = ssl.get_default_verify_paths()
+    if store := paths.cafile or (paths.capath and os.listdir(paths.capath) and paths.capath):
+        os.environ.setdefault("CURL_CA_BUNDLE", str(store))  # REQUESTS_CA_BUNDLE overrides it.
 
 
 class NoRedirects(urllib.request.HTTPRedirectHandler):
@@ -102,9 +188,13 @@ def main(action: str) -> int:
         os.environ["no_proxy"] = f"localhost,127.0.0.1,::1,{direct}"
     logging.getLogger("apprise").addHandler(complaints := Complaints())
     logging.getLogger("apprise").setLevel(logging.DEBUG)
+    _trust_system_store()
     parameters = json.load(sys.stdin.buffer)
     try:
         ACTIONS[action](**parameters)
+    except Misspelled as error:
+        print(error)
+        return 1
     except Exception as error:  # A traceback could show the URL.
         reason = ": ".join(complaints.lines[:2]) or str(error) or type(error).__name__
         print(" ".join(without_url(reason, parameters["url"]).split())[:REASON_CHARS_MAX])

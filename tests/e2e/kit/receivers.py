@@ -6,12 +6,14 @@ import contextlib
 import email
 import email.policy
 import socket
+import ssl
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import AuthResult
 
 
 class Mailbox:
@@ -19,6 +21,19 @@ class Mailbox:
         self.url = f"mailto://127.0.0.1:{port}?from=pool@example.com&to=hush-admin@example.com"
         self.mails: list[Any] = []
         self.accepts = True
+        self.port = port
+        self.unknown: set[str] = set()
+        self.logins: list[tuple[str, str]] = []
+
+    def log_in(self, server: Any, session: Any, envelope: Any, mechanism: str, data: Any) -> Any:
+        self.logins.append((data.login.decode(), data.password.decode()))
+        return AuthResult(success=True)
+
+    async def handle_RCPT(self, server: Any, session: Any, envelope: Any, to: str, _: Any) -> str:
+        if to in self.unknown:
+            return "550 no such user"
+        envelope.rcpt_tos.append(to)
+        return "250 OK"
 
     async def handle_DATA(self, server: Any, session: Any, envelope: Any) -> str:
         if not self.accepts:
@@ -35,12 +50,20 @@ class Mailbox:
 
 
 @contextlib.contextmanager
-def mail_server() -> Iterator[Mailbox]:
+def mail_server(tls: ssl.SSLContext | None = None) -> Iterator[Mailbox]:
     with socket.socket() as reserved:
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         reserved.bind(("127.0.0.1", 0))
         box = Mailbox(port := reserved.getsockname()[1])
-        server = Controller(box, "127.0.0.1", port, server_hostname="localhost", ready_timeout=60)
+        server = Controller(
+            box,
+            "127.0.0.1",
+            port,
+            server_hostname="localhost",
+            ready_timeout=60,
+            tls_context=tls,
+            authenticator=box.log_in,
+        )
         server.start()
         try:
             yield box
@@ -54,6 +77,7 @@ class WebServer(ThreadingHTTPServer):
         self.address = f"127.0.0.1:{self.server_port}"
         self.requests: list[tuple[str, bytes]] = []
         self.status = 200
+        self.refused_text = b"\0"
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -62,7 +86,7 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.requests.append((self.path, body))
-        self.send_response(self.server.status)
+        self.send_response(400 if self.server.refused_text in body else self.server.status)
         self.send_header("Location", "/login")
         self.end_headers()
 
@@ -73,8 +97,10 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def web_server() -> Iterator[WebServer]:
+def web_server(tls: ssl.SSLContext | None = None) -> Iterator[WebServer]:
     with WebServer() as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.05,)).start()
         try:
             yield server
