@@ -68,8 +68,9 @@ TREE = {
             ),
             "status": Leaf("peer_commands:status", "Show which peers are online and offline."),
             "list": Leaf("peer_commands:list", "List all peers."),
+            "disks": Leaf("disk_commands:disks", "Show the health of each brick's disks."),
         },
-        {"add": "probe", "remove": "detach"},
+        {"add": "probe", "remove": "detach", "d": "detach"},
     ),
     "pool": Branch(
         "Commands for compatibility with `gluster pool`.",

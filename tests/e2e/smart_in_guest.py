@@ -90,6 +90,15 @@ def main() -> None:
     assert failing["what"].endswith("It holds brick guest:/tmp/lvm/brick of volume data")
     assert "gd2 volume replace-brick data guest:/tmp/lvm/brick " in failing["do"]
     assert "guest:/tmp/raid/brick" in member["what"] and "RAID /dev/md0" in member["do"]
+    print(gd2("peer disks"))
+    (peer,) = json.loads(gd2("--json peer disks"))
+    assert {each["serial"]: each["state"] for each in peer["disks"]} == {
+        "FAILING1": "failing",
+        "MEMBER2": "failing",
+        "HEALTHY3": "good",
+        "ATA4": "good",
+        "": "unknown",
+    }
 
     gd2("volume delete data")
     (left,) = failing_disks().values()

@@ -18,7 +18,7 @@ from gd2raft.core.findings import Finding
 from gd2raft.core.kv import Commit
 from gd2raft.core.pool.feature_levels import FEATURE_LEVEL
 from gd2raft.core.pool.housekeeping import is_housekeeping
-from gd2raft.features.smart import health, records, smartctl, topology, watch
+from gd2raft.features.smart import health, listing, records, smartctl, topology, watch
 from gd2raft.mount_table import Mount
 
 pytestmark = pytest.mark.fast
@@ -38,6 +38,21 @@ def ata(reallocated: int = 0, pending: int = 0) -> dict[str, Any]:
 
 def nvme(**log: int) -> dict[str, Any]:
     return WELL | {"nvme_smart_health_information_log": log}
+
+
+def attribute(number: int, name: str, value: int, **more: str) -> dict[str, Any]:
+    row = {"id": number, "name": name, "value": value, **more}
+    return WELL | {"ata_smart_attributes": {"table": [row]}}
+
+
+def endurance(used: int) -> dict[str, Any]:
+    row = {"name": "Percentage Used Endurance Indicator", "value": used}
+    return {"ata_device_statistics": {"pages": [{"table": [row]}]}}
+
+
+def self_tests(*passed: bool | None) -> dict[str, Any]:
+    table = [{"status": {} if each is None else {"passed": each}} for each in passed]
+    return WELL | {"ata_smart_self_test_log": {"standard": {"table": table}}}
 
 
 class Machine:
@@ -98,6 +113,9 @@ class Machine:
     def findings(self) -> list[Finding]:
         return list(health.CHECK.find(self.view()))
 
+    def listed(self) -> list[listing.DiskReading]:
+        return [each for each in listing.readings(self.watch) if each.volume]
+
     def calls(self) -> list[str]:
         return (self.root / "calls").read_text().split()
 
@@ -114,6 +132,20 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
         (nvme(critical_warning=9), "nearly used up; it has become read-only"),
         (nvme(percentage_used=90), "it has used 90% of its rated writes"),
         (WELL | {"scsi_percentage_used_endurance_indicator": 97}, "97% of its rated writes"),
+        (attribute(177, "Wear_Leveling_Count", 3), "97% of its rated writes"),
+        (attribute(202, "Percent_Lifetime_Remain", 0), "100% of its rated writes"),
+        (attribute(233, "Media_Wearout_Indicator", 1) | endurance(140), "140% of its rated writes"),
+        (attribute(10, "Spin_Retry_Count", 9, when_failed="now"), "limit for Spin_Retry_Count"),
+        (ata(pending=1), "it has 1 pending sector"),
+        (ata(100), "it has 100 reallocated sectors"),
+        (self_tests(None, False, True), "its latest self-test"),
+        (
+            WELL | {"nvme_self_test_log": {"table": [{"self_test_result": {"value": 7}}]}},
+            "self-test",
+        ),
+        (WELL | {"scsi_self_test_0": {"result": {"value": 7}}}, "self-test"),
+        (nvme(media_errors=7), "7 uncorrected errors"),
+        (WELL | {"scsi_error_counter_log": {"read": {"total_uncorrected_errors": 1}}}, "error"),
     ],
 )
 def test_a_finding_names_the_disk_its_brick_and_the_command(
@@ -126,7 +158,21 @@ def test_a_finding_names_the_disk_its_brick_and_the_command(
 
 
 @pytest.mark.parametrize(
-    "answer", [WELL, nvme(percentage_used=89), ata(40), ASLEEP, [], {"smart_status": 3}, None]
+    "answer",
+    [
+        WELL,
+        nvme(percentage_used=89),
+        ata(40),
+        ASLEEP,
+        [],
+        {"smart_status": 3},
+        None,
+        self_tests(None, True, False),
+        attribute(230, "Media_Wearout_Indicator", 1),
+        attribute(177, "Wear_Range_Delta", 0),
+        attribute(177, "Wear_Leveling_Count", 0) | {"in_smartctl_database": False},
+        attribute(190, "Airflow_Temperature_Cel", 60, when_failed="past"),
+    ],
 )
 def test_a_healthy_sleeping_or_unintelligible_disk_raises_nothing(
     machine: Machine, answer: object
@@ -173,6 +219,7 @@ def test_a_missing_or_hanging_smartctl_raises_nothing(
     monkeypatch.setattr(smartctl, "COMMAND", command)
     monkeypatch.setattr(smartctl, "TIMEOUT_S", 0.05)
     assert machine.after(60, FAILED) == ""
+    assert machine.listed()[0].error.startswith(("smartctl is missing", "smartctl did not finish"))
 
 
 def test_a_disk_that_hangs_does_not_hide_another(machine: Machine, monkeypatch: Any) -> None:
@@ -206,7 +253,7 @@ def test_disks_are_found_through_loops_lvm_raid_partitions_and_btrfs(machine: Ma
         (members / member.name).symlink_to(member)
     machine.mount(machine.state_dir, disks["sdd"], "btrfs")
     brick, state = str(machine.brick), str(machine.state_dir)
-    found = topology.disks_under([brick, state, f"{machine.root}/bricks/unmounted"])
+    found = topology.layout_of({brick: brick, state: state}).disks
     assert {disk.device: (disk.paths, disk.arrays) for disk in found.values()} == {
         "/dev/sdb": ({brick}, {"/dev/md0"}),
         "/dev/sdc": ({brick, state}, {"/dev/md0"}),
@@ -218,3 +265,40 @@ def test_the_record_of_a_detached_peer_is_deleted(machine: Machine) -> None:
     machine.pool.store(key := records.DISKS + peer_id(4), records.Disks())
     do(machine.pool, "peer-remove", peer="node4")
     assert machine.pool.get(key) is None
+
+
+def test_pending_sectors_never_become_normal_but_old_errors_do(machine: Machine) -> None:
+    machine.after(60, ata())
+    damaged = ata(pending=640) | nvme(media_errors=2)
+    assert "from 0 to 640; it has had 2 uncorrected errors" in machine.after(DAY_S, damaged)
+    assert "failing: it has 640 pending sectors. " in machine.after(90 * DAY_S, damaged)
+
+
+def test_the_list_has_the_last_reading_and_says_why_there_is_no_newer_one(machine: Machine) -> None:
+    assert [each.error for each in machine.listed()] == [listing.NOT_YET]
+    machine.after(60, ata(3))
+    good, state = listing.readings(machine.watch)
+    assert (good.device, good.state) == ("/dev/sda", "good") and "sectors: 3" in good.summary
+    assert state.state == "unknown" and "/dev/vda is a virtual disk" in state.error
+    machine.after(DAY_S, ASLEEP)
+    (asleep,) = machine.listed()
+    assert (asleep.state, asleep.read_at) == ("unknown", good.read_at) and "STANDBY" in asleep.error
+    machine.after(HOUR_S, FAILED)
+    assert machine.listed()[0].state == "failing"
+
+
+def test_a_brick_without_a_known_disk_is_listed_with_the_reason(machine: Machine) -> None:
+    machine.table.append(Mount("0:50", "/", str(machine.brick), "zfs", "tank/v", "rw"))
+    machine.after(60, WELL)
+    assert "ZFS" in machine.listed()[0].error
+    machine.brick.rmdir()
+    machine.after(60, WELL)
+    assert "missing" in machine.listed()[0].error
+
+
+def test_a_multipath_disk_is_read_once_through_a_working_path(machine: Machine) -> None:
+    states = {"sdb": "offline", "sdc": "running", "sdd": "running"}
+    paths = [machine.block(n, {"device/model": "", "device/state": s}) for n, s in states.items()]
+    machine.mount(machine.brick, machine.block("dm-0", {"dm/uuid": "mpath-3600"}, *paths))
+    machine.after(60, WELL)
+    assert machine.calls() == [each.device for each in machine.listed()] == ["/dev/sdc"]

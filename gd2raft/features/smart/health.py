@@ -12,16 +12,19 @@ from gd2raft.core.monitoring.feature_checks import HealthCheck
 from gd2raft.core.wording import listed
 from gd2raft.features.smart import records
 from gd2raft.features.smart.records import Disk
-from gd2raft.features.smart.verdict import STABLE_DAYS, WORN_PERCENT
+from gd2raft.features.smart.verdict import MANY_REALLOCATED, STABLE_DAYS, WORN_PERCENT
 
 FAILING = Code(
     "DISK_FAILING",
     Severity.WARNING,
     "The SMART data of a disk under a brick or the state directory predicts its failure. The disk "
-    "has failed its own assessment, has a critical NVMe warning, has used "
-    f"{WORN_PERCENT}% of its rated writes, or has gained pending or reallocated sectors in the last "
-    f"{STABLE_DAYS} days. Each peer runs `smartctl` daily, and hourly for a disk that is failing or "
-    "was asleep. Virtual disks and disks behind a hardware RAID controller are not covered.",
+    "has failed its own assessment or its latest self-test, has an attribute at its maker's limit "
+    f"or a critical NVMe warning, or has used {WORN_PERCENT}% of its rated writes. It is also "
+    f"reported while it has a pending sector or {MANY_REALLOCATED} reallocated ones, and for "
+    f"{STABLE_DAYS} days after its bad sectors or uncorrected errors have increased. Each peer runs "
+    "`smartctl` daily, and hourly for a disk that is failing or gave no reading. Virtual disks, "
+    "ZFS pools and disks behind a hardware RAID controller are not covered. `gd2 peer disks` shows "
+    "which disks are watched.",
     "Replace the disk while it still works. The finding shows the commands. If it is only too hot, "
     "improve its cooling instead.",
 )

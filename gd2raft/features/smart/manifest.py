@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from gd2raft.extension.feature import Feature
-from gd2raft.features.smart import health, records, watch
+from gd2raft.features.smart import health, listing, records, watch
 
 FEATURE = Feature(
     name="smart",
     records=records.KEY_SPACES,
     amend={"peer-remove": records.delete_peer},
+    routes=listing.ROUTES,
+    queries=(listing.QUERY,),
     health=(health.CHECK,),
     controllers=(watch.CONTROLLER,),
 )

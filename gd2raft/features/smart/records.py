@@ -24,7 +24,8 @@ class Disk(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     """A physical disk that has answered smartctl.
 
     id: Its WWID, or its name if it has none.
-    sectors: The counts by kind, which is pending or reallocated.
+    sectors: The counts by kind, which is pending, reallocated or uncorrectable.
+    errors: The count of uncorrected errors, for NVMe and SCSI.
     problems, since: Why it should be replaced, and when that was first seen.
     bricks, has_state, arrays: The paths of its bricks, whether it holds the state directory, and
         the software RAID arrays that it belongs to. They are stored only while it has problems.
@@ -36,6 +37,7 @@ class Disk(model.Record, frozen=True, kw_only=True, omit_defaults=True):
     model: str = ""
     serial: str = ""
     sectors: dict[str, SectorCount] = {}
+    errors: SectorCount | None = None
     problems: tuple[str, ...] = ()
     since: float = 0.0
     bricks: tuple[str, ...] = ()

@@ -6,10 +6,10 @@ It reads the mount table and sysfs, and never wakes a disk. The functions block.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import filterfalse
 from pathlib import Path
+from typing import NamedTuple
 
 from gd2raft import mount_table
 from gd2raft.mount_table import Mount
@@ -27,18 +27,41 @@ class PhysicalDisk:
     arrays: set[str] = field(default_factory=set)
 
 
-def disks_under(paths: Iterable[str]) -> dict[str, PhysicalDisk]:
-    """Return the disks by WWID. A missing directory has none, as its disk may not be mounted."""
-    table, found = mount_table.mounts(), dict[Path, PhysicalDisk]()
-    for path in filterfalse(_is_missing, paths):
-        for block in _holders(table, os.path.realpath(path)):
-            for *above, disk in _chains(table, block):
-                if not (disk / "device/model").exists():
-                    continue  # Paravirtual disks and those in memory have no SMART data.
-                entry = found.setdefault(disk, PhysicalDisk(f"/dev/{disk.name}"))
-                entry.paths.add(path)
-                entry.arrays.update(f"/dev/{each.name}" for each in above if _is_redundant(each))
-    return _by_identity(found)
+class Layout(NamedTuple):
+    """The disks by WWID, and for each directory that is not only on such disks, the reason."""
+
+    disks: dict[str, PhysicalDisk]
+    unwatched: dict[str, str]
+
+
+def resolve(path: str) -> str | None:
+    """Return the real path, or None if the directory is missing. Only this call touches a disk."""
+    return None if _is_missing(path) else os.path.realpath(path)
+
+
+def layout_of(resolved: Mapping[str, str | None]) -> Layout:
+    """Find the disks under directories, each of which is given with the result of `resolve`."""
+    table, found, unwatched = mount_table.mounts(), dict[Path, PhysicalDisk](), dict[str, str]()
+    for path, real in resolved.items():
+        blocks = _holders(table, real) if real else []
+        if not (chains := [chain for block in blocks for chain in _chains(table, block)]):
+            unwatched[path] = _why_none(table, real)
+        for *above, disk in chains:
+            if not (disk / "device/model").exists():
+                unwatched[path] = f"/dev/{disk.name} is a virtual disk or has no SMART interface"
+                continue
+            entry = found.setdefault(disk, PhysicalDisk(f"/dev/{disk.name}"))
+            entry.paths.add(path)
+            entry.arrays.update(f"/dev/{each.name}" for each in above if _is_redundant(each))
+    return Layout(_by_identity(found), unwatched)
+
+
+def _why_none(table: Sequence[Mount], real: str | None) -> str:
+    if real is None:
+        return "the directory is missing, so its disk may not be mounted"
+    if (fstype := mount_table.holding(table, real).fstype) == "zfs":
+        return "the disks of a ZFS pool are not followed, so watch them with smartd and ZED"
+    return f"no disk was found under this {fstype} file system"
 
 
 def _by_identity(disks: dict[Path, PhysicalDisk]) -> dict[str, PhysicalDisk]:
@@ -78,6 +101,8 @@ def _chains(table: Sequence[Mount], block: Path, depth: int = 0) -> Iterator[tup
         below = _holders(table, image)
     elif not (below := sorted(block.glob("slaves/*"))):
         yield (block,)
+    elif _text(block / "dm/uuid").startswith("mpath-"):  # All its paths lead to one disk.
+        below = [max(below, key=lambda path: _text(path / "device/state") == "running")]
     for each in below if depth < DEPTH_MAX else ():
         yield from ((block, *chain) for chain in _chains(table, each, depth + 1))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -13,15 +14,25 @@ from gd2raft.extension.controller import Controller
 from gd2raft.feature_context import FeatureContext
 from gd2raft.features.smart import records, topology, verdict
 from gd2raft.features.smart.records import Disk, Disks
-from gd2raft.features.smart.smartctl import Reading, Smartctl
+from gd2raft.features.smart.smartctl import NoReading, Reading, Smartctl
 from gd2raft.features.smart.topology import PhysicalDisk
+from gd2raft.process.disk_calls import DISKS, DiskHangs
 
 SETTLE_S, LOOK_S = 30.0, 60.0
 """The first look waits until disks are mounted. Later ones notice new disks and moved bricks."""
 READ_S, READ_AGAIN_S = 86400.0, 3600.0
 """The shorter interval is for a disk that is failing, or that was asleep or did not answer."""
-COMMIT_S = 10.0
+COMMIT_S, RESOLVE_S = 10.0, 5.0
 BRICKS_MAX = 20
+
+
+class Attempt(NamedTuple):
+    """The latest run of smartctl at the monotonic time `at`, and the last reading that any gave."""
+
+    at: float = 0.0
+    error: str = ""
+    reading: Reading | None = None
+    read_at: float = 0.0
 
 
 class Watch:
@@ -29,46 +40,54 @@ class Watch:
         self._context = context
         self._smartctl = Smartctl()
         self._settled_at = time.monotonic() + SETTLE_S
-        self._tried_at: dict[str, float] = {}
-        self._readings: dict[str, Reading] = {}
+        self.layout = topology.Layout({}, {})
+        self.attempts: dict[str, Attempt] = {}
 
     async def reconcile(self) -> float:
         if (left_s := self._settled_at - time.monotonic()) > 0:
             return left_s
+        resolved = {path: await _resolved(path) for path in self.directories()}
+        self.layout = await asyncio.to_thread(topology.layout_of, resolved)
+        disks = self.layout.disks
+        self.attempts = {key: each for key, each in self.attempts.items() if key in disks}
+        await asyncio.gather(*(self._read(k, disks[k].device) for k in disks if self._is_due(k)))
         if feature_levels.enabled(self._context.view(), "disk-health"):
-            disks = await asyncio.to_thread(topology.disks_under, self._paths())
-            self._tried_at = {key: at for key, at in self._tried_at.items() if key in disks}
-            self._readings = {key: each for key, each in self._readings.items() if key in disks}
-            due = [key for key in disks if self._is_due(key)]
-            await asyncio.gather(*(self._read(key, disks[key].device) for key in due))
             await self._store(disks)
         return LOOK_S
 
-    def _paths(self) -> list[str]:
+    def directories(self) -> dict[str, str]:
+        """Map each brick's path to its volume, and the state directory to ""."""
         context, view = self._context, self._context.view()
-        volumes = filter(None, map(view.volume, view.bricks_of(context.peer_id).volumes))
-        return [str(context.state_dir), *(b.path for v in volumes for b in context.bricks(v))]
+        volumes = filter(None, map(view.volume, sorted(view.bricks_of(context.peer_id).volumes)))
+        bricks = {brick.path: v.name for v in volumes for brick in context.bricks(v)}
+        return bricks | {str(context.state_dir): ""}
+
+    def judged(self, key: str) -> Disk | None:
+        """Return a disk's record with its last reading applied. Silence clears nothing."""
+        disks = records.of_peer(self._context.view(), self._context.peer_id)
+        stored = next((disk for disk in disks if disk.id == key), None)
+        if (attempt := self.attempts.get(key)) and attempt.reading:
+            return verdict.judged(stored or Disk(id=key), attempt.reading, attempt.read_at)
+        return stored
 
     def _is_due(self, key: str) -> bool:
-        stored = records.of_peer(self._context.view(), self._context.peer_id)
-        is_well = key in self._readings and not any(d.problems for d in stored if d.id == key)
-        interval_s = READ_S if is_well else READ_AGAIN_S
-        return key not in self._tried_at or time.monotonic() >= self._tried_at[key] + interval_s
+        if (attempt := self.attempts.get(key)) is None:
+            return True
+        is_well = not attempt.error and (disk := self.judged(key)) and not disk.problems
+        return time.monotonic() >= attempt.at + (READ_S if is_well else READ_AGAIN_S)
 
     async def _read(self, key: str, device: str) -> None:
-        reading = await self._smartctl.read(device)
-        self._tried_at[key] = time.monotonic()
-        self._readings.pop(key, None)
-        if reading is not None:
-            self._readings[key] = reading
+        try:
+            attempt = Attempt(reading=await self._smartctl.read(device), read_at=time.time())
+        except NoReading as error:
+            attempt = self.attempts.get(key, Attempt())._replace(error=str(error))
+        self.attempts[key] = attempt._replace(at=time.monotonic())
 
     async def _store(self, disks: dict[str, PhysicalDisk]) -> None:
         context, view = self._context, self._context.view()
         stored = {disk.id: disk for disk in records.of_peer(view, context.peer_id)}
-        known = {key: stored[key] for key in disks if key in stored}  # Silence clears nothing.
-        for key, reading in self._readings.items():
-            known[key] = verdict.judged(stored.get(key, Disk(id=key)), reading, time.time())
-        found = {key: self._placed(disk, disks[key]) for key, disk in sorted(known.items())}
+        known = filter(None, map(self.judged, sorted(disks)))
+        found = {disk.id: self._placed(disk, disks[disk.id]) for disk in known}
         if found != stored and view.peer(context.peer_id):
             change = plan.put(
                 view, records.DISKS + context.peer_id, Disks(disks=(*found.values(),))
@@ -90,6 +109,13 @@ class Watch:
             has_state=state in physical.paths,
             arrays=tuple(sorted(physical.arrays)),
         )
+
+
+async def _resolved(path: str) -> str | None:
+    try:
+        return await DISKS.run(path, topology.resolve, path, timeout_s=RESOLVE_S)
+    except DiskHangs:
+        return path  # The disk under a directory that hangs is of particular interest.
 
 
 CONTROLLER = Controller(

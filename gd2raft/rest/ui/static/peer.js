@@ -2,11 +2,11 @@
 
 import { all, get, part } from "./api.js";
 import { h } from "./dom.js";
-import { bytesOf, count, size } from "./format.js";
+import { bytesOf, count, sentence, size } from "./format.js";
 import { findings } from "./health.js";
 import { all_findings } from "./live.js";
 import { may } from "./me.js";
-import { act, action, card, field, figure, loading, space, status, table, volume_link, wrapped } from "./parts.js";
+import { act, action, card, field, figure, loading, space, status, table, volume_link, when, wrapped } from "./parts.js";
 
 const ROLES = { leader: "decides every change", voter: "can become the leader", learner: "keeps a copy of the configuration" };
 const MAINTENANCE = { none: "in service", entering: "entering", active: "in maintenance", healing: "healing" };
@@ -25,6 +25,7 @@ export async function load(redraw) {
     member: get("/v1/cluster/status").then((r) => r.data.peers.find((p) => p.id === peer.id)),
     maintenance: get(path("/maintenance")).then((r) => r.data),
     capacity: get(`/v1/capacity?peer=${peer.id}`).then((r) => r.data.peers[0]),
+    readings: get(`/v1/disks?peer=${peer.id}`).then((r) => r.data[0]),
     volumes: all("/v1/volumes"),
   };
   await Promise.all(Object.entries(parts).map(async ([key, asked]) => {
@@ -34,7 +35,7 @@ export async function load(redraw) {
 }
 
 export function show() {
-  const { peer, member, maintenance, capacity, volumes } = now;
+  const { peer, member, maintenance, capacity, readings, volumes } = now;
   if (!peer) return loading();
   const mine = all_findings().filter((f) => f.about["peer-id"] === peer.id);
   const zone = peer.metadata._zone === peer.id ? "no zone" : `zone ${peer.metadata._zone}`;
@@ -49,6 +50,7 @@ export function show() {
     mine.length > 0 && card("What to do", findings(all_findings().filter((f) => mine.some((own) => own === f || own.id === f.cause)))),
     card(["Disks", may("admin", true) && peer.online && action("Add a disk", add_disk(peer))], capacity === undefined ? loading() : disk_table(capacity?.disks ?? [])),
     card("Bricks", volumes === undefined ? loading() : brick_table(peer, volumes ?? [], mine, capacity)),
+    card("Disk health", readings === undefined ? loading() : reading_table(readings)),
   ];
 }
 
@@ -59,6 +61,17 @@ const disk_table = (disks) =>
     key: `${d.kind} ${d.path}`,
     cells: [h("strong", {}, wrapped(d.path)), d.kind === "device" ? `${d.type} device` : d.type, space(d.size), size(d.available), String(d.bricks)],
   })), "This peer did not report any disks.");
+
+const reading_table = (readings) =>
+  table(["Brick", "Disk", "State", "Last reading"], (readings?.disks ?? []).map((d) => ({
+    key: `${d.path} ${d.device}`,
+    cells: [
+      h("strong", {}, d.volume ? wrapped(d.path) : "State directory"),
+      h("span", {}, d.device || "–", h("span", { class: "quiet" }, ` ${d.model} ${d.serial}`)),
+      status({ good: "ok", failing: "bad" }[d.state] ?? "", d.state),
+      h("span", {}, [d.summary, d.error].filter(Boolean).map((text) => `${sentence(text)}. `), h("span", { class: "quiet" }, when(d["read-at"]))),
+    ],
+  })), sentence(readings?.error || "this peer did not report its disks."));
 
 const add_disk = (peer) => ({
   title: `Add a disk to ${peer.name}`, verb: "Add", text: "The pool creates bricks on it for volumes that are created by size. A disk must be empty, and becomes an LVM volume group.",
