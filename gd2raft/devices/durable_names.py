@@ -11,7 +11,8 @@ from pathlib import PurePosixPath
 from gd2raft.core.wording import some
 from gd2raft.mount_table import Mount
 
-OPTIONS = {"xfs": "wsync", "ext4": "dirsync", "ext3": "dirsync"}
+OPTIONS = {"xfs": ("wsync", "dirsync"), "ext4": ("dirsync", "sync"), "ext3": ("dirsync", "sync")}
+"""The first option is the advised one. XFS shows sync after a remount, but still loses names."""
 IMPOSSIBLE = ("btrfs",)
 """These accept dirsync and sync, but lose names with both."""
 SCRATCH = "/tmp"
@@ -20,9 +21,8 @@ SCRATCH = "/tmp"
 
 def missing(fstype: str, options: Iterable[str]) -> list[str]:
     """Return the options that a mount still needs."""
-    if fstype not in OPTIONS or {OPTIONS[fstype], "dirsync", "sync"}.intersection(options):
-        return []
-    return [OPTIONS[fstype]]
+    accepted = OPTIONS.get(fstype, ())
+    return list(accepted[:1]) if set(accepted).isdisjoint(options) else []
 
 
 def troubles(table: Sequence[Mount], bricks: Iterable[str]) -> Iterator[str]:
@@ -36,6 +36,6 @@ def troubles(table: Sequence[Mount], bricks: Iterable[str]) -> Iterator[str]:
     for point, paths in held.items():
         mount, subject = points[point], f"{point}, which holds {some(paths, 3)},"
         if mount.fstype in IMPOSSIBLE:
-            yield f"{subject} is {mount.fstype}, where a power cut can undo the last renames"
+            yield f"{subject} is {mount.fstype}, where no option protects the last renames"
         for option in missing(mount.fstype, mount.options.split(",")):
             yield f"{subject} is mounted without {option}"

@@ -18,6 +18,7 @@ from gd2raft.core.security.volume_tls import running
 from gd2raft.core.volumes import option_conflicts
 from gd2raft.core.volumes.option_values import truth
 from gd2raft.core.volumes.own_bricks import rejected_peers
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
 from gd2raft.devices import durable_names
 from gd2raft.gluster import hooks, tls_files
 from gd2raft.process import installed
@@ -99,8 +100,12 @@ def look(
 
 
 def _undurable(volumes: Sequence[model.Volume], processes: Sequence[Serving]) -> list[str]:
-    """Only running bricks count, because the disk of another one may not be mounted."""
-    paths = {brick.path for volume in volumes for brick in volume.bricks()}
+    """Only running bricks count, because the disk of another one may not be mounted.
+
+    Shared storage does not count. It lives on the system disks, and its lock files can be recreated.
+    """
+    of_users = (volume for volume in volumes if not is_for_peers_only(volume.name))
+    paths = {brick.path for volume in of_users for brick in volume.bricks()}
     served = sorted(paths.intersection(process.key for process in processes))
     return list(durable_names.troubles(mount_table.mounts(), served)) if served else []
 

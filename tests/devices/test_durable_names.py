@@ -28,6 +28,9 @@ def run(*arguments: str | Path) -> None:
         ("xfs", command_lines.MOUNT_OPTIONS, ""),
         ("xfs", "dirsync,nouuid", ""),
         ("xfs", "nouuid", "wsync"),
+        ("xfs", "nouuid remount,sync", "wsync"),
+        ("xfs", "nouuid remount,dirsync", "wsync"),
+        ("ext4", "commit=600 remount,sync", ""),
         ("ext4", "dirsync", ""),
         ("ext4", "commit=600", "dirsync"),
     ],
@@ -36,10 +39,13 @@ def test_a_mount_that_health_accepts_keeps_its_names(
     tmp_path: Path, fstype: str, options: str, lacking: str
 ) -> None:
     image, root = tmp_path / "image", tmp_path / "disk"
+    options, *remounts = options.split()
     run("truncate", "-s", "320M", image)
     run(f"mkfs.{fstype}", "-q", image)
     run("mount", "--mkdir", "-o", f"loop,{options}", image, root)
     try:
+        for each in remounts:
+            run("mount", "-o", each, root)
         (brick := root / "brick").mkdir()
         troubles = list(durable_names.troubles(mount_table.mounts(), [str(brick)]))
         run("touch", brick / "journal", brick / "head.lock")

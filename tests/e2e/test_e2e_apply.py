@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 import sys
 from pathlib import Path
 
 import pytest
+from kit.disks import mount_new_disk
 from kit.peer import Peer, Ran
 from kit.pool import MakePool, Pool
 from kit.waiting import until
@@ -41,7 +44,7 @@ def file_of_the_install_page(pool: Pool) -> str:
     text = "\n".join(write.splitlines()[1:-1]).replace("100GiB", "1GiB")
     text = text.replace(" snapshot-factor: 1.5,", "")  # Only LVM can reserve room for snapshots.
     for number, peer in enumerate(pool.peers, 1):
-        peer.machine.seen(disk := peer.directory / "disk").mkdir()
+        peer.machine.seen(disk := peer.directory / "disk").mkdir(exist_ok=True)
         device = f"{{{disk}: {{provisioner: loop, size: 2GiB}}}}"
         text = text.replace(f"node{number}:", f"{peer.address}:").replace("[/dev/sdb]", device, 1)
     return text
@@ -68,6 +71,26 @@ def test_three_fresh_hosts_reach_a_mounted_volume_and_are_managed_by_files(
     mount.detach()
     applied(first, "volumes: {data: {state: absent}}", "--allow-destructive")
     assert first.volumes() == {}
+
+
+def test_a_pool_that_follows_the_install_page_shows_no_notice(make_pool: MakePool) -> None:
+    pool = make_pool(3, "namespaces").start()
+    first = pool[0]
+    for peer in pool.peers:
+        mount_new_disk(peer, "mkfs.xfs")  # Snapshots of loop devices need reflinks.
+    applied(first, file_of_the_install_page(pool))
+    assert "plain HTTP" in first.gd2_done("health", "acknowledge", "PLAIN_HTTP").out
+    assert "PLAIN_HTTP" not in first.gd2_done("health").prose
+    first.gd2_done("health", "unmute", "PLAIN_HTTP")
+    page = (ROOT / "docs" / "install.md").read_text().partition("## Protect the pool")[2]
+    page = page.replace("/backup", str(first.directory))
+    for command in re.findall(r"^ +# gd2 (?!alert)(.+)", page, re.M):  # See test_e2e_alerts.py.
+        first.gd2_done(*shlex.split(command))
+    until(lambda: "data-auto" in first.gd2_done("snapshot", "list").out, "a snapshot is taken")
+    shown = first.gd2_done("health")
+    assert (shown.out, shown.err) == ("healthy: 3 peers, 1 volume (1 started)\n", "")
+    (pool.mount("data").path / "file").write_text("text")
+    assert (pool.mount("data", 1).path / "file").read_text() == "text"
 
 
 def change_settings(first: Peer) -> None:

@@ -30,7 +30,7 @@ def offline(rest: Rest) -> None:
 
 def test_a_pool_without_problems_is_healthy_and_has_its_counts(rest: Rest):
     assert health(rest) == {
-        "healthy": True, "peers": 2, "volumes": 0, "started": 0, "findings": [], "muted": [], "mutes": [],
+        "healthy": True, "peers": 2, "volumes": 0, "started": 0, "findings": [], "acknowledged": [], "muted": [], "mutes": [],
         "upgrade": {}, "versions": {"node1": "", "node2": ""}, "volume-states": {},
     }  # fmt: skip
 
@@ -63,6 +63,22 @@ def test_a_muted_code_does_not_count_until_it_is_unmuted(rest: Rest):
     assert rest.ask("DELETE", "/v1/health/mutes/PEER_OFFLINE").status == 204
     assert not health(rest)["healthy"]
     assert rest.ask("DELETE", "/v1/health/mutes/PEER_OFFLINE").status == 404
+
+
+def test_an_acknowledgement_covers_only_the_notices_that_it_names(rest: Rest):
+    def notices(where: str) -> list[str]:
+        return [f["what"] for f in rest.get("/v1/health").json[where] if f["code"] == code]
+
+    code = "PASSWORD_IN_CLEAR"
+    for name in "a", "b":
+        assert rest.create(name, options={"auth.allow": "10.*"}).status == 201
+        assert rest.ask("POST", f"/v1/volumes/{name}/start").status == 200
+    first, second = notices("findings")
+    assert rest.ask("POST", f"/v1/health/mutes/{code}", {"notices": [first]}).status == 204
+    assert [*map(notices, ("acknowledged", "findings", "muted"))] == [[first], [second], []]
+    assert rest.ask("DELETE", f"/v1/health/mutes/{code}").status == 204
+    assert notices("findings") == [first, second]
+    assert rest.ask("POST", "/v1/health/mutes/PEER_OFFLINE", {"notices": [first]}).status == 400
 
 
 def test_a_mute_expires(rest: Rest):

@@ -12,6 +12,7 @@ from gd2cli.commands.upgrade_commands import upgrade_lines
 from gd2cli.output.health_text import ENTRIES_MAX, entries_of, full_lines, more, tally
 from gd2cli.output.tables import Paint, counted
 from gd2cli.output.terminal import columns_of
+from gd2cli.output.wrapping import clean
 from gd2cli.problems import Problem
 from gd2cli.spec import Spec
 from gd2cli.times import parse_duration
@@ -20,7 +21,7 @@ from gd2cli.words import Grammar, Parsed, Word, WordError, check_word
 if TYPE_CHECKING:
     from gd2cli.session import Session
 
-CHANGES = ("mute", "unmute")
+CHANGES = ("mute", "unmute", "acknowledge")
 
 
 def health(session: Session, words: Parsed) -> None:
@@ -51,7 +52,7 @@ def print_notices(findings: list[dict[str, Any]]) -> None:
 
 
 def change(session: Session, words: Parsed) -> None:
-    """Run `mute CODE [for TIME]` or `unmute CODE`."""
+    """Run `mute CODE [for TIME]`, `acknowledge CODE [for TIME]` or `unmute CODE`."""
     what, code, time_given = words.name(0), words.name(1).upper(), words.text("for")
     check_word(what, CHANGES, "possible here: " + ", ".join(CHANGES))
     if not code:
@@ -60,15 +61,30 @@ def change(session: Session, words: Parsed) -> None:
         answer = session.write("DELETE", "health", "mutes", code)
         session.show(answer, lambda _: f"health unmute: success: {code}")
         return
-    body = {"seconds": parse_duration("for", time_given)} if time_given else {}
+    body: dict[str, Any] = {"seconds": parse_duration("for", time_given)} if time_given else {}
     if body.get("seconds") == 0:  # The daemon would treat 0 as "until unmuted".
         raise WordError(
             f"the duration after `for` must be 1s or more, not {time_given!r}",
             f"to end a mute: gd2 health unmute {code}",
         )
+    if what == "acknowledge":
+        acknowledge(session, code, body)
+        return
     answer = session.write("POST", "health", "mutes", code, body=body)
     until = f" for {time_given}" if time_given else " until it is unmuted"
     session.show(answer, lambda _: f"health mute: success: {code}{until}")
+
+
+def acknowledge(session: Session, code: str, body: dict[str, Any]) -> None:
+    found = session.get("health").data
+    shown = (*found["findings"], *found["muted"], *found.get("acknowledged", ()))
+    if not (texts := [each["what"] for each in shown if each["code"] == code]):
+        raise Problem(
+            f"there is no notice with the code {code}", hint="`gd2 health` shows the notices"
+        )
+    answer = session.write("POST", "health", "mutes", code, body=body | {"notices": texts})
+    lines = [f"health acknowledge: success: {code}", *(f"  {clean(text)}" for text in texts)]
+    session.show(answer, lambda _: "\n".join(lines))
 
 
 def whole_text(data: dict[str, Any], paint: Paint) -> str:
@@ -99,7 +115,7 @@ def health_text(data: dict[str, Any], paint: Paint) -> str:
 COMMANDS = {
     "health": Spec(
         Grammar(
-            "[check] | mute CODE [for TIME] | unmute CODE",
+            "[check] | mute CODE [for TIME] | acknowledge CODE | unmute CODE",
             optional=("CHANGE", "CODE"),
             words=(
                 Word("check", help="Exit with 1 if the pool is not healthy."),
@@ -115,7 +131,9 @@ COMMANDS = {
         "With --check, the exit code is 1 if the pool is not healthy, and the notices of a healthy "
         "pool are left out.\n\n"
         "Use mute to exclude a code from the health status, either for a duration such as 30m, "
-        "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.",
+        "2h or 7d, or until you unmute it. A volume that clients cannot use is never excluded.\n\n"
+        "Use acknowledge to accept the current notices with a code, such as a limit that has no "
+        "remedy. A new or changed notice is shown again, and unmute shows them all.",
         health,
         examples=("gd2 health --check", "gd2 health mute PLAIN_HTTP for 7d"),
     )

@@ -50,7 +50,8 @@ async def _warnings(context: FeatureContext, request: VolumeCreate) -> list[str]
         return []
     return [
         "a power cut can undo the last renames and deletions on some bricks: "
-        f"{listed(found, NAMED_MAX, '; ')}; mount them again with that option, or use another file system"
+        f"{listed(found, NAMED_MAX, '; ')}. Keep databases on XFS with wsync or ext4 with "
+        "dirsync. A mount gets such an option only if you unmount it first"
     ]
 
 

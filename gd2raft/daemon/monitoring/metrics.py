@@ -90,7 +90,7 @@ class DaemonMetrics:
             online=self._pool.online(),
         )
         found = findings(view, seen)
-        explained = expected(view, found)
+        explained = expected(view, found) | mutes.acknowledged(view, found, seen.now)
         number = Counter(finding.code for finding in found if finding not in explained)
         muted = self._muted()
         return family + "".join(

@@ -56,7 +56,8 @@ class Watch:
         ledgers = (kept.get(each.name) for each in receivers for kept in (self._pool, self._own))
         unknown = {i.id for ledger in ledgers for i in ledger.incidents if i.peer_id in offline}
         self._seen = self._seen or rules.Sightings(now)
-        self._seen.see(found.findings, unknown | {each.id for each in found.muted}, now)
+        silent = {each.id for each in (*found.muted, *found.acknowledged)}
+        self._seen.see(found.findings, unknown | silent, now)
         return self._seen
 
     async def _serve(self, receiver: Receiver, seen: rules.Sightings, stands_in: bool) -> None:

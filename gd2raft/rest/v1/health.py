@@ -108,7 +108,8 @@ class Health(Shape, frozen=True, kw_only=True):
 
     `healthy` is true if there are no unmuted problems and clients can use every started volume.
     `findings` is sorted with the most severe first, and `muted` holds the findings whose code is
-    muted or that a peer's maintenance explains.
+    muted or that a peer's maintenance explains. `acknowledged` holds the notices that an
+    administrator has accepted.
 
     `peers`, `volumes` and `started` are counts. `upgrade` is the progress of the pool's
     upgrade, and `versions` gives each peer's daemon version. `volume-states` has the started
@@ -125,6 +126,7 @@ class Health(Shape, frozen=True, kw_only=True):
     upgrade: dict[str, Any]
     versions: dict[str, str]
     volume_states: dict[str, VolumeStateInfo] = {}
+    acknowledged: list[FindingInfo] = []
 
 
 class HealthRoutes:
@@ -155,7 +157,8 @@ class HealthRoutes:
         page, headers = paged_in_groups(call, found, place_of)
         muted = mutes.holding(view, now)
         quiet = {mute.code for mute in muted}
-        silent = explained | {f for f in found if f.code in quiet}
+        accepted = mutes.acknowledged(view, found, now)
+        silent = explained | accepted | {f for f in found if f.code in quiet}
         # A muted cause must not hide its consequences, so each list is related on its own.
         roots = causes.root_causes([f for f in found if f not in silent])
         roots |= causes.root_causes([f for f in found if f in silent])
@@ -169,7 +172,8 @@ class HealthRoutes:
                 volumes=len(volumes),
                 started=len(started),
                 findings=[info for f, info in infos if f not in silent],
-                muted=[info for f, info in infos if f in silent],
+                muted=[info for f, info in infos if f in silent and f not in accepted],
+                acknowledged=[info for f, info in infos if f in accepted],
                 mutes=[MuteInfo(code=m.code, until=moment(m.until)) for m in muted],
                 upgrade=status.get("upgrade", {}),
                 versions={p["name"]: p.get("version", "") for p in status["peers"]},

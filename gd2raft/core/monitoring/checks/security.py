@@ -83,7 +83,9 @@ PASSWORD_IN_CLEAR = Code(
     "A volume without TLS sends its internal password unencrypted. Peers use the password to "
     "bypass squashing or `auth.allow`, and anyone who can read the network traffic can do the "
     "same.",
-    "Enable TLS for the volume with `gd2 volume tls VOLUME on`.",
+    "Install the files of `gd2 client certificate NAME` on each client, and stop the programs that "
+    "have files open on the volume. Then run `gd2 volume tls VOLUME on`. If you trust the network, "
+    "run `gd2 health acknowledge PASSWORD_IN_CLEAR` instead.",
     "gd2 volume tls {volume} status",
 )
 PLAIN_HTTP = Code(

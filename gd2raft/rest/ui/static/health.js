@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { clock, count, duration, sentence } from "./format.js";
 import { all_findings, live } from "./live.js";
 import { may } from "./me.js";
-import { act, dialog, linked, loading, pager, prose, status, table } from "./parts.js";
+import { act, action, card, linked, loading, pager, prose, status, table } from "./parts.js";
 import { remedy } from "./remedies.js";
 
 const IN_A_GROUP = 3;
@@ -106,16 +106,24 @@ const mute_of = ({ code }) => live.health.mutes.find((mute) => mute.code === cod
 
 function of_code(code, found, redraw) {
   const { rows, buttons } = pager(found, page, ON_A_PAGE, (to) => { page = to; redraw(); });
-  const mute = mute_of(code);
+  const mute = mute_of(code), accepted = (live.health.acknowledged ?? []).filter((f) => f.code === code.code);
   return [
     h("p", { class: "back" }, link("", "All health checks")),
     h("div", { class: "row head" }, h("h1", {}, code.code), status(colour(code.severity), word(code)),
-      may("operator", true) && h("button", { type: "button", class: "actions", onclick: () => dialog(muting(code, mute)) }, mute ? "Unmute" : "Mute")),
+      may("operator", true) && h("div", { class: "actions" },
+        code.severity === "info" && found.length > 0 && action("Acknowledge", acknowledging(code, [...found, ...accepted])),
+        action(mute ? "Unmute" : "Mute", muting(code, mute)))),
     mute && h("p", { class: "note" }, `Muted until ${mute.until ? clock(mute.until) : "it is unmuted"}.`),
     h("section", { class: "card" }, h("h2", {}, "What it means"), h("p", {}, prose(code.means)), h("h2", {}, "What to do"), h("p", {}, prose(code.do))),
     h("section", { class: "card" }, h("h2", {}, found.length ? `Found now: ${found.length}` : "No current findings"), rows.map(instance), buttons),
+    accepted.length > 0 && card(["Acknowledged", may("operator", true) && action("Show again", muting(code, true))], accepted.map((f) => h("p", {}, described(f)))),
   ];
 }
+
+const acknowledging = ({ code }, notices) => ({
+  title: `Acknowledge ${code}`, verb: "Acknowledge", text: "These notices will appear only on this page. A new or changed one is shown again.",
+  run: () => act(`/v1/health/mutes/${code}`, { notices: notices.map((f) => f.what) }),
+});
 
 function muting(code, mute) {
   const path = `/v1/health/mutes/${code.code}`;
