@@ -130,13 +130,25 @@ def create(page: Page, pool: Pool) -> None:
     pool[0].must("POST", f"/v1/volumes/{NAME}/options", {"options": {"user.note": MARKUP}})
     page.find(".events li", MARKUP)
     page.find(".verdict.ok")
-    page.find(".tile", "Space on all disks")
+    page.find(".tile", "Space for files")
     page.find("td .space", " of ")
     scene(page, "well")
+    acknowledge_a_notice(page)
     assert page.run(SPACE_USED) == "90 %", "as df says it"
     page.click("nav a", "Events")
     page.find(".events time", time.strftime("%Y"))
     scene(page, "events")
+
+
+def acknowledge_a_notice(page: Page) -> None:
+    page.click(".finding a", "PLAIN_HTTP")
+    page.click("button", "Acknowledge")
+    page.click("dialog button.primary")
+    page.find("[data-key=Acknowledged]", "plain HTTP")
+    scene(page, "acknowledged")
+    page.click("button", "Show again")
+    page.click("dialog button.primary")
+    page.find("h2", "Found now: 1")
 
 
 def see_the_past(page: Page, pool: Pool) -> None:
@@ -246,6 +258,8 @@ def see_a_peer(page: Page, pool: Pool) -> None:
     page.click("button", "Add a disk")
     submit(page, device=str(directory), limit="1 GiB")
     page.find("[data-key=Disks] td", "loop device")
+    page.find("[data-key='Disk health'] td", "State directory")
+    assert pool[1].brick("b") in pool[0].gd2_done("peer", "disks", pool[1].address).out
     scene(page, "peer")
     pool[0].gd2_done("device", "remove", f"{pool[1].address}:{directory}")
     page.click("[data-key=Bricks] td a", NAME)

@@ -9,6 +9,7 @@ from gd2raft.commands import lookup
 from gd2raft.core import model
 from gd2raft.core.storage import devices
 from gd2raft.features.capacity.disks import QUERY, Measured
+from gd2raft.features.capacity.usable import usable_space
 from gd2raft.gluster.brick_status import total_size
 from gd2raft.rest import schemas
 from gd2raft.rest.backend import BrickFacts, SizeInfo
@@ -72,9 +73,14 @@ class PeerCapacity(Shape, frozen=True, kw_only=True):
 
 
 class PoolCapacity(Shape, frozen=True, kw_only=True):
-    """`size` is the raw space of the listed peers, in which each copy of a file counts."""
+    """`size` is the raw space of the listed peers, in which each copy of a file counts.
+
+    `usable` is the space that users can fill in the listed volumes together. It omits shared
+    storage, and counts a disk that several volumes share only once.
+    """
 
     size: SizeInfo
+    usable: SizeInfo
     volumes: list[VolumeCapacity]
     peers: list[PeerCapacity]
 
@@ -94,9 +100,12 @@ async def capacity(call: Call) -> Reply:
     measured, errors = replies.values, replies.errors
     facts = {brick: f for each in measured.values() for brick, f in each.bricks.items()}
     of_peers = [_peer(view, p, measured.get(p.id, Measured()), errors.get(p.id, "")) for p in peers]
+    sizes = {brick: each.size for brick, each in facts.items() if each.size.capacity}
+    disks = {b: (p, f.path) for p, m in measured.items() for f in m.file_systems for b in f.bricks}
     return Reply(
         body=PoolCapacity(
             size=total_size(peer.size for peer in of_peers),
+            usable=usable_space(volumes, sizes, disks),
             volumes=[_volume(call, view, volume, facts) for volume in volumes],
             peers=of_peers,
         )

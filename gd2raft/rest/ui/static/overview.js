@@ -46,7 +46,7 @@ export function show() {
     h("section", { class: "tiles", "aria-label": "At a glance" },
       tile("Peers online", part_of(peers - offline, peers), offline ? `${offline} ${live.stale ? "not seen" : "offline"}` : "none offline", may("viewer", true) && "#/peers", offline ? "warn" : ""),
       tile("Volumes healthy", volumes ? part_of(started - impaired, volumes) : "0", others.join(", ") || (volumes ? "all serving" : "none yet"), "#/volumes", down || states.damaged ? "bad" : impaired ? "warn" : ""),
-      capacity?.size.capacity > 0 && tile("Space on all disks", `${size(capacity.size.free)} free`, space(capacity.size), "#/peers"),
+      capacity?.usable?.capacity > 0 && tile("Space for files", `${size(capacity.usable.free)} free`, space(capacity.usable), "#/volumes"),
       tile("Jobs running", String(running.length), running.length ? "moving data" : "no data is being moved", "#/jobs")),
     wrong.length > 0 && card("What to do", findings(wrong)),
     running.length > 0 && card("Running", jobs.job_table(running)),

@@ -1,0 +1,43 @@
+"""Computes the space that users can fill in all volumes together. This module performs no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+
+from gd2raft.core import model
+from gd2raft.core.volumes.shared_storage import is_for_peers_only
+from gd2raft.gluster.brick_status import DEFAULT_RESERVE, RESERVE, copy_sets, for_clients
+from gd2raft.rest.backend import SizeInfo
+
+
+def usable_space(
+    volumes: Iterable[model.Volume], sizes: Mapping[str, SizeInfo], disks: Mapping[str, Hashable]
+) -> SizeInfo:
+    """Add up the volumes except shared storage, and count a disk that they share only once.
+
+    `sizes` and `disks` describe and identify the file system of each brick that has reported.
+    """
+    sets, of_disk = list[tuple[list[Hashable], int]](), dict[Hashable, SizeInfo]()
+    for volume in (each for each in volumes if not is_for_peers_only(each.name)):
+        reserve = volume.options.get(RESERVE, DEFAULT_RESERVE)
+        for bricks, data in copy_sets(volume):
+            if ids := [b.id for b in bricks if b.type is model.BrickType.BRICK and b.id in sizes]:
+                sets.append(([disks.get(each, each) for each in ids], data))
+                of_disk |= {
+                    disks.get(each, each): for_clients(sizes[each], reserve) for each in ids
+                }
+    capacity = _fill(sets, {disk: size.capacity for disk, size in of_disk.items()})
+    free = _fill(sets, {disk: size.free for disk, size in of_disk.items()})
+    return SizeInfo(capacity=capacity, used=max(0, capacity - free), free=free)
+
+
+def _fill(sets: Sequence[tuple[list[Hashable], int]], room: dict[Hashable, int]) -> int:
+    """Return the bytes that fit if the sets with the most redundancy are filled first."""
+    total = 0
+    for disks, data in sorted(sets, key=lambda each: each[1] / len(each[0])):
+        share = min(room[disk] // bricks for disk, bricks in Counter(disks).items())
+        for disk in disks:
+            room[disk] -= share
+        total += share * data
+    return total

@@ -1,0 +1,33 @@
+"""The overview's space is what users can fill."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+from pool_kit import Pool
+
+from gd2raft.features.capacity.usable import usable_space
+from gd2raft.rest.backend import SizeInfo
+
+pytestmark = pytest.mark.fast
+
+
+@pytest.mark.parametrize(
+    ("layout", "free"),
+    [
+        ({"a": ("x", "replica"), "gluster_shared_storage": ("system", "replica")}, 400),
+        ({"a": ("x", "replica"), "b": ("x", "replica")}, 400),
+        ({"a": ("x", "disperse"), "b": ("x", "replica")}, 400),
+        ({"a": ("x", "disperse"), "b": ("y", "replica")}, 1200),
+    ],
+)
+def test_copies_shared_disks_and_shared_storage_add_no_space(
+    layout: dict[str, tuple[str, str]], free: int
+) -> None:
+    pool, volumes, disks = Pool(3), [], {}
+    for name, (disk, kind) in layout.items():
+        volume = pool.volume(name[0], *(f"node{n}:/{name}" for n in (1, 2, 3)), **{kind: 3})
+        volumes.append(replace(volume, name=name))
+        disks |= {brick.id: (brick.peer_id, disk) for brick in volume.bricks()}
+    sizes = dict.fromkeys(disks, SizeInfo(capacity=1000, used=590, free=410))
+    assert usable_space(volumes, sizes, disks).free == free
