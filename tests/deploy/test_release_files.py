@@ -14,7 +14,7 @@ import tempfile
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from importlib.metadata import version
+from importlib.metadata import metadata, version
 from pathlib import Path
 
 import pytest
@@ -24,6 +24,7 @@ from gd2raft.core.findings import catalog
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "docs/deploy/package"))
 
+import bill_of_materials  # noqa: E402
 import bundle  # noqa: E402
 import checksums  # noqa: E402
 import documents  # noqa: E402
@@ -186,3 +187,10 @@ def test_two_checkouts_build_the_same_debian_package(tmp_path: Path) -> None:
     assert second.returncode == 0, second.stderr
     compared = run("cmp", "first.deb", "second.deb", cwd=tmp_path)
     assert compared.returncode == 0, compared.stdout
+
+
+@pytest.mark.system
+def test_every_bundled_library_is_listed_with_a_licence() -> None:
+    found = {name: bill_of_materials.licences(metadata(name)) for name in locked()}
+    assert [name for name, licences in found.items() if not licences] == []
+    assert found["requests"] == [{"expression": "Apache-2.0"}]

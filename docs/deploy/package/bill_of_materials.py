@@ -5,13 +5,16 @@ The list has no time and no serial number, so that the packages that contain it 
 
 from __future__ import annotations
 
+import contextlib
 import json
 import zipfile
+from email.message import Message
 from email.parser import BytesHeaderParser
 from importlib.metadata import version
 from pathlib import Path
 
 import bundle
+from packaging.licenses import InvalidLicenseExpression, canonicalize_license_expression
 
 Component = dict[str, object]
 
@@ -24,10 +27,17 @@ def component(wheel: Path) -> Component:
     name = bundle.normal(metadata["Name"])
     url = f"pkg:pypi/{name}@{metadata['Version']}"
     found: Component = {"type": "library", "name": name, "version": metadata["Version"]}
-    found |= {"bom-ref": url, "purl": url}
-    if expression := metadata["License-Expression"]:
-        found["licenses"] = [{"expression": expression}]
-    return found
+    return found | {"bom-ref": url, "purl": url, "licenses": licences(metadata)}
+
+
+def licences(metadata: Message) -> list[Component]:
+    """Prefer an SPDX expression, which older wheels keep in `License`, to classifiers and text."""
+    text = str(metadata["License-Expression"] or metadata["License"] or "").strip()
+    with contextlib.suppress(InvalidLicenseExpression):
+        return [{"expression": canonicalize_license_expression(text)}]
+    classifiers = (each.split(" :: ") for each in metadata.get_all("Classifier", []))
+    names = [each[-1] for each in classifiers if each[0] == "License" and len(each) > 2]
+    return [{"license": {"name": name}} for name in names or text.splitlines()[:1]]
 
 
 def document(wheels: list[Path]) -> bytes:

@@ -29,8 +29,8 @@ import documents
 from packaging.tags import Tag, compatible_tags, cpython_tags, platform_tags
 from packaging.utils import parse_wheel_filename
 
-PYTHONS = ((3, 11), (3, 12), (3, 13))
-"""The versions of Debian 12, Ubuntu 24.04 and Debian 13. RHEL 9 offers the first two."""
+PYTHONS = ((3, 11), (3, 12), (3, 13), (3, 14))
+"""The versions of Debian 12, Ubuntu 24.04, Debian 13 and later ones. RHEL 9 offers the first two."""
 HOME = Path("usr/lib/gd2raft")
 SHARED = HOME / "shared"
 PROGRAMS = {
