@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from gd2raft.core import model
-from gd2raft.core.plan import Command, Ids, Plan, View
+from gd2raft.core.plan import Change, Command, Ids, Plan, View
 
 Amend = Callable[[View, Any, Plan], Plan]
 """Receives the view, the request and the command's plan. Returns the plan to run, or raises Refused.
 
 It runs on the leader, and follows the same rules as a plan. It may only append to `Plan.before`,
-because changes refer to those steps by position.
+because changes refer to those steps by position. The request names its volume by name, even if the
+user gave the id.
 """
 
 
@@ -26,7 +27,7 @@ def amended(command: Command[Any], amend: Amend) -> Command[Any]:
     @functools.wraps(command.plan)
     def plan(view: View, request: Any, ids: Ids) -> Plan:
         original = command.plan(view, request, ids)
-        changed = amend(view, request, original)
+        changed = amend(view, _by_name(view, request), original)
         assert changed.before[: len(original.before)] == original.before, (
             f"internal error: extension {amend.__module__} may only append to a plan's `before` "
             "steps, but it changed or removed one"
@@ -34,6 +35,47 @@ def amended(command: Command[Any], amend: Amend) -> Command[Any]:
         return changed
 
     return replace(command, plan=plan)
+
+
+def combined(*tables: Mapping[str, Amend]) -> dict[str, Amend]:
+    """Merge tables of amendments. Those for the same command run in turn."""
+
+    def in_turn(name: str, view: View, request: Any, plan: Plan) -> Plan:
+        for table in tables:
+            plan = table[name](view, request, plan) if name in table else plan
+        return plan
+
+    return {name: functools.partial(in_turn, name) for table in tables for name in table}
+
+
+def _by_name(view: View, request: Any) -> Any:
+    given = getattr(request, "volume", "")
+    if not given or not isinstance(given, str) or view.glance.volume(given):
+        return request
+    names = (volume.name for volume in view.glance.volumes() if volume.id == given)
+    return replace(request, volume=next(names, given))
+
+
+class Departure(NamedTuple):
+    """A peer leaves the pool by `plan`. `successor` is the id of the peer that replaces it, or ""."""
+
+    peer_id: str
+    successor: str
+    plan: Plan
+
+
+def on_departure(follow: Callable[[View, Departure], Iterable[Change]]) -> dict[str, Amend]:
+    """Return the amendments that add changes to every command by which a peer leaves the pool."""
+
+    def amend(view: View, request: Any, plan: Plan) -> Plan:
+        deleted = (change.key for change in plan.changes if change.record is None)
+        (gone,) = (key.removeprefix(model.PEERS) for key in deleted if key.startswith(model.PEERS))
+        successor = "" if plan.result["peer"] == gone else plan.result["peer"]
+        return replace(
+            plan, changes=(*plan.changes, *follow(view, Departure(gone, successor, plan)))
+        )
+
+    return dict.fromkeys(("peer-remove", "peer-replace"), amend)
 
 
 def planned_volume(plan: Plan, name: str) -> model.Volume:

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 from memberships import KnownPool
+from pool_kit import peer_record
 from waiting import until
 
 from gd2raft.core import model
@@ -90,6 +91,8 @@ class Peer:
             started=0,
         )
         self.put(jobs.job_key("job-1"), self.job)
+        for number, each in enumerate(self.job.peers, 1):
+            self.put(model.peer_key(each), peer_record(number, id=each))
         monkeypatch.setattr(rebalance_process, "words_of", lambda pid: self.words.get(pid, ()))
         monkeypatch.setattr(rebalance_process, "BrickOpClient", lambda path, timeout_s: self)
         monkeypatch.setattr(rebalance, "POLL_S", 0.01)

@@ -141,12 +141,14 @@ def of_volume(view: model.View, volume: model.Volume) -> Job | None:
 
 
 def results(view: model.View, job: Job) -> dict[str, Progress]:
-    """Return the final result of each peer that has reported one, by peer id."""
+    """Return the final result of each peer that has reported one or never will, by peer id."""
     found = {}
     for peer_id in job.peers:
         key = result_key(job.id, peer_id)
         if (item := view.reader.get(key)) is not None:
             found[peer_id] = model.load(key, item.value, Progress)
+        elif view.peer(peer_id) is None:
+            found[peer_id] = Progress(status=Status.FAILED, note="the peer has left the pool")
     return found
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
 from gd2raft.commands import layout, lookup, refusals
 from gd2raft.commands.volume_delete import VolumeDelete
 from gd2raft.core import model, plan
+from gd2raft.core.amend import Departure
 from gd2raft.core.plan import Command, Ids, NotFound, Plan, Refused, Request, Route, View
 from gd2raft.core.pool import feature_levels
 from gd2raft.core.security.inputs import VolumeText
@@ -123,6 +125,17 @@ def delete_volume(view: View, request: VolumeDelete, planned: Plan) -> Plan:
     if view.reader.get(key := records.RESTORES + planned.result["volume"]) is None:
         return planned
     return replace(planned, changes=(*planned.changes, plan.delete(key)))
+
+
+def follow_departure(view: View, gone: Departure) -> Iterator[plan.Change]:
+    """Forget the peer's usage, and fail the restores that would wait for it forever."""
+    if view.reader.get(key := records.USAGE + gone.peer_id):
+        yield plan.delete(key)
+    for each in model.read_all(view.glance.reader, records.RESTORES, records.Restore):
+        if each.peer_id == gone.peer_id and not each.ended:
+            error = f"peer {view.host(gone.peer_id)} has left the pool; repeat the restore"
+            failed = replace(each, ended=each.started, error=error)
+            yield plan.put(view, records.RESTORES + each.volume, failed)
 
 
 RESTORE = Command(

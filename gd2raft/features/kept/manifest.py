@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gd2raft.core.amend import on_departure
 from gd2raft.extension.feature import Feature
 from gd2raft.features.kept import (
     admission,
@@ -19,7 +20,7 @@ FEATURE = Feature(
     requires=("check",),
     records=records.KEY_SPACES,
     commands=(commands.RESTORE,),
-    amend={"volume-delete": commands.delete_volume},
+    amend={"volume-delete": commands.delete_volume, **on_departure(commands.follow_departure)},
     health=health.CHECKS,
     admission=admission.ENTRIES,
     routes=rest.ROUTES,

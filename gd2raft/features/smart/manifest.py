@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from gd2raft.core.amend import on_departure
 from gd2raft.extension.feature import Feature
 from gd2raft.features.smart import health, listing, records, watch
 
 FEATURE = Feature(
     name="smart",
     records=records.KEY_SPACES,
-    amend={"peer-remove": records.delete_peer},
+    amend=on_departure(records.follow_departure),
     routes=listing.ROUTES,
     queries=(listing.QUERY,),
     health=(health.CHECK,),

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from msgspec.structs import replace
-
 from gd2raft.core import model, plan
+from gd2raft.core.amend import Departure
 from gd2raft.core.keyspace import KeySpace
 
 DISKS = f"{model.FEATURES}smart/disks/"
@@ -64,8 +63,6 @@ def failing(view: model.View) -> Iterator[tuple[str, Disk]]:
             yield from ((peer_id, disk) for disk in of_peer(view, peer_id) if disk.problems)
 
 
-def delete_peer(view: plan.View, request: object, planned: plan.Plan) -> plan.Plan:
-    deleted = (change.key for change in planned.changes if change.record is None)
-    keys = (DISKS + key.removeprefix(model.PEERS) for key in deleted if key.startswith(model.PEERS))
-    deletions = (plan.delete(key) for key in keys if view.reader.get(key) is not None)
-    return replace(planned, changes=(*planned.changes, *deletions))
+def follow_departure(view: plan.View, gone: Departure) -> Iterator[plan.Change]:
+    if view.reader.get(key := DISKS + gone.peer_id):
+        yield plan.delete(key)

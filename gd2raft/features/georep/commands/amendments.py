@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from msgspec.structs import replace
@@ -13,11 +14,11 @@ from gd2raft.commands.volume_set import VolumeSet
 from gd2raft.commands.volume_stop import VolumeStop
 from gd2raft.core import model
 from gd2raft.core import plan as plans
-from gd2raft.core.amend import Amend, planned_volume, with_planned_options
+from gd2raft.core.amend import Amend, Departure, on_departure, planned_volume, with_planned_options
 from gd2raft.core.plan import Plan, Refused, View
 from gd2raft.features.georep import records
 from gd2raft.features.georep.commands import common, sharding
-from gd2raft.features.georep.records import Position, StandIn
+from gd2raft.features.georep.records import Access, Position, Session, StandIn
 
 
 def refuse_stop(view: View, request: VolumeStop, plan: Plan) -> Plan:
@@ -96,29 +97,52 @@ def protect_options(view: View, request: VolumeSet | VolumeReset, plan: Plan) ->
     return plan
 
 
-def _assign_stand_ins(view: View, request: Any, plan: Plan) -> Plan:
+def _with_stand_ins(view: View, session: Session, plan: Plan) -> Session:
     """Let an older brick replicate for each set that gets an empty brick.
 
     gsyncd makes the first brick of a set active. A new brick has no changelogs, so it would start
     a full crawl, and deletions and renames that were not yet sent would be lost.
     """
-    sessions = records.sessions(view, request.volume)
-    if not sessions or all(c.key != model.volume_key(request.volume) for c in plan.changes):
-        return plan
-    old = {b.id: b for b in lookup.volume(view, request.volume).bricks() if not b.reset}
-    volume = planned_volume(plan, request.volume).with_joining()
-    changes = []
-    for session in sessions:
-        waiting = {each.new for each in session.stand_ins}
-        found: list[StandIn] = []
-        for subvol in volume.subvols if volume.set_size > 1 else ():
-            new = [b.id for b in subvol.bricks if b.id in waiting or not _same(old.get(b.id), b)]
-            older = [b.id for b in subvol.bricks if b.id not in new and b.peer_id in view.online]
-            found += [StandIn(new=brick, older=older[0]) for brick in new if older]
-        if tuple(found) != session.stand_ins:
-            changed = replace(session, stand_ins=tuple(found))
-            changes.append(plans.put(view, session.store_key, changed))
+    if all(change.key != model.volume_key(session.volume) for change in plan.changes):
+        return session
+    old = {b.id: b for b in lookup.volume(view, session.volume).bricks() if not b.reset}
+    volume = planned_volume(plan, session.volume).with_joining()
+    waiting = {each.new for each in session.stand_ins}
+    found: list[StandIn] = []
+    for subvol in volume.subvols if volume.set_size > 1 else ():
+        new = [b.id for b in subvol.bricks if b.id in waiting or not _same(old.get(b.id), b)]
+        older = [b.id for b in subvol.bricks if b.id not in new and b.peer_id in view.online]
+        found += [StandIn(new=brick, older=older[0]) for brick in new if older]
+    return replace(session, stand_ins=tuple(found))
+
+
+def _assign_stand_ins(view: View, request: Any, plan: Plan) -> Plan:
+    changes = (
+        plans.put(view, session.store_key, changed)
+        for session in records.sessions(view, request.volume)
+        if (changed := _with_stand_ins(view, session, plan)) != session
+    )
     return replace(plan, changes=(*plan.changes, *changes))
+
+
+def _follow_departure(view: View, gone: Departure) -> Iterator[plans.Change]:
+    """Treat a successor's bricks as new ones, and move the other site's way in to another peer."""
+
+    def moved(access: Access, volume: str) -> Access:
+        if access.peer_id != gone.peer_id:
+            return access
+        peers = found.peer_ids() if (found := view.volume(volume)) else ()
+        return replace(access, peer_id=gone.successor or next(iter(peers), ""))
+
+    for session in records.sessions(view.glance):
+        access = session.access and moved(session.access, session.volume)
+        if (
+            changed := replace(_with_stand_ins(view, session, gone.plan), access=access)
+        ) != session:
+            yield plans.put(view, session.store_key, changed)
+    for secondary in model.read_all(view.glance.reader, records.SECONDARIES, records.Secondary):
+        if (access := moved(secondary.access, secondary.volume)) != secondary.access:
+            yield plans.put(view, secondary.store_key, replace(secondary, access=access))
 
 
 def follow_restore(view: View, request: Any, plan: Plan) -> Plan:
@@ -156,6 +180,8 @@ AMEND: dict[str, Amend] = {
     "volume-set": protect_options,
     "volume-reset": protect_options,
     "snapshot-restore": follow_restore,
+    **on_departure(_follow_departure),
+    "remove-brick-commit": _assign_stand_ins,
     "volume-expand": _assign_stand_ins,
     "volume-replace-brick": _assign_stand_ins,
     "volume-reset-brick-commit": _assign_stand_ins,
