@@ -12,6 +12,7 @@ from gd2raft.core import model
 from gd2raft.core.findings import brick_name
 from gd2raft.core.monitoring import conditions, redundancy
 from gd2raft.core.plan import CommandError, Refused
+from gd2raft.core.pool import duties
 from gd2raft.core.volumes.availability import Copy
 from gd2raft.core.volumes.brick_survey import started_volumes
 from gd2raft.core.volumes.rating import Fault, without_damage
@@ -70,7 +71,8 @@ class MaintenanceInfo(Shape, frozen=True, kw_only=True):
 
     `state` is `entering` while the peer hands over its duties, `active` once it can be stopped,
     `healing` after the exit, and `none` otherwise. In the state `entering`, `pending` lists the
-    remaining duties. In the states `healing` and `none`, it lists the peer's incomplete bricks.
+    remaining duties. In the states `healing` and `none`, it lists the peer's incomplete bricks,
+    and then the duties that it has not resumed.
     """
 
     peer_id: str
@@ -207,7 +209,20 @@ async def _heals(call: Call, peer: model.Peer) -> list[Pending]:
         faults = _in_health(view, volume) | without_damage(survey.faults_of(view, volume, codes))
         own = [b for b in volume.bricks() if b.peer_id == peer.id and b.id in faults]
         found += [_pending(view, volume, brick, faults[brick.id]) for brick in own]
-    return found
+    return found or _not_resumed(view, peer)
+
+
+def _not_resumed(view: model.View, peer: model.Peer) -> list[Pending]:
+    """List the work that the peer should be able to take over from the others, but cannot yet.
+
+    Unlike self-heal, this takes only seconds unless something is broken.
+    """
+    others = {each.id for each in view.peers()} - {peer.id}
+    return [
+        Pending(what=duty.what, waiting_helps=False, do=duty.do, volume=duty.volume)
+        for duty in duties.of_peers(view, others, {peer.id})
+        if duty.waiting_helps
+    ]
 
 
 def _in_health(view: model.View, volume: model.Volume) -> dict[str, Fault]:
